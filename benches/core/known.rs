@@ -6,12 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::event::EventKind;
-use baton_model::history::{History, InputNumber, StoredEvent};
+use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_model::profile::Profile;
-use baton_model::sends::Sends;
+use baton_model::sends::CustomerSends;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, EventName, JourneyId, MessageId, SegmentId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_rules::{Facts, Names, Rule, RulePlace};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -25,8 +25,8 @@ const YEAR: SignedDuration = SignedDuration::from_hours(365 * 24);
 pub struct Known {
     id: CustomerId,
     profile: Profile,
-    history: History,
-    sends: Sends,
+    history: EventHistory,
+    sends: CustomerSends,
     segments: BTreeMap<SegmentId, Timestamp>,
     journeys: BTreeSet<JourneyId>,
     taxonomy: Taxonomy,
@@ -39,7 +39,7 @@ impl Known {
     /// With so many events, at most 10,000.
     pub fn with_events(count: u32) -> Self {
         let now: Timestamp = "2026-06-01T12:00:00Z".parse().expect("it is an instant");
-        let mut history = History::default();
+        let mut history = EventHistory::default();
         for place in 0..count {
             let at = now - YEAR * i32::try_from(place).expect("few events") / i32::try_from(count).expect("few events");
             history.insert(Arc::new(event(u64::from(count - place), at)));
@@ -49,7 +49,7 @@ impl Known {
             id: CustomerId::new("ana").expect("it is short"),
             profile: Profile { traits, ..Profile::default() },
             history,
-            sends: Sends::default(),
+            sends: CustomerSends::default(),
             segments: BTreeMap::new(),
             journeys: BTreeSet::new(),
             taxonomy: Taxonomy::default(),
@@ -87,7 +87,7 @@ pub fn event(number: u64, at: Timestamp) -> StoredEvent {
         received_at: at,
         historical: false,
         properties: fields(&json!({"order_id": number.to_string(), "quantity": 2, "total": 17.5})).into(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows};
 use baton_shard_protocol::entry::RowWrite;
@@ -19,8 +19,8 @@ impl Memory {
     /// The rows of a customer with that many events.
     pub fn of_customer(shop: &Shop, events: usize) -> (Self, CustomerId) {
         let mut memory = Self::default();
-        let (customer, _) =
-            shop.life(events, |customer, decision| memory.write(decision_writes(customer, decision, Format::NEWEST)));
+        let (customer, _) = shop
+            .life(events, |customer, decision| memory.write(decision_writes(customer, decision, DataFormat::NEWEST)));
         (memory, customer.id().clone())
     }
 

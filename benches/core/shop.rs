@@ -10,7 +10,7 @@ use baton_journey::text::Source;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
 use baton_model::text_id::{CustomerId, EventName, MessageId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
@@ -142,7 +142,7 @@ pub fn event(id: &str, kind: EventKind, name: &str, object: &serde_json::Value) 
         sent_at: None,
         historical: false,
         properties: properties.into(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits,
     }))
 }

@@ -8,7 +8,7 @@ use std::hint::black_box;
 
 use baton_customer::{Command, Customer, Decision};
 use baton_model::event::EventKind;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_storage::records::{CustomerRows, decision_writes, load_customer, load_customer_at_rest};
 use benches_core::memory::Memory;
 use benches_core::shop::{self, Shop, event};
@@ -72,7 +72,7 @@ fn storage(criterion: &mut Criterion) {
     let mut group = criterion.benchmark_group("storage");
     let (mut customer, decision) = decided(&shop, order());
     group.bench_function("decision_writes/order", |bench| {
-        bench.iter(|| decision_writes(black_box(&mut customer), black_box(&decision), Format::NEWEST));
+        bench.iter(|| decision_writes(black_box(&mut customer), black_box(&decision), DataFormat::NEWEST));
     });
     for length in HISTORY_LENGTHS {
         let (memory, id) = Memory::of_customer(&shop, length);

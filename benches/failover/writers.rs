@@ -127,7 +127,7 @@ pub async fn led_by(client: &Client, node: &Node) -> anyhow::Result<Vec<ShardId>
 /// A customer of that shard.
 fn customer_of(shard: ShardId, shards: u32) -> CustomerId {
     let mut names = (0_u64..).filter_map(|number| CustomerId::new(&format!("writer-{number}")).ok());
-    let customer = names.find(|customer| Slot::of(WorkspaceId(0), customer).shard(shards) == shard);
+    let customer = names.find(|customer| Slot::for_customer(WorkspaceId(0), customer).initial_shard(shards) == shard);
     customer.expect("every shard has customers")
 }
 

@@ -85,7 +85,8 @@ async fn a_forwarded_backup_stream_fails_when_its_source_dies() {
     let mut random = Seeded::new(1);
     let mut noise =
         || -> String { (0..3_000).map(|_| format!("{:08x}", random.below(1 << 32))).collect::<Vec<_>>().concat() };
-    let is_in_shard = |id: &String| Slot::of(WorkspaceId(0), &CustomerId::new(id).unwrap()).shard(2).0 == 0;
+    let is_in_shard =
+        |id: &String| Slot::for_customer(WorkspaceId(0), &CustomerId::new(id).unwrap()).initial_shard(2).0 == 0;
     let customers = (0..).map(|number| format!("c{number}")).filter(is_in_shard).take(700);
     let events = customers.map(|customer| track(&customer, "large", "Large", &json!({"text": noise()})));
     operator.client().ingest(events.collect()).await;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::source::{Leftover, LeftoverKind, PartitionId};
+use baton_model::source::{PartitionId, SkippedItem, SkippedItemKind};
 use baton_ports::record_store::{KeyRange, Keyspace, Row};
 use baton_providers::file::read;
 use baton_storage::engine::Engine;
@@ -247,8 +247,13 @@ async fn leftovers_of_a_source_that_is_gone_expire() {
     let mut node = start(&["BATON__CLUSTER__HISTORY_DAYS=30"]).await;
     order(&node).await;
     let partition = |number| PartitionId { source: "renamed".parse().unwrap(), topic: "orders".to_owned(), number };
-    let leftover =
-        |at| Leftover { kind: LeftoverKind::SetAside, at, offset: None, reason: String::new(), excerpt: String::new() };
+    let leftover = |at| SkippedItem {
+        kind: SkippedItemKind::SetAside,
+        at,
+        offset: None,
+        reason: String::new(),
+        excerpt: String::new(),
+    };
     // Leftovers have the time of the machine, which the test clock does not move.
     let old = leftover(Timestamp::UNIX_EPOCH);
     let new = leftover("2200-01-01T00:00:00Z".parse().unwrap());

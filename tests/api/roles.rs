@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_local_cluster::Node;
-use baton_model::access::{Method, Need, Role};
+use baton_model::access::{AccessRequirement, MethodAccess, Role};
 use baton_wire::methods::{self, METHODS};
 use prost_reflect::DescriptorPool;
 use serde_json::Value;
@@ -37,7 +37,7 @@ fn described() -> BTreeSet<(String, bool)> {
     methods
 }
 
-fn is_grpc(method: &Method) -> bool {
+fn is_grpc(method: &MethodAccess) -> bool {
     method.path.contains(".v1")
 }
 
@@ -53,9 +53,9 @@ fn the_table_has_every_method_of_the_protos_and_no_other() {
 
 /// The table of roles in `docs/operations/security.md`.
 fn role_table() -> String {
-    let names = |is_listed: &dyn Fn(Need) -> bool| {
+    let names = |is_listed: &dyn Fn(AccessRequirement) -> bool| {
         let mut services: BTreeMap<&str, Vec<String>> = BTreeMap::new();
-        for method in METHODS.iter().filter(|method| is_listed(method.need)) {
+        for method in METHODS.iter().filter(|method| is_listed(method.requirement)) {
             let grpc =
                 method.path.rsplit_once('.').filter(|_| is_grpc(method)).and_then(|(_, end)| end.split_once('/'));
             let (service, name) = grpc.unwrap_or(("HTTP", method.path));
@@ -72,9 +72,12 @@ fn role_table() -> String {
     };
     let mut rows = vec![
         "| Caller | Includes | May also call |\n|---|---|---|".to_owned(),
-        format!("| no API key | | {} |", names(&|need| need == Need::Nothing)),
-        format!("| a browser key | | {} |", names(&|need| need == Need::WriteKey)),
-        format!("| any other key, including `--metrics-only` | | {} |", names(&|need| need == Need::AnyKey)),
+        format!("| no API key | | {} |", names(&|need| need == AccessRequirement::Nothing)),
+        format!("| a browser key | | {} |", names(&|need| need == AccessRequirement::WriteKey)),
+        format!(
+            "| any other key, including `--metrics-only` | | {} |",
+            names(&|need| need == AccessRequirement::AnyKey)
+        ),
     ];
     rows.extend(Role::ALL.map(|role| {
         let included = Role::ALL.into_iter().filter(|other| *other != role && role.includes(*other));
@@ -118,8 +121,10 @@ async fn everybody_may_do_what_the_table_says() {
         callers.push((admin.with_key(&format!("create as-{0} --role {0}", roles[0])).await, Ok(roles)));
     }
     for (caller, roles) in callers {
-        let expected = |path: &str| match (methods::by_path(path).need, &roles) {
-            (Need::Nothing, _) | (Need::AnyKey, Ok(_)) | (Need::WriteKey, Err("ROLE_REQUIRED")) => None,
+        let expected = |path: &str| match (methods::by_path(path).requirement, &roles) {
+            (AccessRequirement::Nothing, _)
+            | (AccessRequirement::AnyKey, Ok(_))
+            | (AccessRequirement::WriteKey, Err("ROLE_REQUIRED")) => None,
             (_, Err(refusal)) => Some(*refusal),
             (need, Ok(roles)) => need.roles().iter().all(|role| !roles.contains(role)).then_some("ROLE_REQUIRED"),
         };
@@ -146,10 +151,10 @@ async fn everybody_may_do_what_the_table_says() {
             assert_eq!((reason, reply.get("code").is_some()), (expected(&path), answer != "OK"), "{path}: {reply}");
         }
         // Links carry their own signature: `unsubscribe.rs`. So do providers and inboxes: `providers/`.
-        let is_signed = |method: &Method| {
+        let is_signed = |method: &MethodAccess| {
             ["{link}", "{provider}", "/inbox", "/sign-up/", "/images/"].iter().any(|it| method.path.contains(it))
         };
-        for Method { path, .. } in METHODS.iter().filter(|method| !is_grpc(method) && !is_signed(method)) {
+        for MethodAccess { path, .. } in METHODS.iter().filter(|method| !is_grpc(method) && !is_signed(method)) {
             let reply = visit(&caller, cluster.node(1), path).await;
             let status = expected(path).map_or(200, |refusal| if refusal == "ROLE_REQUIRED" { 403 } else { 401 });
             // Who has no key has none to put into a path.

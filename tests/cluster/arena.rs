@@ -226,7 +226,7 @@ pub(crate) fn is_whole() -> bool {
 
 /// The shard of a customer.
 pub(crate) fn shard_of(customer: &str) -> u32 {
-    Slot::of(WorkspaceId(0), &CustomerId::new(customer).unwrap()).shard(SHARDS).0
+    Slot::for_customer(WorkspaceId(0), &CustomerId::new(customer).unwrap()).initial_shard(SHARDS).0
 }
 
 /// The space that nodes want to have left, as their settings say it.

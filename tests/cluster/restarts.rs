@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use baton_local_cluster::Config;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_providers::sink::Answer;
 use baton_wire::pb::admin::v1 as admin;
 use tests::waiting::eventually;
@@ -28,7 +28,7 @@ async fn a_rolling_upgrade_fails_no_call_and_ends_with_the_newer_format() {
     let outcome = arena.phase("rolling upgrade", each_restarts).await;
     assert!(outcome.failures.is_empty(), "calls failed: {:?}", outcome.failures);
     no_message_came_twice(&arena);
-    let newest = Format::NEWEST.0;
+    let newest = DataFormat::NEWEST.0;
     eventually("every node reads the newer format", async || (format(&arena).await == newest).then_some(())).await;
     who_is_older_does_not_start(&mut arena).await;
     arena.finish().await;
@@ -88,7 +88,7 @@ async fn who_is_older_does_not_start(arena: &mut Arena) {
         (!node.is_running()).then(|| node.log_tail())
     })
     .await;
-    let reason = format!("uses data format {}, but this node supports only formats up to 1", Format::NEWEST);
+    let reason = format!("uses data format {}, but this node supports only formats up to 1", DataFormat::NEWEST);
     assert!(log.contains(&reason), "{log}");
     configure(arena, 3, |settings| settings.replace(OLDER, ""));
     let node = arena.cluster.node_mut(3);

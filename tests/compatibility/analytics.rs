@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use baton_customer::{Analytics, Side, Stopwatch, Stratum};
-use baton_model::budget::Account;
+use baton_model::budget::BudgetAccount;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::money::Money;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_ports::record_store::KeyspaceName;
 use baton_stats::{
     Amount, Attribution, Bound, Calendar, Depth, Fact, Figure, JournalEntry, Measure, Scope, Subject, Weighting,
@@ -26,7 +26,7 @@ use crate::{stored, text};
 fn trials_and_stopwatches_are_written_and_read_as_ever() {
     let mut enrolments = with_experiments();
     let segments = vec!["vip".parse().unwrap()];
-    enrolments.open_goals[0].context = Some(Packed::default());
+    enrolments.open_goals[0].context = Some(EncodedFields::default());
     let trial = enrolments.experiments.assignments[0].trial.as_mut().unwrap();
     trial.value = 2.5;
     trial.segments = segments.clone();
@@ -103,7 +103,7 @@ fn budgets_and_proposals_are_written_and_read_as_ever() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
     let empty = store.open(&KeyspaceName::new("system").unwrap()).unwrap();
-    let account = Account { journey: "cart".parse().unwrap(), period: "2024-03".to_owned() };
+    let account = BudgetAccount { journey: "cart".parse().unwrap(), period: "2024-03".to_owned() };
     let proposal = pb::Proposal { number: 7, state: "open".to_owned(), base_version: 3, ..Default::default() };
     let details = pb::ProposalDetails { reason: "It pays".to_owned(), ..Default::default() };
     let rows = [
@@ -152,7 +152,7 @@ fn drafts_are_written_and_read_as_ever() {
 
 #[test]
 fn external_lists_are_written_and_read_as_ever() {
-    use baton_model::sync::{ExternalList, Response, Sent};
+    use baton_model::sync::{ExternalList, MemberRequest, MemberResponse};
     use records::syncs::{ListRecord, list_write, lists, member_write, members};
 
     let at = "2026-03-02T09:00:00Z".parse().unwrap();
@@ -161,14 +161,20 @@ fn external_lists_are_written_and_read_as_ever() {
     let version = DefinitionsVersion(3);
     let list = ListRecord { target: target.clone(), sync, version, repeat_after_seconds: 900, behind_since: Some(at) };
     let sent = [
-        ("ada", Some(u64::MAX), Response::Accepted),
-        ("ben", None, Response::Unknown),
-        ("zoë", Some(0), Response::Refused),
+        ("ada", Some(u64::MAX), MemberResponse::Accepted),
+        ("ben", None, MemberResponse::Unknown),
+        ("zoë", Some(0), MemberResponse::Refused),
     ]
     .map(|(key, state, response)| {
         (
             key.to_owned(),
-            Sent { state, response, settles_at: at, repeat_at: state.map(|_| at), was_never_added: state == Some(0) },
+            MemberRequest {
+                state,
+                response,
+                settles_at: at,
+                repeat_at: state.map(|_| at),
+                was_never_added: state == Some(0),
+            },
         )
     });
     let mut written = vec![text(&list_write(&target, Some(&list)))];

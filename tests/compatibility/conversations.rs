@@ -2,7 +2,7 @@
 
 use baton_customer::{Customer, QueueChange, Stored};
 use baton_model::conversation::{Conversation, ConversationState, Escalation, Excerpt, MessageSummary};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_storage::records::{self, conversations};
 use jiff::Timestamp;
 
@@ -36,13 +36,13 @@ fn a_conversation_is_written_and_read_as_ever() {
     let mut state = Stored::default();
     state.sections.enrolments.conversation = Some(Box::new(conversation.clone()));
     let mut customer = Customer::restore("ada".parse().unwrap(), state);
-    let mut decision = everything(Format::CONVERSATIONS).1;
+    let mut decision = everything(DataFormat::CONVERSATIONS).1;
     decision.history.clear();
     decision.records.clear();
     decision.outbox.clear();
     decision.queue = Some(Box::new(QueueChange { before: None, after: Some(conversation.queue_entry()) }));
     let written: Vec<_> =
-        records::decision_writes(&mut customer, &decision, Format::CONVERSATIONS).iter().map(text).collect();
+        records::decision_writes(&mut customer, &decision, DataFormat::CONVERSATIONS).iter().map(text).collect();
     assert_eq!(written, golden("conversations-1.txt", &written));
 
     let directory = tempfile::tempdir().unwrap();

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use baton_customer::{Customer, Head, HistoryRow, Input, SectionSet, Stored, StoredSections};
-use baton_model::access::{Key, KeyHash, Keyring, Role};
-use baton_model::erasure::{ErasureId, Expiry, HashedAddress, Kept, OptOut, Tombstone};
-use baton_model::format::Format;
+use baton_model::access::{ApiKey, KeyHash, Keyring, Role};
+use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, Run, ShardId, Slot};
-use baton_model::suppression::{Cause, Scope};
+use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::KeyspaceName;
 use baton_shard_protocol::entry::RowWrite;
@@ -30,7 +30,8 @@ fn at(second: i64) -> Timestamp {
 
 /// A tombstone with every optional part.
 fn full_tombstone() -> Tombstone {
-    let complaint = OptOut { cause: Cause::Complaint, scope: Scope::Marketing, at: at(1) };
+    let complaint =
+        RetainedOptOut { cause: SuppressionCause::Complaint, scope: SuppressionScope::Marketing, at: at(1) };
     Tombstone {
         id: ErasureId { slot: Slot(0xabc), hash: 0x0011_2233_4455_6677_8899_aabb_ccdd_eeff },
         erased_at: at(3),
@@ -38,7 +39,7 @@ fn full_tombstone() -> Tombstone {
         reason: "ticket 7".to_owned(),
         allowed: Some((at(5), "eve".parse().unwrap())),
         suppressed_at: Some(at(4)),
-        kept: Kept {
+        kept: RetainedState {
             runs_floor: Run(300),
             denied: [("ads".parse().unwrap(), at(1))].into(),
             unsubscribed: [("offers".parse().unwrap(), at(2))].into(),
@@ -48,7 +49,7 @@ fn full_tombstone() -> Tombstone {
             HashedAddress { key: 3, national: None, is_current: false, opt_outs: Vec::new() },
         ],
         tokens: vec![4],
-        expiry: Some(Expiry { cutoff: at(2), is_first: true }),
+        expiry: Some(RetentionExpiry { cutoff: at(2), is_first: true }),
     }
 }
 
@@ -56,7 +57,7 @@ fn full_tombstone() -> Tombstone {
 fn tombstones_and_returns_are_written_and_read_as_ever() {
     let full = full_tombstone();
     let ben = CustomerId::new("ben").unwrap();
-    let kept = Kept::default();
+    let kept = RetainedState::default();
     let addresses = Vec::new();
     let tokens = Vec::new();
     let bare = Tombstone { allowed: None, suppressed_at: None, kept, addresses, tokens, expiry: None, ..full.clone() };
@@ -67,7 +68,7 @@ fn tombstones_and_returns_are_written_and_read_as_ever() {
     assert_eq!(Some(erasures::encode(&full)), row(&written[1]).value, "a backup has the value of the row");
 
     let directory = tempfile::tempdir().unwrap();
-    let customer = everything(Format::NEWEST).0;
+    let customer = everything(DataFormat::NEWEST).0;
     let read = stored(&directory, "erasures-1.txt");
     assert_eq!(records::inputs(read.as_ref(), customer.id(), u64::MAX, usize::MAX).unwrap(), [input]);
     assert_eq!(erasures::tombstone(read.as_ref(), full.id).unwrap(), Some(full));
@@ -82,7 +83,7 @@ fn a_concealed_address_is_written_and_read_as_ever() {
     assert_eq!(list::decode_changes(&sent).unwrap(), changes);
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (mut rows, _) =
-        list::apply(stored(&directories[0], "suppression-list-1.txt").as_ref(), changes, at(0), Format(8)).unwrap();
+        list::apply(stored(&directories[0], "suppression-list-1.txt").as_ref(), changes, at(0), DataFormat(8)).unwrap();
     rows.push(RowWrite { key: "changes".into(), value: Some(sent) });
     let written: Vec<_> = rows.iter().map(text).collect();
     assert_eq!(written, golden("concealed-1.txt", &written));
@@ -93,7 +94,7 @@ fn a_concealed_address_is_written_and_read_as_ever() {
 
 #[test]
 fn the_privacy_role_is_written_and_read_as_ever() {
-    let key = Key {
+    let key = ApiKey {
         name: "dpo".parse().unwrap(),
         roles: vec![Role::Privacy],
         hash: KeyHash(vec![1; 32]),
@@ -149,7 +150,7 @@ fn scrubs_and_receipts_are_written_and_read_as_ever() {
 
 #[test]
 fn the_time_of_the_last_activity_is_written_and_read_as_ever() {
-    let (known, mut decision) = everything(Format::NEWEST);
+    let (known, mut decision) = everything(DataFormat::NEWEST);
     let head = Head { silent_since: Some(at(7)), ..*known.sections().head };
     let sections = StoredSections { head, ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });

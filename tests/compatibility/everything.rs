@@ -10,23 +10,28 @@ use baton_customer::{
 };
 use baton_governance::{Cooldown, Ledger};
 use baton_model::address::AddressHash;
-use baton_model::audit::{AuditRecord, Change};
-use baton_model::decision::{Cause, Check, DecisionRecord, Enrolled, SendFate, Verdict};
+use baton_model::audit::{AuditChange, AuditRecord};
+use baton_model::decision::{
+    CheckRecord, DecisionCause, DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange,
+};
 use baton_model::event::EventKind;
-use baton_model::explain::{Explain, Operand};
-use baton_model::format::Format;
+use baton_model::explain::{RuleExplanation, RuleOperand};
+use baton_model::format::DataFormat;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{
     ClusterId, DefinitionsVersion, EnrolmentId, Epoch, NodeId, ReplicaId, Run, SendId, ShardId, Visit,
 };
 use baton_model::profile::{
-    Barred, Consent, Device, LastSeen, Pause, Profile, Stated, Subscription, Ticket, TraitTimes,
+    BlockedAddress, Consent, Device, LastSeen, Profile, SendingPause, StatedFact, Subscription, SupportTicket,
+    TraitTimes,
 };
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, Engagement, Hold, MessageStatus, Send, SendKind, SendState};
+use baton_model::send::{
+    AttemptDeferral, Category, MessageEngagement, MessageStatus, OutboundMessage, SendAttributes, SendState,
+};
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CustomerId, Owner};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_placement::balancer::{self, Balancer};
 use baton_placement::operation::{Operation, OperationId, Seat, State};
 use baton_storage::records::{
@@ -60,8 +65,8 @@ fn fields() -> Fields {
     ])
 }
 
-pub fn pause() -> Pause {
-    Pause { by: id("ops"), reason: "asked".to_owned(), since: at(1), until: Some(at(2)) }
+pub fn pause() -> SendingPause {
+    SendingPause { by: id("ops"), reason: "asked".to_owned(), since: at(1), until: Some(at(2)) }
 }
 
 fn event(number: u64, kind: EventKind) -> Arc<StoredEvent> {
@@ -75,41 +80,42 @@ fn event(number: u64, kind: EventKind) -> Arc<StoredEvent> {
         received_at: at(3),
         historical: true,
         properties: fields().into(),
-        context: Packed::from_iter([("locale".to_owned(), "cs-CZ".into())]),
+        context: EncodedFields::from_iter([("locale".to_owned(), "cs-CZ".into())]),
     })
 }
 
-fn profile(format: Format) -> Profile {
+fn profile(format: DataFormat) -> Profile {
     let stated = at(4);
     let known = Profile {
         traits: fields(),
         devices: SmallMap::from_iter([("token".to_owned(), Device { kind: "ios".to_owned(), seen_at: at(5) })]),
         last_seen: LastSeen { timezone: Some("Europe/Prague".into()), locale: Some("cs".into()) },
         consents: SmallMap::from_iter([
-            (id("ads"), Stated::new(Consent::Denied, stated, "form")),
-            (id("news"), Stated::new(Consent::Granted, stated, String::new())),
+            (id("ads"), StatedFact::new(Consent::Denied, stated, "form")),
+            (id("news"), StatedFact::new(Consent::Granted, stated, String::new())),
         ]),
         subscriptions: SmallMap::from_iter([
-            (id("drops"), Stated::new(Subscription::Subscribed, stated, "form")),
-            (id("sales"), Stated::new(Subscription::Unsubscribed, stated, "link")),
+            (id("drops"), StatedFact::new(Subscription::Subscribed, stated, "form")),
+            (id("sales"), StatedFact::new(Subscription::Unsubscribed, stated, "link")),
         ]),
-        tickets: SmallMap::from_iter([(id("T-1"), Ticket { severity: "high".to_owned(), opened_at: at(6) })]),
-        suppressed: SmallMap::from_iter([(id("email"), Stated::new("bounce".to_owned(), stated, "provider"))]),
+        tickets: SmallMap::from_iter([(id("T-1"), SupportTicket { severity: "high".to_owned(), opened_at: at(6) })]),
+        suppressed: SmallMap::from_iter([(id("email"), StatedFact::new("bounce".to_owned(), stated, "provider"))]),
         pause: Some(pause()),
         zone_changed_at: Some(at(7)),
         ..Profile::default()
     };
-    if format < Format::STATED_TIMES {
+    if format < DataFormat::STATED_TIMES {
         return known;
     }
-    let times = |name: &str, at: Timestamp| Packed::from_iter([(name.to_owned(), Value::Int(at.as_millisecond()))]);
+    let times =
+        |name: &str, at: Timestamp| EncodedFields::from_iter([(name.to_owned(), Value::Int(at.as_millisecond()))]);
     Profile {
         trait_times: TraitTimes { most: Some(at(65)), others: times("removed", at(66)).into() },
         closed_tickets: times("T-0", at(67)).into(),
-        barred: vec![Barred {
+        barred: vec![BlockedAddress {
             channel: id("sms"),
             address: AddressHash(300),
-            stated: Stated::new("bounced".to_owned(), at(68), "report"),
+            stated: StatedFact::new("bounced".to_owned(), at(68), "report"),
         }],
         ..known
     }
@@ -179,9 +185,9 @@ fn enrolments() -> Enrolments {
     }
 }
 
-fn ledger(format: Format) -> Ledger {
+fn ledger(format: DataFormat) -> Ledger {
     let epoch = Epoch(70_000);
-    let hold = Some(Hold { reason: reason(), wake: Some(at(23)) });
+    let hold = Some(AttemptDeferral { reason: reason(), wake: Some(at(23)) });
     let states = [
         SendState::Deferred { wake: Some(at(22)), reason: reason() },
         SendState::Released { at: at(24), epoch },
@@ -197,38 +203,39 @@ fn ledger(format: Format) -> Ledger {
         SendState::RenderError { at: at(34), reason: reason() },
     ];
     let categories = [Category::Marketing, Category::Service, Category::Transactional];
-    let sends = (1..).zip(states).zip(categories.into_iter().cycle()).map(|((number, state), category)| Send {
-        id: SendId(number),
-        enrolment: ENROLMENT,
-        visit: Visit(1),
-        kind: Arc::new(SendKind {
-            journey: id("cart"),
-            version: VERSION,
-            step: id("mail"),
-            channel: id("email"),
-            template: id("reminder"),
-            category,
-            priority: 80,
-            topic: Some(id("drops")),
-            purpose: Some(id("news")),
-            role: Some("urgent".to_owned()),
-        }),
-        decided_at: at(35),
-        defer_base: at(36),
-        state,
-        engagement: Engagement {
-            undelivered: None,
-            unsubscribed: None,
-            delivered: Some(at(37)),
-            opened: Some(at(38)),
-            clicked: Some(at(39)),
-            replied: Some(at(40)),
-            bounced: Some(at(41)),
-            complained: Some(at(42)),
-        }
-        .into(),
-        went_to: (format >= Format::SEND_ADDRESSES).then_some(AddressHash(0x0123_4567)),
-    });
+    let sends =
+        (1..).zip(states).zip(categories.into_iter().cycle()).map(|((number, state), category)| OutboundMessage {
+            id: SendId(number),
+            enrolment: ENROLMENT,
+            visit: Visit(1),
+            kind: Arc::new(SendAttributes {
+                journey: id("cart"),
+                version: VERSION,
+                step: id("mail"),
+                channel: id("email"),
+                template: id("reminder"),
+                category,
+                priority: 80,
+                topic: Some(id("drops")),
+                purpose: Some(id("news")),
+                role: Some("urgent".to_owned()),
+            }),
+            decided_at: at(35),
+            defer_base: at(36),
+            state,
+            engagement: MessageEngagement {
+                undelivered: None,
+                unsubscribed: None,
+                delivered: Some(at(37)),
+                opened: Some(at(38)),
+                clicked: Some(at(39)),
+                replied: Some(at(40)),
+                bounced: Some(at(41)),
+                complained: Some(at(42)),
+            }
+            .into(),
+            went_to: (format >= DataFormat::SEND_ADDRESSES).then_some(AddressHash(0x0123_4567)),
+        });
     let cooldowns =
         [(id("ticket"), Cooldown::Holding { next_flip: Some(at(43)) }), (id("vip"), Cooldown::Since(at(44)))];
     Ledger::restore(sends.collect(), cooldowns)
@@ -305,61 +312,69 @@ fn inputs() -> Vec<HistoryRow> {
     (1..).zip(inputs).map(row).collect()
 }
 
-fn verdicts() -> Vec<Verdict> {
-    let enrolled = || Enrolled { enrolment: ENROLMENT, journey: id("cart"), version: DefinitionsVersion(2) };
+fn verdicts() -> Vec<DecisionOutcome> {
+    let enrolled = || EnrolmentRef { enrolment: ENROLMENT, journey: id("cart"), version: DefinitionsVersion(2) };
     let step = || id("mail");
     let why = reason;
     let mut verdicts = vec![
-        Verdict::Entered(enrolled()),
-        Verdict::EntryRefused { journey: id("cart"), reason: why() },
-        Verdict::StepLeft { enrolled: enrolled(), step: step(), visit: Visit(1), to: None, by: "else".to_owned() },
-        Verdict::Followed { enrolled: enrolled(), from: VERSION, step: step(), to: step() },
-        Verdict::Exited { enrolled: enrolled(), step: Some(step()), reason: "done".to_owned(), goal: true },
-        Verdict::GoalReached { enrolled: enrolled(), value: Some(Value::Double(9.5)) },
-        Verdict::NoSend { enrolled: enrolled(), step: step(), reason: why() },
-        Verdict::Segment { segment: id("vip"), entered: true },
-        Verdict::Paused { held: true, reason: "asked".to_owned() },
-        Verdict::BoundReached { reason: why() },
+        DecisionOutcome::Entered(enrolled()),
+        DecisionOutcome::EntryRefused { journey: id("cart"), reason: why() },
+        DecisionOutcome::StepLeft {
+            enrolled: enrolled(),
+            step: step(),
+            visit: Visit(1),
+            to: None,
+            by: "else".to_owned(),
+        },
+        DecisionOutcome::Followed { enrolled: enrolled(), from: VERSION, step: step(), to: step() },
+        DecisionOutcome::Exited { enrolled: enrolled(), step: Some(step()), reason: "done".to_owned(), goal: true },
+        DecisionOutcome::GoalReached { enrolled: enrolled(), value: Some(Value::Double(9.5)) },
+        DecisionOutcome::NoSend { enrolled: enrolled(), step: step(), reason: why() },
+        DecisionOutcome::Segment { segment: id("vip"), entered: true },
+        DecisionOutcome::Paused { held: true, reason: "asked".to_owned() },
+        DecisionOutcome::BoundReached { reason: why() },
     ];
     let fates = [
-        SendFate::Released,
-        SendFate::Deferred(why()),
-        SendFate::Dropped(why()),
-        SendFate::Cancelled(why()),
-        SendFate::Expired,
-        SendFate::Permitted,
-        SendFate::Held(why()),
-        SendFate::Accepted,
-        SendFate::AcceptedAfterExit,
-        SendFate::Failed(why()),
-        SendFate::Unknown,
-        SendFate::Dead(why()),
-        SendFate::GuardFalse,
-        SendFate::RenderError(why()),
+        SendStatusChange::Released,
+        SendStatusChange::Deferred(why()),
+        SendStatusChange::Dropped(why()),
+        SendStatusChange::Cancelled(why()),
+        SendStatusChange::Expired,
+        SendStatusChange::Permitted,
+        SendStatusChange::Held(why()),
+        SendStatusChange::Accepted,
+        SendStatusChange::AcceptedAfterExit,
+        SendStatusChange::Failed(why()),
+        SendStatusChange::Unknown,
+        SendStatusChange::Dead(why()),
+        SendStatusChange::GuardFalse,
+        SendStatusChange::RenderError(why()),
     ];
-    let send = |fate| Verdict::Send { send: RELEASED, enrolled: enrolled(), step: step(), channel: id("push"), fate };
+    let send =
+        |fate| DecisionOutcome::Send { send: RELEASED, enrolled: enrolled(), step: step(), channel: id("push"), fate };
     verdicts.extend(fates.map(send));
     verdicts
 }
 
 fn decision_records() -> Vec<DecisionRecord> {
     let causes = [
-        Cause::Event(id("m-1")),
-        Cause::Timer(at(48)),
-        Cause::Outcome(RELEASED),
-        Cause::Permit(RELEASED),
-        Cause::Operator("ops".to_owned()),
-        Cause::Publish(VERSION),
+        DecisionCause::Event(id("m-1")),
+        DecisionCause::Timer(at(48)),
+        DecisionCause::Outcome(RELEASED),
+        DecisionCause::Permit(RELEASED),
+        DecisionCause::Operator("ops".to_owned()),
+        DecisionCause::Publish(VERSION),
     ];
-    let explain = Explain {
+    let explain = RuleExplanation {
         rule: "all".to_owned(),
         value: true,
-        operands: vec![Operand::new("plan", "pro")],
+        operands: vec![RuleOperand::new("plan", "pro")],
         events: vec![id("m-1")],
         next_flip: Some(at(49)),
-        parts: vec![Explain::leaf("did: Order Completed", false)],
+        parts: vec![RuleExplanation::leaf("did: Order Completed", false)],
     };
-    let check = Check { name: "consent".to_owned(), passed: true, detail: "news".to_owned(), explain: Some(explain) };
+    let check =
+        CheckRecord { name: "consent".to_owned(), passed: true, detail: "news".to_owned(), explain: Some(explain) };
     let record = |((number, verdict), cause)| DecisionRecord {
         number,
         at: at(50),
@@ -375,7 +390,7 @@ fn decision_records() -> Vec<DecisionRecord> {
 }
 
 /// The customer, and a decision that writes everything. What that format has no place for is not there.
-pub fn everything(format: Format) -> (Customer, Decision) {
+pub fn everything(format: DataFormat) -> (Customer, Decision) {
     let history = inputs();
     let head = Head {
         at: at(52),
@@ -537,7 +552,7 @@ pub fn administered() -> (Balancer, AuditRecord) {
         moves_per_node: 1,
         snapshot_mib_per_second: Some(10),
     };
-    let change = Change { what: "node 1".to_owned(), before: "serves".to_owned(), after: String::new() };
+    let change = AuditChange { what: "node 1".to_owned(), before: "serves".to_owned(), after: String::new() };
     let entry = AuditRecord {
         number: 300,
         at: at(62),

@@ -3,9 +3,9 @@
 use baton_customer::{FeedBaseline, FeedItem};
 use baton_model::erasure::ErasureId;
 use baton_model::feed::{FeedCursor, FeedOrigin, FeedPosition, PartitionCursor};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, Seq, Slot};
-use baton_model::sync::{Brake, Eligibility, ExternalList, KeyHolder};
+use baton_model::sync::{ExternalList, KeyHolder, SyncBrake, SyncEligibility};
 use baton_storage::records::feed::consumers::{self, ConsumerRecord, ConsumerSettings};
 use baton_storage::records::feed::customers::{self, CustomerEntry, FeedSubject};
 use baton_storage::records::syncs::{self, ListControl, holders};
@@ -19,7 +19,7 @@ const POSITION: FeedPosition = FeedPosition { epoch: Epoch(1), seq: Seq(2), inde
 
 #[test]
 fn feed_rows_are_written_and_read_as_ever() {
-    let (customer, decision) = everything(Format::FEED);
+    let (customer, decision) = everything(DataFormat::FEED);
     let at = Timestamp::from_second(3).unwrap();
     let changes = customer.feed_items(&FeedBaseline::default(), &decision).unwrap();
     let entries = [changes, vec![FeedItem::Merged(4), FeedItem::MergedInto], vec![FeedItem::Erased]]
@@ -32,12 +32,12 @@ fn feed_rows_are_written_and_read_as_ever() {
     };
     let consumer = ConsumerRecord { settings, cursor: "cursor".to_owned(), expires_at: Some(at) };
     let target = ExternalList { provider: "meta".to_owned(), list: "1".to_owned(), key: "email".to_owned() };
-    let control = ListControl { brake: Brake::accepting(6), generation: 7, incarnation: 8, has_holders: true };
+    let control = ListControl { brake: SyncBrake::accepting(6), generation: 7, incarnation: 8, has_holders: true };
     let id = ErasureId { slot: Slot(9), hash: 10 };
     let mut holder = KeyHolder {
         customer: Some(customer.id().clone()),
         since: at,
-        eligibility: Eligibility::Member,
+        eligibility: SyncEligibility::Member,
         keys: vec!["old".to_owned()],
         digest: 11,
         former_keys: Vec::new(),

@@ -3,7 +3,7 @@
 use baton_customer::{
     Assignment, Customer, Enrolments, Experiments, SectionSet, Side, Stored, StoredSections, Trial, Watch,
 };
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::MessageStatus;
 use baton_ports::record_store::Records;
@@ -86,8 +86,8 @@ fn figures_are_written_and_read_as_ever() {
 }
 
 /// Checks the rows of a customer who has nothing but these enrolments against a golden file, and reads them back.
-pub(crate) fn check_enrolments(enrolments: &Enrolments, format: Format, name: &str) {
-    let (known, mut decision) = everything(Format::NEWEST);
+pub(crate) fn check_enrolments(enrolments: &Enrolments, format: DataFormat, name: &str) {
+    let (known, mut decision) = everything(DataFormat::NEWEST);
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     decision.sections = SectionSet::ENROLMENTS;
@@ -106,7 +106,7 @@ pub(crate) fn with_experiments() -> Enrolments {
     let version = DefinitionsVersion(300);
     let at = jiff::Timestamp::UNIX_EPOCH;
     let trial = |converted, watch| Trial { converted, ..Trial::new(version, watch) };
-    let context = Some(baton_model::value::Packed::default());
+    let context = Some(baton_model::value::EncodedFields::default());
     let watched = Watch::Goal { until: Some(at), key: "cart-1".parse().ok(), context };
     let trials = [("a", trial(false, watched)), ("b", trial(true, Watch::Closed)), ("c", trial(false, Watch::Closed))];
     let side = |(journey, trial): (&str, _)| {
@@ -116,25 +116,25 @@ pub(crate) fn with_experiments() -> Enrolments {
     let trial = Some(trial(false, Watch::Enrolment));
     let assignments = vec![Assignment { enrolment: EnrolmentId(7), journey, variant: variant(), at, trial }];
     let experiments = Experiments { holdouts: trials.map(side).into(), assignments, ..Experiments::default() };
-    Enrolments { experiments, ..everything(Format::NEWEST).0.sections().enrolments.clone() }
+    Enrolments { experiments, ..everything(DataFormat::NEWEST).0.sections().enrolments.clone() }
 }
 
 #[test]
 fn experiments_are_written_and_read_as_ever() {
-    check_enrolments(&with_experiments(), Format::FIGURES, "experiments-1.txt");
+    check_enrolments(&with_experiments(), DataFormat::STATISTICS, "experiments-1.txt");
 }
 
 #[test]
 fn unknown_messages_are_written_and_read_as_ever() {
-    let (known, mut decision) = everything(Format::FIGURES);
+    let (known, mut decision) = everything(DataFormat::STATISTICS);
     let at = jiff::Timestamp::UNIX_EPOCH;
     let ledger = known.sections().ledger.clone().with_unknown([(SendId(1), at)].into());
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     decision.sections = SectionSet::LEDGER;
-    let known_rows = rows(Format::FIGURES);
+    let known_rows = rows(DataFormat::STATISTICS);
     let folder = tempfile::tempdir().unwrap();
-    let mut written = decision_writes(&customer, &decision, Format::UNKNOWN_COUNTED);
+    let mut written = decision_writes(&customer, &decision, DataFormat::UNKNOWN_COUNTED);
     written.retain(|row| !known_rows.contains(row));
     let mut entry = JournalEntry::default();
     entry.add(Fact {

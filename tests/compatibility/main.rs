@@ -28,10 +28,10 @@ use baton_customer::{
     TimerKey,
 };
 use baton_governance::Resend;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
-use baton_model::kill_switch::{KillSwitch, KillSwitches, Lifted, Scope};
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope, KillSwitches, LiftedSwitch};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, Owner};
@@ -45,15 +45,15 @@ use everything::{everything, published_document};
 use golden::golden;
 
 /// The last format in which each section has its own row, so that a golden file can show one section alone.
-const FORMAT_8: Format = Format(8);
+const FORMAT_8: DataFormat = DataFormat(8);
 
 /// The rows of a customer's first decision.
-fn decision_writes(customer: &Customer, decision: &Decision, format: Format) -> Vec<RowWrite> {
+fn decision_writes(customer: &Customer, decision: &Decision, format: DataFormat) -> Vec<RowWrite> {
     records::decision_writes(&mut customer.clone(), decision, format)
 }
 
 /// The rows of everything a customer can have, and of a document, for nodes that read that format.
-fn rows(format: Format) -> Vec<RowWrite> {
+fn rows(format: DataFormat) -> Vec<RowWrite> {
     let (customer, decision) = everything(format);
     let mut rows = decision_writes(&customer, &decision, format);
     rows.push(records::document_write(&published_document()));
@@ -100,11 +100,11 @@ fn stored(folder: &tempfile::TempDir, name: &str) -> std::sync::Arc<dyn Keyspace
 #[test]
 fn rows_are_written_as_ever() {
     for (name, rows) in [
-        ("records-1.txt", rows(Format::COMPRESSED_SNAPSHOTS)),
-        ("records-2.txt", rows(Format::PACKED_SENDS)),
-        ("records-3.txt", rows(Format::FIGURES)),
+        ("records-1.txt", rows(DataFormat::COMPRESSED_SNAPSHOTS)),
+        ("records-2.txt", rows(DataFormat::ENCODED_SENDS)),
+        ("records-3.txt", rows(DataFormat::STATISTICS)),
         ("records-4.txt", rows(FORMAT_8)),
-        ("records-5.txt", rows(Format::BASE_ROWS)),
+        ("records-5.txt", rows(DataFormat::BASE_ROWS)),
         ("cluster-1.txt", cluster_rows()),
     ] {
         let written: Vec<String> = rows.iter().map(text).collect();
@@ -118,7 +118,7 @@ fn rows_are_written_as_ever() {
 
 /// The rows of something that joined the formats later.
 fn added(add: impl FnOnce(&mut Decision)) -> Vec<String> {
-    let (customer, mut decision) = everything(Format::NEWEST);
+    let (customer, mut decision) = everything(DataFormat::NEWEST);
     add(&mut decision);
     let known = rows(FORMAT_8);
     let rows = decision_writes(&customer, &decision, FORMAT_8).into_iter().filter(|row| !known.contains(row));
@@ -135,9 +135,9 @@ fn a_message_id_that_outlives_its_event_is_written_as_ever() {
 
 #[test]
 fn unsigned_values_are_written_and_read_as_ever() {
-    use baton_model::profile::{Profile, Unsigned};
-    let (known, mut decision) = everything(Format::NEWEST);
-    let unsigned = Unsigned { traits: ["plan".to_owned()].into(), locale: true };
+    use baton_model::profile::{Profile, UnsignedValues};
+    let (known, mut decision) = everything(DataFormat::NEWEST);
+    let unsigned = UnsignedValues { traits: ["plan".to_owned()].into(), locale: true };
     let restated_addresses = [("email".to_owned(), Timestamp::UNIX_EPOCH)].into_iter().collect();
     let profile = Profile { unsigned, restated_addresses, ..known.sections().profile.clone() };
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
@@ -149,8 +149,8 @@ fn unsigned_values_are_written_and_read_as_ever() {
         let rows = decision_writes(&customer, &decision, format);
         rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
     };
-    assert_eq!(written(Format::FIGURES), [""; 0], "nodes of format 7 get the layout that they read");
-    let written = written(Format::UNSIGNED_VALUES);
+    assert_eq!(written(DataFormat::STATISTICS), [""; 0], "nodes of format 7 get the layout that they read");
+    let written = written(DataFormat::UNSIGNED_VALUES);
     assert_eq!(written, golden("profile-3.txt", &written));
     let folder = tempfile::tempdir().unwrap();
     let loaded = records::load_customer(stored(&folder, "profile-3.txt").as_ref(), known.id()).unwrap().unwrap();
@@ -159,37 +159,37 @@ fn unsigned_values_are_written_and_read_as_ever() {
 
 #[test]
 fn authorities_and_former_addresses_are_written_and_read_as_ever() {
-    use baton_model::permission::{Authority, Preference};
-    use baton_model::profile::{Consent, FormerAddress, Guest, Stated};
+    use baton_model::permission::{Preference, StatementBasis};
+    use baton_model::profile::{Consent, FormerAddress, Guest, StatedFact};
 
-    let (known, mut decision) = everything(Format::NEWEST);
+    let (known, mut decision) = everything(DataFormat::NEWEST);
     let mut profile = known.sections().profile.clone();
     let at = Timestamp::UNIX_EPOCH;
     profile.guest =
         Some(Box::new(Guest { visitor: "anonymous:v7".parse().unwrap(), traits: profile.traits.clone(), until: at }));
-    profile.remember(FormerAddress {
+    profile.add_former_address(FormerAddress {
         kind: ChannelKind::Sms,
         address: "0301".to_owned(),
         country: "DE".to_owned(),
         until: at,
     });
     for (purpose, authority) in [
-        ("a", Authority::Dated),
-        ("b", Authority::Step(EnrolmentId(7))),
-        ("c", Authority::Undated),
-        ("d", Authority::Visitor),
+        ("a", StatementBasis::Dated),
+        ("b", StatementBasis::Step(EnrolmentId(7))),
+        ("c", StatementBasis::Undated),
+        ("d", StatementBasis::Visitor),
     ] {
-        profile.record(Stated {
+        profile.record(StatedFact {
             authority,
-            ..Stated::new(Preference::Consent(purpose.parse().unwrap(), Consent::Granted), at, "")
+            ..StatedFact::new(Preference::Consent(purpose.parse().unwrap(), Consent::Granted), at, "")
         });
     }
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     decision.sections = SectionSet::PROFILE;
     decision.history.clear();
-    let known_rows = rows(Format::BASE_ROWS);
-    let written = decision_writes(&customer, &decision, Format::PERSONAL_OPT_OUTS);
+    let known_rows = rows(DataFormat::BASE_ROWS);
+    let written = decision_writes(&customer, &decision, DataFormat::PERSONAL_OPT_OUTS);
     let written: Vec<_> = written.iter().filter(|row| !known_rows.contains(row)).map(text).collect();
     assert_eq!(written, golden("profile-4.txt", &written));
     let directory = tempfile::tempdir().unwrap();
@@ -198,7 +198,7 @@ fn authorities_and_former_addresses_are_written_and_read_as_ever() {
 
 #[test]
 fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
-    let (known, mut decision) = everything(Format::NEWEST);
+    let (known, mut decision) = everything(DataFormat::NEWEST);
     let served = [("cart".parse().unwrap(), jiff::civil::date(2024, 1, 8).at(9, 0, 0, 123_000_000))];
     let enrolments = Enrolments { served: served.into(), is_behind: true, ..known.sections().enrolments.clone() };
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
@@ -210,8 +210,8 @@ fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
         let rows = decision_writes(&customer, &decision, format);
         rows.iter().filter(|row| !known_rows.contains(row)).map(text).collect()
     };
-    assert_eq!(written(Format::PACKED_SENDS), [""; 0], "who reads no more than that is told as ever");
-    let written = written(Format::SERVED_SCHEDULES);
+    assert_eq!(written(DataFormat::ENCODED_SENDS), [""; 0], "who reads no more than that is told as ever");
+    let written = written(DataFormat::SERVED_SCHEDULES);
     assert_eq!(written, golden("schedules-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, "schedules-1.txt");
@@ -221,7 +221,7 @@ fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
 
 #[test]
 fn an_attempt_for_which_nobody_was_asked_is_written_and_read_as_ever() {
-    let customer = everything(Format::NEWEST).0;
+    let customer = everything(DataFormat::NEWEST).0;
     let written = added(|decision| decision.history = vec![not_asked()]);
     assert_eq!(written, golden("not-asked-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
@@ -231,7 +231,7 @@ fn an_attempt_for_which_nobody_was_asked_is_written_and_read_as_ever() {
 
 #[test]
 fn an_outcome_that_only_its_message_took_is_written_and_read_as_ever() {
-    let customer = everything(Format::NEWEST).0;
+    let customer = everything(DataFormat::NEWEST).0;
     let input = Input::OutcomeNoted { send: everything::RELEASED, outcome: AttemptOutcome::Accepted };
     let row = HistoryRow { input, ..not_asked() };
     let written = added(|decision| decision.history = vec![row.clone()]);
@@ -243,7 +243,7 @@ fn an_outcome_that_only_its_message_took_is_written_and_read_as_ever() {
 
 #[test]
 fn who_was_asked_and_what_they_said_is_written_and_read_as_ever() {
-    let customer = everything(Format::NEWEST).0;
+    let customer = everything(DataFormat::NEWEST).0;
     let asked = Asked { provider: "relay".to_owned(), answer: "250 2.0.0 queued as 4F1".to_owned(), extra_parts: 0 };
     let input = |outcome, only_noted| {
         let asked = asked.clone();
@@ -266,7 +266,7 @@ fn who_was_asked_and_what_they_said_is_written_and_read_as_ever() {
 
 #[test]
 fn what_support_does_is_written_and_read_as_ever() {
-    let (known, mut decision) = everything(Format::NEWEST);
+    let (known, mut decision) = everything(DataFormat::NEWEST);
     let sections = known.sections();
     let carried = sections.enrolments.live.values().next().unwrap().carried();
     let send = SendId(4);
@@ -304,25 +304,25 @@ fn what_support_does_is_written_and_read_as_ever() {
 
 #[test]
 fn rows_are_read_whenever_they_were_written() {
-    rows_are_read("records-1.txt", Format::OLDEST);
-    rows_are_read("records-2.txt", Format::PACKED_SENDS);
-    rows_are_read("records-3.txt", Format::FIGURES);
-    rows_are_read("records-4.txt", Format::NEWEST);
+    rows_are_read("records-1.txt", DataFormat::OLDEST);
+    rows_are_read("records-2.txt", DataFormat::ENCODED_SENDS);
+    rows_are_read("records-3.txt", DataFormat::STATISTICS);
+    rows_are_read("records-4.txt", DataFormat::NEWEST);
 }
 
 #[test]
 fn a_base_and_its_delta_are_read_as_ever() {
-    rows_are_read("records-5.txt", Format::BASE_ROWS);
+    rows_are_read("records-5.txt", DataFormat::BASE_ROWS);
 
-    let (mut known, mut decision) = everything(Format::BASE_ROWS);
-    let mut rows = records::decision_writes(&mut known, &decision, Format::BASE_ROWS);
+    let (mut known, mut decision) = everything(DataFormat::BASE_ROWS);
+    let mut rows = records::decision_writes(&mut known, &decision, DataFormat::BASE_ROWS);
     let mut profile = known.sections().profile.clone();
     profile.unsigned.locale = true;
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
     let mut changed = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     changed.state_rows = known.state_rows.clone();
     decision.sections = SectionSet::PROFILE;
-    rows.extend(records::decision_writes(&mut changed, &decision, Format::BASE_ROWS));
+    rows.extend(records::decision_writes(&mut changed, &decision, DataFormat::BASE_ROWS));
     let of_part =
         |part| text(rows.iter().find(|row| records::customer_row(&row.key).is_some_and(|it| it.1 == part)).unwrap());
     // Another release of the compressor may choose other bytes, so these are only read.
@@ -332,7 +332,7 @@ fn a_base_and_its_delta_are_read_as_ever() {
 }
 
 #[track_caller]
-fn rows_are_read(name: &str, format: Format) {
+fn rows_are_read(name: &str, format: DataFormat) {
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, name);
     let (customer, decision) = everything(format);
@@ -435,11 +435,11 @@ fn kill_switches_are_written_and_read_as_ever() {
     let hold = |scope| KillSwitch { scope, hold: everything::pause() };
     let switches = KillSwitches {
         on: vec![
-            hold(Scope::Everything),
-            hold(Scope::Journey("cart".parse().unwrap())),
-            hold(Scope::Channel("email".parse().unwrap())),
+            hold(KillSwitchScope::Everything),
+            hold(KillSwitchScope::Journey("cart".parse().unwrap())),
+            hold(KillSwitchScope::Channel("email".parse().unwrap())),
         ],
-        lifted: vec![Lifted { at: Timestamp::UNIX_EPOCH, until: Timestamp::UNIX_EPOCH }],
+        lifted: vec![LiftedSwitch { at: Timestamp::UNIX_EPOCH, until: Timestamp::UNIX_EPOCH }],
     };
     let written = [text(&records::kill_switches_write(&switches))];
     assert_eq!(written.as_slice(), golden("kill-switches-1.txt", &written));
@@ -460,9 +460,9 @@ fn the_join_token_is_written_and_read_as_ever() {
 
 #[test]
 fn keys_are_written_and_read_as_ever() {
-    use baton_model::access::{Browser, Key, KeyHash, Keyring, Role, SigningSecret};
+    use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, Role, SigningSecret};
     let at = |second| Timestamp::from_second(second).unwrap();
-    let key = Key {
+    let key = ApiKey {
         name: "shop".parse().unwrap(),
         roles: vec![Role::Ingest, Role::Read, Role::Author, Role::Approver, Role::Operator, Role::Admin],
         hash: KeyHash(vec![1; 32]),
@@ -473,17 +473,17 @@ fn keys_are_written_and_read_as_ever() {
         last_used: Some(at(30)),
         browser: None,
     };
-    let browser = Browser {
+    let browser = BrowserKeySettings {
         origins: vec!["https://*.shop.example".parse().unwrap()],
         signing: SigningSecret("new".to_owned()),
         previous_signing: Some(SigningSecret("old".to_owned())),
     };
     let mut keyring = Keyring::default();
     keyring
-        .create(Key { name: "site".parse().unwrap(), roles: Vec::new(), browser: Some(browser), ..key.clone() })
+        .create(ApiKey { name: "site".parse().unwrap(), roles: Vec::new(), browser: Some(browser), ..key.clone() })
         .unwrap();
     keyring.create(key).unwrap();
-    keyring.close();
+    keyring.secure();
     let written = [text(&records::keyring_write(&keyring))];
     assert_eq!(written.as_slice(), golden("keyring-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
@@ -497,7 +497,7 @@ fn log_entries_are_written_and_read_as_ever() {
         seq: baton_model::ids::Seq(1),
         definitions_version: DefinitionsVersion(2),
         at: Timestamp::from_millisecond(-1).unwrap(),
-        writes: rows(Format::OLDEST),
+        writes: rows(DataFormat::OLDEST),
     });
     let bytes = entry::encode(&batch);
     let line = text(&RowWrite { key: bytes::Bytes::new(), value: Some(bytes) });

@@ -6,7 +6,7 @@ use baton_customer::{
     Claim, Customer, Decision, HistoryRow, Identity, Input, MergeCause, MergeStep, Piece, Refused, Request, Seal,
     SectionSet, Stored, StoredSections, Task,
 };
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::reason::ReasonCode;
@@ -22,7 +22,7 @@ use crate::{
 
 #[test]
 fn aliases_steps_and_requests_are_written_and_read_as_ever() {
-    let (full, base) = everything(Format::NEWEST);
+    let (full, base) = everything(DataFormat::NEWEST);
     let id = full.id().clone();
     let other = CustomerId::new("ben").unwrap();
     let at = Timestamp::from_second(9).unwrap();

@@ -3,9 +3,9 @@
 use baton_customer::{Customer, SectionSet, Stored, StoredSections};
 use baton_governance::Ledger;
 use baton_model::event_names::EventNames;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use baton_storage::records::{self, event_names};
 use jiff::Timestamp;
 
@@ -18,7 +18,7 @@ use crate::{
 #[test]
 fn inbox_places_and_names_are_written_and_read_as_ever() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
-    let (known, mut decision) = everything(Format::NEWEST);
+    let (known, mut decision) = everything(DataFormat::NEWEST);
     let mut ledger = Ledger::default();
     ledger.reserve_inbox_place(SendId(2), at, None);
     ledger.reserve_inbox_place(SendId(1), at, Some(at));
@@ -26,7 +26,7 @@ fn inbox_places_and_names_are_written_and_read_as_ever() {
     let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
     decision.sections = SectionSet::LEDGER;
     let mut names = EventNames::default();
-    let fields = Packed::from_iter([("total".to_owned(), Value::Int(1))]);
+    let fields = EncodedFields::from_iter([("total".to_owned(), Value::Int(1))]);
     names.count("Paid", &fields, &fields, at);
 
     let known_rows = rows(FORMAT_8);

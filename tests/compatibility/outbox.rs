@@ -1,9 +1,9 @@
 //! Rows of the outbox that name their queue, beside those that do not.
 
 use baton_customer::OutboxChange;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::queue::{QueueId, Queues};
+use baton_model::queue::{QueueId, QueueSet};
 use baton_model::send::Category;
 use baton_storage::records;
 
@@ -12,7 +12,7 @@ use crate::golden::golden;
 use crate::{decision_writes, stored, text};
 
 /// The rows of the outbox for those sends. Their categories take turns, beginning with marketing.
-fn released(sends: &[u128], format: Format) -> Vec<String> {
+fn released(sends: &[u128], format: DataFormat) -> Vec<String> {
     let (customer, mut decision) = everything(format);
     decision.outbox = Vec::new();
     decision.with_attachments = vec![SendId(1)];
@@ -23,12 +23,12 @@ fn released(sends: &[u128], format: Format) -> Vec<String> {
 
 #[test]
 fn the_queues_of_sends_are_written_and_read_as_ever() {
-    let written = [released(&[1, 2, 3, 4], Format::OUTBOX_QUEUES), released(&[5, 6], Format(6))].concat();
+    let written = [released(&[1, 2, 3, 4], DataFormat::OUTBOX_QUEUES), released(&[5, 6], DataFormat(6))].concat();
     assert_eq!(written, golden("outbox-2.txt", &written));
 
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, "outbox-2.txt");
-    let read = |wanted: Queues, limit| -> Vec<(QueueId, Vec<u128>)> {
+    let read = |wanted: QueueSet, limit| -> Vec<(QueueId, Vec<u128>)> {
         let queued = records::queued(keyspace.as_ref(), &wanted, limit).unwrap();
         queued.into_iter().map(|(queue, sends)| (queue, sends.iter().map(|(send, _)| send.0).collect())).collect()
     };
@@ -36,20 +36,20 @@ fn the_queues_of_sends_are_written_and_read_as_ever() {
         .map(|category| QueueId::Named(category, "email".parse().unwrap()));
     let all =
         [(QueueId::Unnamed, vec![5, 6]), (marketing.clone(), vec![1, 4]), (service, vec![2]), (transactional, vec![3])];
-    assert_eq!(read(Queues::All, usize::MAX), all);
-    let some = Queues::Only([QueueId::Unnamed, marketing.clone()].into());
+    assert_eq!(read(QueueSet::All, usize::MAX), all);
+    let some = QueueSet::Only([QueueId::Unnamed, marketing.clone()].into());
     assert_eq!(read(some, 1), [(QueueId::Unnamed, vec![5]), (marketing, vec![1])]);
 
-    let (customer, _) = everything(Format::NEWEST);
+    let (customer, _) = everything(DataFormat::NEWEST);
     let whose: Vec<_> = (1..=6).map(|send| (SendId(send), customer.id().clone())).collect();
     assert_eq!(records::outbox(keyspace.as_ref(), usize::MAX).unwrap(), whose);
 }
 
 #[test]
 fn the_queue_of_attachments_is_written_and_read_as_ever() {
-    let written = released(&[1], Format::ATTACHMENT_QUEUES);
+    let written = released(&[1], DataFormat::ATTACHMENT_QUEUES);
     assert_eq!(written, golden("outbox-3.txt", &written));
     let directory = tempfile::tempdir().unwrap();
-    let queued = records::queued(stored(&directory, "outbox-3.txt").as_ref(), &Queues::All, 1).unwrap();
+    let queued = records::queued(stored(&directory, "outbox-3.txt").as_ref(), &QueueSet::All, 1).unwrap();
     assert!(queued.contains_key(&QueueId::Attachments(Category::Marketing, "email".parse().unwrap())));
 }

@@ -2,13 +2,13 @@
 
 use baton_customer::{Customer, SectionSet, Stored, StoredSections};
 use baton_governance::{AttemptOutcome, Contents};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::inbox::InboxMessage;
-use baton_model::opt_out::{Number, OptOut};
-use baton_model::send::Engagement;
+use baton_model::opt_out::{NumberOptOut, OptOutNumber};
+use baton_model::send::MessageEngagement;
 use baton_model::taxonomy::ChannelKind;
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use baton_storage::records;
 use jiff::{SignedDuration, Timestamp};
 
@@ -21,8 +21,8 @@ use crate::{
 #[test]
 fn numbers_and_ids_are_written_and_read_as_ever() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
-    let number = |kind| Number::new(kind, "+49 30 1").unwrap();
-    let said = OptOut { is_stopped: true, at, by: "twilio".to_owned() };
+    let number = |kind| OptOutNumber::new(kind, "+49 30 1").unwrap();
+    let said = NumberOptOut { is_stopped: true, at, by: "twilio".to_owned() };
     let send = ("ana".parse().unwrap(), SendId(7));
     let rows = [
         records::opt_out_write(&number(ChannelKind::Sms), &said),
@@ -46,7 +46,7 @@ fn numbers_and_ids_are_written_and_read_as_ever() {
 fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
     let catalog = "teas".parse().unwrap();
     let id = "sencha".parse().unwrap();
-    let fields: Packed = [("price".to_owned(), Value::from(9.5))].into_iter().collect();
+    let fields: EncodedFields = [("price".to_owned(), Value::from(9.5))].into_iter().collect();
     let written = [records::item_write(&catalog, &id, Some(&fields)), records::item_count_write(&catalog, 1)];
     let written = written.each_ref().map(text);
     assert_eq!(written.as_slice(), golden("items-1.txt", &written));
@@ -55,8 +55,8 @@ fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
     let listed: Vec<_> = records::items(rows.as_ref(), &catalog, None).map(Result::unwrap).collect();
     assert_eq!((listed, records::item_count(rows.as_ref(), &catalog).unwrap()), (vec![(id, fields)], 1));
 
-    let message = InboxMessage { title: "a".to_owned(), text: "b".to_owned(), data: Packed::default() };
-    let outcomes = [AttemptOutcome::Filed(message), AttemptOutcome::Prepared(Packed::default())];
+    let message = InboxMessage { title: "a".to_owned(), text: "b".to_owned(), data: EncodedFields::default() };
+    let outcomes = [AttemptOutcome::Filed(message), AttemptOutcome::Prepared(EncodedFields::default())];
     for (outcome, bytes) in outcomes.into_iter().zip([&b"\x01\x09\x01a\x01b\x00"[..], b"\x01\x0a\x00"]) {
         assert_eq!((&*records::outcome(&outcome), records::read_outcome(bytes).unwrap()), (bytes, outcome));
     }
@@ -64,16 +64,16 @@ fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
 
 #[test]
 fn the_newer_reports_are_written_and_read_as_ever() {
-    let (known, mut decision) = everything(Format::NEWEST);
+    let (known, mut decision) = everything(DataFormat::NEWEST);
     let mut ledger = known.sections().ledger.clone();
     let sends: Vec<_> = ledger.sends().iter().collect();
     for mut send in [true, false].map(|is_over| sends.iter().find(|send| send.is_final() == is_over).unwrap().clone()) {
         let undelivered = Some(send.decided_at);
         let unsubscribed = Some(send.decided_at + SignedDuration::from_secs(1));
-        send.engagement = Engagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
+        send.engagement = MessageEngagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
         ledger.put(send);
     }
-    let fields: Packed = [("price".to_owned(), Value::from(9.5))].into_iter().collect();
+    let fields: EncodedFields = [("price".to_owned(), Value::from(9.5))].into_iter().collect();
     let message = InboxMessage { title: "Tea".to_owned(), text: "Tea is ready".to_owned(), data: fields.clone() };
     let ledger = ledger.with_contents(Contents {
         items: [(SendId(1), fields)].into(),

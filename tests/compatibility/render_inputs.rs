@@ -1,7 +1,7 @@
 //! What a send was rendered from, of format 8.
 
 use baton_customer::{HttpCall, Input, RenderInputs};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::{Fields, Value};
@@ -13,7 +13,7 @@ use crate::{stored, text};
 
 #[test]
 fn render_inputs_are_written_and_read_as_ever() {
-    let (customer, decision) = everything(Format::NEWEST);
+    let (customer, decision) = everything(DataFormat::NEWEST);
     let event = decision.history.iter().find_map(|row| match &row.input {
         Input::Event { event, .. } => Some(event.clone()),
         _ => None,

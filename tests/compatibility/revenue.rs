@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_customer::{Participant, ParticipantKind};
 use baton_journey::text::Source;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_stats::{Cohort, Figure, Horizon, Measure, Scope, Statistic, Unvalued, Weighting};
 use jiff::Timestamp;
@@ -49,7 +49,7 @@ fn participants_are_written_and_read_as_ever() {
     };
     enrolments.experiments.participants =
         [ParticipantKind::Side, ParticipantKind::Customer, ParticipantKind::Enrolment].map(participant).into();
-    check_enrolments(&enrolments, Format::REVENUE, "experiments-3.txt");
+    check_enrolments(&enrolments, DataFormat::REVENUE, "experiments-3.txt");
 }
 
 #[test]

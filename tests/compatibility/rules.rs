@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_customer::{Customer, EventFields, Match, SectionSet, Segments, Stored, StoredRules, StoredSections, Track};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::value::{Fields, Value};
 use baton_storage::records;
@@ -14,7 +14,7 @@ use crate::{decision_writes, stored, text};
 
 #[test]
 fn rule_state_is_written_and_read_as_ever() {
-    let (known, decision) = everything(Format::NEWEST);
+    let (known, decision) = everything(DataFormat::NEWEST);
     let plain =
         Match { at: decision.at, number: InputNumber(7), id: None, value: None, fields: None, is_unknown: true };
     let properties = Fields::from_iter([("total".to_owned(), Value::from(1))]).into();
@@ -40,7 +40,7 @@ fn rule_state_is_written_and_read_as_ever() {
 
     let sections = SectionSet::SEGMENTS.with(SectionSet::RULES).with(SectionSet::RULES_POSITION);
     let decision = baton_customer::Decision { sections, history: Vec::new(), ..decision };
-    let rows = decision_writes(&customer, &decision, Format::RULE_STATE);
+    let rows = decision_writes(&customer, &decision, DataFormat::RULE_STATE);
     let written: Vec<_> = rows[..3].iter().map(text).collect();
     assert_eq!(written, golden("rules-1.txt", &written));
     let directory = tempfile::tempdir().unwrap();

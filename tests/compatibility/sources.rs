@@ -1,10 +1,13 @@
 //! The rows of format 6: offsets, leftovers, the index of addresses, and the events of parked customers.
 
 use baton_customer::AddressChange;
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::DefinitionsVersion;
-use baton_model::source::{Leftover, LeftoverKind, Loss, Mark, PartitionId, Pin, Progress, SourceCounts, Stamp};
+use baton_model::source::{
+    PartitionId, PartitionProgress, PartitionWatermark, RecordLoss, RecordStamp, ReplayPin, SkippedItem,
+    SkippedItemKind, SourceCounts,
+};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_storage::records::{self, Deferred, Indexed};
@@ -21,16 +24,16 @@ fn at(second: i64) -> Timestamp {
 fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
     let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number: 300 };
     let found = [((400, 0), Some("ana".parse().unwrap())), ((401, 2), None)].into();
-    let progress = Progress {
+    let progress = PartitionProgress {
         partition: partition.clone(),
         next: 400,
-        pin: Some(Pin { until: 500, version: DefinitionsVersion(2), found }),
+        pin: Some(ReplayPin { until: 500, version: DefinitionsVersion(2), found }),
         counts: SourceCounts { payloads: 1, events: 2, unmatched: 3, set_aside: 4 },
-        loss: Some(Loss { at: at(10), records: 5 }),
+        loss: Some(RecordLoss { at: at(10), records: 5 }),
         mark: None,
     };
-    let leftover = |kind| Leftover { kind, at: at(20), offset: Some(7), reason: "why".into(), excerpt: "{}".into() };
-    let leftovers = [LeftoverKind::Unmatched, LeftoverKind::SetAside].map(leftover);
+    let leftover = |kind| SkippedItem { kind, at: at(20), offset: Some(7), reason: "why".into(), excerpt: "{}".into() };
+    let leftovers = [SkippedItemKind::Unmatched, SkippedItemKind::SetAside].map(leftover);
     let written = [text(&records::progress_write(&progress)), text(&records::leftovers_write(&partition, &leftovers))];
     assert_eq!(written.as_slice(), golden("offsets-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
@@ -38,8 +41,8 @@ fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
     assert_eq!(records::all_progress(keyspace.as_ref()).unwrap(), std::slice::from_ref(&progress));
     assert_eq!(records::leftovers(keyspace.as_ref(), &partition).unwrap(), leftovers);
 
-    let mark = Some(Mark { last: Stamp { offset: 499, millis: 30_000 }, latest_millis: 40_000 });
-    let marked = Progress { mark, ..progress };
+    let mark = Some(PartitionWatermark { last: RecordStamp { offset: 499, millis: 30_000 }, latest_millis: 40_000 });
+    let marked = PartitionProgress { mark, ..progress };
     let folder = tempfile::tempdir().unwrap();
     let written = [text(&records::progress_write(&marked))];
     assert_eq!(written.as_slice(), golden("offsets-2.txt", &written));
@@ -51,7 +54,7 @@ fn the_index_of_addresses_is_written_and_read_as_ever() {
     let ana: CustomerId = "ana".parse().unwrap();
     let changes = [(AddressKind::Email, "Ana@example.org"), (AddressKind::Phone, "+49 30 1")];
     let changes = changes.map(|(kind, text)| AddressChange {
-        address: Address::new(kind, text).unwrap(),
+        address: LookupAddress::new(kind, text).unwrap(),
         has: true,
         is_former: false,
     });

@@ -1,8 +1,10 @@
 //! The rows of the suppression list, of format 8, and the changes that nodes send each other.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
-use baton_model::suppression::{Action, CanonicalAddress, Cause, ImportId, Scope, Statement};
+use baton_model::suppression::{
+    CanonicalAddress, ImportId, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
+};
 use baton_model::taxonomy::ChannelKind;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::suppression_list::{self as rows, Change, ListKey, TokenOwner};
@@ -19,25 +21,32 @@ fn entries_and_token_owners_are_written_and_read_as_ever() {
         let id = "SM1".to_owned();
         let by = "twilio".to_owned();
         let detail = "why".to_owned();
-        let statement = Statement { address: address.clone(), action, at: Some(at), id, by, detail };
+        let statement = SuppressionStatement { address: address.clone(), action, at: Some(at), id, by, detail };
         Change::State { key: ListKey(1), national: Some(ListKey(2)), statement }
     };
-    let scopes = [Scope::Everything, Scope::Marketing, Scope::Topic("offers".parse().unwrap())].into_iter().cycle();
-    let mut changes: Vec<_> =
-        Cause::ALL.into_iter().zip(scopes).map(|(cause, scope)| state(Action::Suppress(cause, scope))).collect();
+    let scopes =
+        [SuppressionScope::Everything, SuppressionScope::Marketing, SuppressionScope::Topic("offers".parse().unwrap())]
+            .into_iter()
+            .cycle();
+    let mut changes: Vec<_> = SuppressionCause::ALL
+        .into_iter()
+        .zip(scopes)
+        .map(|(cause, scope)| state(SuppressionAction::Suppress(cause, scope)))
+        .collect();
     let owner = TokenOwner { customer: "ana".parse().unwrap(), at };
-    changes.push(state(Action::Lift(vec![Cause::Unsubscribe], Some(Scope::Everything))));
+    changes
+        .push(state(SuppressionAction::Lift(vec![SuppressionCause::Unsubscribe], Some(SuppressionScope::Everything))));
     changes.extend([Change::Claim(ListKey(3), owner.clone()), rows::copied_write(Some(ShardId(4))).into()]);
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
 
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let (written, _) = rows::apply(stored(&folders[0], "items-1.txt").as_ref(), changes, at, Format(8)).unwrap();
+    let (written, _) = rows::apply(stored(&folders[0], "items-1.txt").as_ref(), changes, at, DataFormat(8)).unwrap();
     let written: Vec<_> = written.iter().chain([&sent]).map(text).collect();
     assert_eq!(written, golden("suppression-list-1.txt", &written));
     let read = stored(&folders[1], "suppression-list-1.txt");
     let record = rows::record(read.as_ref(), ListKey(1)).unwrap().unwrap();
     let active: Vec<_> = record.entries.iter().filter(|entry| entry.is_active).map(|entry| entry.cause).collect();
-    assert_eq!((record.address, active), (Some(address), Cause::ALL.to_vec()));
+    assert_eq!((record.address, active), (Some(address), SuppressionCause::ALL.to_vec()));
     assert_eq!(rows::with_national_digits(read.as_ref(), ListKey(2)).unwrap(), [ListKey(1)]);
     assert_eq!(rows::token_owner(read.as_ref(), ListKey(3)).unwrap(), Some(owner));
     assert!(rows::is_copied(read.as_ref(), Some(ShardId(4))).unwrap());
@@ -48,9 +57,9 @@ fn an_entry_says_since_when_it_was_active_from_format_9() {
     let state = |second| {
         let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+49301".to_owned() };
         let at = Timestamp::from_second(second).ok();
-        let statement = Statement {
+        let statement = SuppressionStatement {
             address,
-            action: Action::of_keyword(true),
+            action: SuppressionAction::from_keyword(true),
             at,
             id: String::new(),
             by: String::new(),
@@ -61,7 +70,7 @@ fn an_entry_says_since_when_it_was_active_from_format_9() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
     let write =
-        |format| rows::apply(empty.as_ref(), vec![state(1), state(2)], Timestamp::MAX, Format(format)).unwrap().0;
+        |format| rows::apply(empty.as_ref(), vec![state(1), state(2)], Timestamp::MAX, DataFormat(format)).unwrap().0;
     assert_eq!(write(8)[0].value.as_ref().unwrap()[0], 1);
     let written: Vec<_> = write(9).iter().map(text).collect();
     assert_eq!(written, golden("suppression-list-2.txt", &written));
@@ -71,22 +80,27 @@ fn an_entry_says_since_when_it_was_active_from_format_9() {
 
 #[test]
 fn an_imported_entry_is_written_and_read_as_ever() {
-    let statement = Statement {
+    let statement = SuppressionStatement {
         address: CanonicalAddress { kind: ChannelKind::Email, text: "ada@example.org".to_owned() },
-        action: Action::Suppress(Cause::Bounce, Scope::Everything),
+        action: SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything),
         at: None,
         id: "list.csv".to_owned(),
         by: "ada".to_owned(),
         detail: String::new(),
     };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let import = Change::Import { key: ListKey(1), national: None, statement, import: ImportId::of("list.csv").0 };
-    let (writes, _) =
-        rows::apply(stored(&directories[0], "items-1.txt").as_ref(), vec![import], Timestamp::UNIX_EPOCH, Format(9))
-            .unwrap();
+    let import =
+        Change::Import { key: ListKey(1), national: None, statement, import: ImportId::from_name("list.csv").0 };
+    let (writes, _) = rows::apply(
+        stored(&directories[0], "items-1.txt").as_ref(),
+        vec![import],
+        Timestamp::UNIX_EPOCH,
+        DataFormat(9),
+    )
+    .unwrap();
     let written: Vec<_> = writes.iter().map(text).collect();
     assert_eq!(written, golden("suppression-list-3.txt", &written));
     let mut record =
         rows::record(stored(&directories[1], "suppression-list-3.txt").as_ref(), ListKey(1)).unwrap().unwrap();
-    assert!(record.undo_import(ImportId::of("list.csv")));
+    assert!(record.undo_import(ImportId::from_name("list.csv")));
 }

@@ -126,7 +126,7 @@ steps:
 pub(crate) async fn hillstrom() -> Result<String, Skipped> {
     let rows = read("hillstrom/customers.csv", ',')?;
     let mut ids = (0..).map(|number| format!("c{number}"));
-    let arm_of = |id: &str| match (V2.place("holdout mailing", id) < 0.333_333, V2.place("mail", id) < 0.5) {
+    let arm_of = |id: &str| match (V2.bucket("holdout mailing", id) < 0.333_333, V2.bucket("mail", id) < 0.5) {
         (true, _) => "No E-Mail",
         (false, true) => "Mens E-Mail",
         (false, false) => "Womens E-Mail",

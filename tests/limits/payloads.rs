@@ -2,8 +2,8 @@
 
 use std::fmt::Write;
 
-use baton_model::format::Format;
-use baton_model::source::Payload;
+use baton_model::format::DataFormat;
+use baton_model::source::SourcePayload;
 use baton_source::{Source, SourceDocument, read_body};
 use serde_json::{Value, json};
 
@@ -52,9 +52,9 @@ fn a_large_value_is_not_copied_for_each_item() {
         line[field] = formula;
         let source = source(json!({"each": "body.items", "events": [line]}));
         let body = format!(r#"{{"id":"ada","items":{},"large":{large}}}"#, json::list("0", 2 * items));
-        let payload = Payload { body: body.clone().into(), ..Payload::default() };
+        let payload = SourcePayload { body: body.clone().into(), ..SourcePayload::default() };
         let mapped =
-            Limit::of_input(body.len()).check(field, || source.map(&payload, Format::NEWEST)).unwrap().unwrap();
+            Limit::of_input(body.len()).check(field, || source.map(&payload, DataFormat::NEWEST)).unwrap().unwrap();
         assert_eq!(mapped.drafts.len() + mapped.left.len(), items + 1, "{field}");
     }
 }
@@ -62,7 +62,7 @@ fn a_large_value_is_not_copied_for_each_item() {
 #[test]
 fn a_batch_of_cloud_events_ends_at_the_limit_of_items() {
     let source = source(json!({"format": "cloudevents"}));
-    let payload = Payload { body: json::list("0", MIB).into(), ..Payload::default() };
-    let mapped = Limit::of_input(MIB).check("numbers", || source.map(&payload, Format::NEWEST)).unwrap();
+    let payload = SourcePayload { body: json::list("0", MIB).into(), ..SourcePayload::default() };
+    let mapped = Limit::of_input(MIB).check("numbers", || source.map(&payload, DataFormat::NEWEST)).unwrap();
     assert!(mapped.unwrap_err().0.contains("more than 10000 items"));
 }

@@ -3,7 +3,7 @@
 use baton_customer::{Asked, Command, Customer};
 use baton_governance::AttemptOutcome;
 use baton_model::event::EventKind;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_storage::records::{decision_writes, load_customer_at_rest};
 use benches_core::memory::Memory;
 use benches_core::shop::{Shop, event};
@@ -28,7 +28,7 @@ fn decisions_stay_within_their_costs() {
         (EventKind::Track, "Paid", 750, 157_000, 220),
     ] {
         let mut customer =
-            shop.life(20, |customer, decision| drop(decision_writes(customer, decision, Format::NEWEST))).0;
+            shop.life(20, |customer, decision| drop(decision_writes(customer, decision, DataFormat::NEWEST))).0;
         let commands: Vec<_> =
             (0..UNITS).map(|number| event(&number.to_string(), kind, name, &json!({"n": number}))).collect();
         let mut sizes = Vec::with_capacity(64 * UNITS);
@@ -61,7 +61,7 @@ fn loading_a_customer_allocates_little_whatever_their_history() {
 fn decide(shop: &Shop, customer: &mut Customer, command: Command, sizes: &mut Vec<usize>) {
     let environment = shop.environment(Shop::morning());
     let decision = customer.apply(command, &environment);
-    let rows = decision_writes(customer, &decision, Format::NEWEST);
+    let rows = decision_writes(customer, &decision, DataFormat::NEWEST);
     sizes.extend(rows.iter().map(|row| row.key.len() + row.value.as_deref().map_or(0, <[u8]>::len)));
     for change in decision.outbox {
         if let baton_customer::OutboxChange::Release(send) = change {

@@ -3,7 +3,7 @@
 
 use baton_customer::Command;
 use baton_model::event::EventKind;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
 use baton_shard_protocol::entry::{Batch, Entry};
 use baton_storage::entry;
@@ -39,14 +39,14 @@ pub fn count() {
     crate::case(
         "codec/decision_written",
         || customer.clone(),
-        |mut customer| (decision_writes(&mut customer, &decision, Format::NEWEST), customer),
+        |mut customer| (decision_writes(&mut customer, &decision, DataFormat::NEWEST), customer),
     );
     let batch = Entry::Batch(Batch {
         epoch: Epoch(1),
         seq: Seq(1),
         definitions_version: DefinitionsVersion(1),
         at: Shop::morning(),
-        writes: decision_writes(&mut customer, &decision, Format::NEWEST),
+        writes: decision_writes(&mut customer, &decision, DataFormat::NEWEST),
     });
     crate::case("codec/entry_there_and_back", || (), |()| entry::decode(&entry::encode(&batch)));
     let (memory, id) = Memory::of_customer(&shop, HISTORY);

@@ -15,8 +15,8 @@ use actix::{Addr, Message};
 use baton_customer::{
     Answer, Command, Customer, Decision, Environment, IngestAnswer, PermitAnswer, Permitted, RenderInputs,
 };
-use baton_model::decision::Verdict;
-use baton_model::format::Format;
+use baton_model::decision::DecisionOutcome;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::redaction::without_values;
 use baton_model::text_id::CustomerId;
@@ -362,7 +362,7 @@ fn render_inputs(
     decision: &Decision,
     environment: &Environment<'_>,
 ) -> Vec<RowWrite> {
-    if environment.settings.format < Format::RENDER_INPUTS {
+    if environment.settings.format < DataFormat::RENDER_INPUTS {
         return Vec::new();
     }
     let given =
@@ -399,7 +399,7 @@ fn full(decision: &Decision) -> impl Iterator<Item = Bound> {
         _ => None,
     };
     let refused = decision.records.iter().filter_map(|record| match &record.verdict {
-        Verdict::EntryRefused { reason, .. } | Verdict::NoSend { reason, .. } => Some(reason.code),
+        DecisionOutcome::EntryRefused { reason, .. } | DecisionOutcome::NoSend { reason, .. } => Some(reason.code),
         _ => None,
     });
     rejected.into_iter().chain(refused).filter_map(Bound::of)

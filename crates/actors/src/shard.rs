@@ -213,7 +213,7 @@ impl ShardActor {
                 | Command::EndJourney { .. }
                 | Command::Resend { .. }
                 | Command::Redeliver { .. } => reply(self, ctx, Fate::Retry(RetryReason::Predecessor)),
-                Command::Ingest(event) if AgentAction::of(&event.name, &event.context).is_some() => {
+                Command::Ingest(event) if AgentAction::from_event(&event.name, &event.context).is_some() => {
                     reply(self, ctx, Fate::Retry(RetryReason::Predecessor));
                 }
                 _ => self.send_at(context, id, (command, Some(at)), reply, ctx),

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use baton_control::access::{draw_secret, draw_signing_secret};
 use baton_control::system::audit::Call;
-use baton_model::access::{Browser, Key, KeyHash, Keyring, Role, WebOrigin};
-use baton_model::format::Format;
+use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, Role, WebOrigin};
+use baton_model::format::DataFormat;
 use baton_model::text_id::KeyName;
 use baton_model::time::{saturating_add, to_millis};
 use baton_rpc::actor::Actor;
@@ -42,13 +42,13 @@ impl pb::access_service_server::AccessService for AccessService {
             let (secret, hash) = draw_secret();
             let key = new_key(&request, hash, to_millis(self.keys.system.now()))?;
             if key.roles.contains(&Role::Privacy) {
-                self.keys.system.check_format(Format::ERASURES)?;
+                self.keys.system.check_format(DataFormat::ERASURES)?;
             }
             if key.roles.contains(&Role::Proposer) {
-                self.keys.system.check_format(Format::ANALYTICS)?;
+                self.keys.system.check_format(DataFormat::ANALYTICS)?;
             }
             if key.roles.contains(&Role::Backup) {
-                self.keys.system.check_format(Format::ARCHIVES)?;
+                self.keys.system.check_format(DataFormat::ARCHIVES)?;
             }
             let call = Call::new("key create", by);
             Ok(issued(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
@@ -108,16 +108,16 @@ impl pb::access_service_server::AccessService for AccessService {
     }
 }
 
-fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) -> Result<Key, RequestError> {
+fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) -> Result<ApiKey, RequestError> {
     let name = name(&request.name)?;
     let roles = request.roles.iter().map(|role| role.parse().map_err(|error| wrong("roles", error)));
     let roles = roles.collect::<Result<_, _>>()?;
     let lifetime = Some(length("lifetime_ms", request.lifetime_ms)?).filter(|lifetime| !lifetime.is_zero());
     let expires_at = lifetime.map(|lifetime| saturating_add(issued_at, lifetime));
     let rate = Some(request.rate).filter(|rate| *rate > 0);
-    let browser = |origins| Browser { origins, signing: draw_signing_secret(), previous_signing: None };
+    let browser = |origins| BrowserKeySettings { origins, signing: draw_signing_secret(), previous_signing: None };
     let browser = origins(request)?.map(browser);
-    Ok(Key { name, roles, hash, previous: None, issued_at, expires_at, rate, last_used: None, browser })
+    Ok(ApiKey { name, roles, hash, previous: None, issued_at, expires_at, rate, last_used: None, browser })
 }
 
 /// Those of a browser key; `None` for any other.
@@ -139,7 +139,7 @@ fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, Req
 
 /// Without spaces and brackets, so that it cannot pass for another one where it stands beside a person's name.
 fn name(text: &str) -> Result<KeyName, RequestError> {
-    if text.starts_with(Key::CONFIGURED) {
+    if text.starts_with(ApiKey::CONFIGURED_PREFIX) {
         return Err(wrong("name", "this API key is in the nodes' configuration: change it there, and restart them"));
     }
     if !text.chars().all(|sign| sign.is_alphanumeric() || "._-@".contains(sign)) {
@@ -154,14 +154,14 @@ fn length(field: &'static str, milliseconds: i64) -> Result<SignedDuration, Requ
         .ok_or_else(|| wrong(field, "must not be negative"))
 }
 
-fn issued(key: Key, secret: String) -> pb::IssuedKey {
+fn issued(key: ApiKey, secret: String) -> pb::IssuedKey {
     let described = Some(key_to_pb(&key));
     let signing_secret = key.browser.map(|browser| browser.signing.0).unwrap_or_default();
     pb::IssuedKey { key: described, secret, signing_secret }
 }
 
-fn key_to_pb(key: &Key) -> pb::Key {
-    let is_stored = !key.name.as_str().starts_with(Key::CONFIGURED);
+fn key_to_pb(key: &ApiKey) -> pb::Key {
+    let is_stored = !key.name.as_str().starts_with(ApiKey::CONFIGURED_PREFIX);
     pb::Key {
         name: key.name.to_string(),
         roles: key.roles.iter().map(ToString::to_string).collect(),

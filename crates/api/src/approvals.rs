@@ -9,7 +9,7 @@ use baton_customer::{Answer, Choice, Command, Enrolment, Waiting};
 use baton_journey::step::recommend::thousandths;
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_ports::errors::AskError;
 use baton_rpc::actor::Actor;
 use baton_rpc::forward::Forwarder;
@@ -83,7 +83,7 @@ impl ApprovalService {
 }
 
 /// What an enrolment asks, if it waits for a person. One that a pause holds was answered already.
-fn question(enrolment: &Enrolment) -> Option<(&String, &Packed, &Option<Timestamp>)> {
+fn question(enrolment: &Enrolment) -> Option<(&String, &EncodedFields, &Option<Timestamp>)> {
     match &enrolment.position.waiting {
         Waiting::Approval { who, shown, deadline } if enrolment.held.is_none() => Some((who, shown, deadline)),
         _ => None,

@@ -2,7 +2,7 @@
 
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::Call;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_rpc::actor::Actor;
 use baton_rpc::request::note;
@@ -17,7 +17,7 @@ pub(crate) async fn audit_support(
     reason: &str,
 ) -> Result<(), Failure> {
     let reason = note(reason.to_owned())?;
-    system.check_format(Format::SUPPORT_AUDIT)?;
+    system.check_format(DataFormat::SUPPORT_AUDIT)?;
     Ok(system.record_audit(call, customer.pseudonym().to_string(), reason).await?)
 }
 

@@ -12,7 +12,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::Call;
 use baton_jobs::archive::BASE_REQUEST;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, Seq, ShardId, Slot};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
@@ -154,7 +154,7 @@ impl pb::backup_service_server::BackupService for BackupService {
         by: &Actor,
     ) -> Result<Response<pb::BeginRestoreResponse>, Status> {
         let here = async |request: pb::BeginRestoreRequest| {
-            self.system.check_format(Format::ARCHIVES)?;
+            self.system.check_format(DataFormat::ARCHIVES)?;
             let version = self.system.group().gate().definitions_version;
             if version > DefinitionsVersion(0) {
                 return Err(restore::already_published(version).into());

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use baton_control::definitions::requests::{ApplyRequest, BroadcastAction, Deleting};
 use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::journey::Journey;
-use baton_model::format::Format;
-use baton_model::kill_switch::Scope;
-use baton_model::profile::Pause;
+use baton_model::format::DataFormat;
+use baton_model::kill_switch::KillSwitchScope;
+use baton_model::profile::SendingPause;
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
@@ -112,7 +112,7 @@ impl BroadcastService {
     async fn pause_here(&self, request: pb::ChangeBroadcastRequest, by: &Actor) -> Result<pb::Broadcast, Failure> {
         let journey = self.find(&request.id).await?;
         let since = self.0.clock.now();
-        let pause = Pause {
+        let pause = SendingPause {
             by: by.owner()?,
             reason: note(request.reason)?,
             since,
@@ -138,7 +138,7 @@ impl BroadcastService {
 
     async fn cancel_here(&self, request: pb::ChangeBroadcastRequest, by: &Actor) -> Result<pb::Broadcast, Failure> {
         let journey = self.find(&request.id).await?;
-        self.0.system.check_format(Format::CAMPAIGNS)?;
+        self.0.system.check_format(DataFormat::CAMPAIGNS)?;
         let known = self.0.journeys.broadcast(&journey).await;
         if known.state == progress::FINISHED {
             return Err(
@@ -151,7 +151,7 @@ impl BroadcastService {
         }
         let mut request = change(&journey.id, BroadcastAction::Cancel, by);
         if !self.is_published(&journey.id) {
-            request.delete = Deleting::Named(vec![(Kind::Journey.to_string(), journey.id.to_string())]);
+            request.delete = Deleting::Named(vec![(DocumentKind::Journey.to_string(), journey.id.to_string())]);
             request.exit = true;
         }
         self.0.publish(request).await?;
@@ -176,11 +176,11 @@ impl BroadcastService {
         self.0.definitions.newest().current().journeys.contains_key(id)
     }
 
-    async fn set_kill_switch(&self, id: &JourneyId, pause: Option<Pause>, by: &Actor) -> Result<(), Failure> {
+    async fn set_kill_switch(&self, id: &JourneyId, pause: Option<SendingPause>, by: &Actor) -> Result<(), Failure> {
         let call = Call::new(format!("broadcast {} {id}", if pause.is_some() { "pause" } else { "resume" }), by);
         let now = self.0.clock.now();
         let set = |placing: &mut Placing| {
-            placing.set_kill_switch(&Scope::Journey(id.clone()), pause, now);
+            placing.set_kill_switch(&KillSwitchScope::Journey(id.clone()), pause, now);
             Ok(())
         };
         self.0.system.administer(call, set).await?;

@@ -8,7 +8,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
 use baton_jobs::unknown;
 use baton_model::text_id::{CatalogId, ItemId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_ports::errors::ClusterError;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::request::{check_workspace, wrong};
@@ -132,7 +132,7 @@ impl CatalogService {
 fn change(item: &pb::Item, replaces: bool) -> Result<(ItemId, ItemChange), String> {
     let id = ItemId::new(&item.id).map_err(|error| error.to_string())?;
     let packed = match (item.fields_json.as_str(), &item.fields) {
-        ("", None) => Ok(Packed::default()),
+        ("", None) => Ok(EncodedFields::default()),
         ("", Some(object)) => fields::pack(object),
         (text, _) => fields::pack_json(text),
     };
@@ -140,7 +140,7 @@ fn change(item: &pb::Item, replaces: bool) -> Result<(ItemId, ItemChange), Strin
     Ok((id, if replaces { ItemChange::Replace(fields) } else { ItemChange::Merge(fields) }))
 }
 
-fn to_pb((id, packed): &(ItemId, Packed)) -> pb::Item {
+fn to_pb((id, packed): &(ItemId, EncodedFields)) -> pb::Item {
     let all = packed.to_fields();
     pb::Item { id: id.to_string(), fields: Some(fields::to_pb(&all)), fields_json: fields::exact_text(&all) }
 }

@@ -6,8 +6,8 @@ mod update;
 
 use baton_control::suppression::imports::ImportEffect;
 use baton_control::system::audit::Call;
-use baton_model::format::Format;
-use baton_model::suppression::{Action, Cause, Statement};
+use baton_model::format::DataFormat;
+use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionStatement};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
@@ -55,7 +55,7 @@ impl ContactService {
         deadline: Deadline,
     ) -> Result<pb::ImportContactsResponse, Failure> {
         check_workspace(request.workspace)?;
-        self.0.system.check_format(Format::CONTACT_IMPORTS)?;
+        self.0.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         request.name = import_name(&request.name)?;
         let consent = consent(&request, self.0.definitions.newest().current())?;
         if !consent.is_empty() {
@@ -137,13 +137,13 @@ impl ContactService {
     fn opt_out(
         &self,
         email: &str,
-        cause: Cause,
+        cause: SuppressionCause,
         contact: &Contact,
         request: &pb::ImportContactsRequest,
-    ) -> Option<Statement> {
-        Some(Statement {
+    ) -> Option<SuppressionStatement> {
+        Some(SuppressionStatement {
             address: self.0.list.destination(ChannelKind::Email, email, &Fields::new())?.address,
-            action: Action::Suppress(cause, cause.default_scope()),
+            action: SuppressionAction::Suppress(cause, cause.default_scope()),
             at: contact.opt_out_time,
             id: request.name.clone(),
             by: request.by.clone(),

@@ -23,7 +23,7 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::Call;
 use baton_customer::Command;
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
@@ -80,7 +80,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             let reason = note(reason)?;
             let until = instant("until", until)?;
             self.customers.customer(&customer).await?;
-            let pause = Pause { by, reason, since: self.clock.now(), until };
+            let pause = SendingPause { by, reason, since: self.clock.now(), until };
             self.customers.done(customer, Command::Pause(pause)).await?;
             Ok(pb::PauseCustomerResponse {})
         };

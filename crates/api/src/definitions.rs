@@ -18,7 +18,7 @@ use baton_control::system::SystemGroup;
 use baton_delivery::courier::NodeCourier;
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::references::parse_name;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::clock::Clock;
@@ -168,7 +168,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             let size = page::size(page_size)?;
             let list = format!("definitions {kind}{uses}");
             let after = page::place(&list, &page_token)?;
-            if !kind.is_empty() && Kind::named(&kind).is_none() {
+            if !kind.is_empty() && DocumentKind::from_name(&kind).is_none() {
                 return Err(DefinitionsError::NotFound { kind, id: "*".to_owned() }.into());
             }
             let mut documents = deadline.bound(self.definitions.views()).await??;
@@ -184,7 +184,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             let mut page = page_of(documents, after.as_deref(), size, &list);
             let library = self.definitions.newest();
             for document in &mut page.definitions {
-                let name = Kind::named(&document.kind)
+                let name = DocumentKind::from_name(&document.kind)
                     .and_then(|kind| library.current().names.get(&(kind, document.id.clone())));
                 document.name = name.cloned().unwrap_or_default();
             }

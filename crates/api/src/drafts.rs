@@ -1,7 +1,7 @@
 //! `baton.v1.DraftService`. The leader of the system group answers all calls, and compares revisions while it is the sole writer.
 
-use baton_model::access::{Need, Role};
-use baton_model::format::Format;
+use baton_model::access::{AccessRequirement, Role};
+use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_ports::errors::{ClusterError, DefinitionsError};
 use baton_rpc::actor::Actor;
@@ -56,7 +56,7 @@ impl pb::draft_service_server::DraftService for DraftService {
     }
 
     async fn save(&self, request: Request<pb::SaveDraftRequest>, by: &Actor) -> Result<Response<pb::Draft>, Status> {
-        request.get_mut().protect_others |= !Pass::allows(&request, Need::OneOf(&[Role::Author]));
+        request.get_mut().protect_others |= !Pass::allows(&request, AccessRequirement::OneOf(&[Role::Author]));
         let deadline = self.admit(request.get_ref().workspace, &request)?;
         let here = |request| self.save_here(request, by);
         answer(self.0.forwarder.ask_system(deadline, request.into_inner(), here, method!(DraftServiceClient::save)))
@@ -67,7 +67,7 @@ impl pb::draft_service_server::DraftService for DraftService {
 impl DraftService {
     fn admit<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<Deadline, Failure> {
         check_workspace(workspace)?;
-        self.0.system.check_format(Format::DRAFTS)?;
+        self.0.system.check_format(DataFormat::DRAFTS)?;
         Ok(Deadline::of(request.metadata(), CALL_MAX)?)
     }
 

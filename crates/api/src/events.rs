@@ -93,7 +93,7 @@ impl Events for LocalEvents {
                 self.hide_links(&mut event.event);
             }
             // Only `ConversationService` may act for an agent.
-            if AgentAction::of(&event.event.name, &event.event.context).is_some() {
+            if AgentAction::from_event(&event.event.name, &event.event.context).is_some() {
                 event.event.context =
                     event.event.context.to_fields().into_iter().filter(|(name, _)| name != ACTION_MARK).collect();
             }

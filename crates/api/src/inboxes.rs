@@ -8,11 +8,11 @@ use std::time::Duration;
 use baton_customer::Command;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::SendId;
-use baton_model::inbox::{DISMISSED, DISMISSED_ID, InboxMessage, InboxPlace};
+use baton_model::inbox::{DISMISSED, DISMISSED_ID, InboxMessage, InboxPosition};
 use baton_model::redaction::SignedLinks;
-use baton_model::send::{MessageStatus, Send};
+use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::CustomerId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
 use baton_ports::events::{EventAnswer, Events, IngestEvent, WhenParked};
@@ -51,7 +51,7 @@ const PRIMARY_KEY: &str = "baton-customer-bin";
 /// So many acts wait for their customer at once, which leaves room for events.
 const ACTS_AT_ONCE: usize = 16;
 
-type Filed = (Send, InboxMessage, InboxPlace);
+type Filed = (OutboundMessage, InboxMessage, InboxPosition);
 
 pub(crate) struct InboxService {
     pub(crate) customers: Arc<LocalCustomers>,
@@ -137,7 +137,7 @@ impl InboxService {
         mut acts: Vec<(SendId, InboxAct)>,
     ) -> Result<Vec<Filed>, AskError> {
         let before = self.filed(&customer, has_links).await?;
-        let is_news = |send: &Send, act| status(act).is_none_or(|status| send.reached(status).is_none());
+        let is_news = |send: &OutboundMessage, act| status(act).is_none_or(|status| send.reached_at(status).is_none());
         acts.retain(|(id, act)| before.iter().any(|(send, ..)| send.id == *id && is_news(send, *act)));
         acts.sort_unstable();
         acts.dedup();
@@ -218,7 +218,7 @@ fn dismissal(send: SendId) -> Event {
         sent_at: None,
         historical: false,
         properties: [(DISMISSED_ID.to_owned(), Value::String(send.to_string()))].into_iter().collect(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     }
 }
@@ -245,6 +245,6 @@ pub(crate) fn to_pb((send, InboxMessage { title, text, data }, place): Filed) ->
         data: Some(fields::to_pb(&data)),
         data_json: fields::exact_text(&data),
         expire_time: place.expires_at.map(instant::to_pb),
-        seen: send.reached(MessageStatus::Opened).is_some(),
+        seen: send.reached_at(MessageStatus::Opened).is_some(),
     }
 }

@@ -8,7 +8,7 @@ mod period;
 mod segment_history;
 mod trials;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_rpc::deadline::{Deadline, WALK_MAX};
 use baton_rpc::request::check_workspace;
 use baton_rpc::server::pass::Pass;
@@ -75,7 +75,7 @@ impl InsightService {
     /// Checks what all methods need, and gives the call's deadline.
     fn begin(&self, metadata: &MetadataMap, workspace: u32) -> Result<Deadline, Failure> {
         check_workspace(workspace)?;
-        self.0.system.check_format(Format::ANALYTICS)?;
+        self.0.system.check_format(DataFormat::ANALYTICS)?;
         self.0.forwarder.deadline_as_leader(metadata, WALK_MAX)
     }
 }

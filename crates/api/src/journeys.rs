@@ -17,8 +17,8 @@ use baton_control::system::SystemGroup;
 use baton_customer::{Answer, Command};
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
-use baton_model::access::{Refusal, Role};
-use baton_model::format::Format;
+use baton_model::access::{AccessError, Role};
+use baton_model::format::DataFormat;
 use baton_model::text_id::{CorrelationKey, CustomerId, JourneyId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
@@ -76,7 +76,7 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     async fn simulate(&self, request: Request<pb::SimulateRequest>) -> Result<Response<pb::SimulateResponse>, Status> {
         if let Some(key) = Pass::key_without_read(&request).filter(|_| request.get_ref().events.is_empty()) {
             // Without events of its own, a simulation replays the customer's history.
-            return Err(Failure::Access(Refusal::Role { key, needed: &[Role::Read] }).into());
+            return Err(Failure::Access(AccessError::Role { key, needed: &[Role::Read] }).into());
         }
         let here = |request, customer| self.simulate_here(request, customer);
         self.forwarder.ask_owner(request, here, method!(JourneyServiceClient::simulate)).await
@@ -125,7 +125,7 @@ impl JourneyService {
         let key = optional("key", &key, CorrelationKey::new)?;
         let by = by.owner()?;
         let reason = note(reason)?;
-        self.system.check_format(Format::SUPPORT_ACTS)?;
+        self.system.check_format(DataFormat::SUPPORT_ACTIONS)?;
         let known = self.customers.customer(&customer).await?;
         let is_in = known.sections().enrolments.live.values().any(|one| one.journey == journey);
         let library = self.definitions.newest();

@@ -25,10 +25,10 @@ use baton_control::system::audit::Call;
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
 use baton_delivery::provider_health::ProviderHealth;
-use baton_model::attempted::Attempted;
-use baton_model::format::Format;
+use baton_model::attempt_summary::AttemptSummary;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::send::Send as SendRecord;
+use baton_model::send::OutboundMessage as SendRecord;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
@@ -140,7 +140,7 @@ impl pb::message_service_server::MessageService for MessageService {
     ) -> Result<Response<pb::RetryMessageResponse>, Status> {
         let here = |request: pb::RetryMessageRequest, customer| async move {
             let send = send_id(&request.message_id)?;
-            if !request.reason.is_empty() && self.system.format() >= Format::SUPPORT_AUDIT {
+            if !request.reason.is_empty() && self.system.format() >= DataFormat::SUPPORT_AUDIT {
                 self.customers.customer(&customer).await?;
                 audit_support(&self.system, Call::new(format!("message retry {send}"), by), &customer, &request.reason)
                     .await?;
@@ -184,7 +184,9 @@ impl MessageService {
     async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, AskError> {
         let id = customer.clone();
         let attempts = self.customers.read(customer, move |records| attempts(records, &id, [&send])).await?;
-        let reached = |attempt: &Attempted| ![Attempted::NOT_ASKED, Attempted::RENDER_ERROR].contains(&attempt.outcome);
+        let reached = |attempt: &AttemptSummary| {
+            ![AttemptSummary::NOT_ASKED, AttemptSummary::RENDER_ERROR].contains(&attempt.outcome)
+        };
         Ok(attempts.into_values().flatten().any(|attempt| reached(&attempt)))
     }
 }

@@ -10,7 +10,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
 use baton_jobs::embeddings::Embeddings;
 use baton_jobs::models::{Backend, Model, Models};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::actor::Actor;
 use baton_rpc::deadline::{Deadline, WALK_MAX};
@@ -164,7 +164,7 @@ impl ModelService {
     /// Checks what all methods need, and gives the call's deadline.
     fn begin<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<Deadline, Failure> {
         check_workspace(workspace)?;
-        self.publisher.system.check_format(Format::LEARNING)?;
+        self.publisher.system.check_format(DataFormat::LEARNING)?;
         Ok(Deadline::of(request.metadata(), WALK_MAX)?)
     }
 }

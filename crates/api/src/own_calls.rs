@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use batcher::Batcher;
-use baton_model::address::Address;
-use baton_model::profile::{FormerAddress, Stated, Subscription};
+use baton_model::address::LookupAddress;
+use baton_model::profile::{FormerAddress, StatedFact, Subscription};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_model::value::Fields;
 use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
@@ -44,7 +44,7 @@ pub struct OwnCalls {
     pub(crate) cluster: ClusterService,
     pub(crate) events: Router,
     pub(crate) observer: Arc<dyn Observer>,
-    pub(crate) addresses: Batcher<Address, Result<BTreeMap<Address, Holders>, String>>,
+    pub(crate) addresses: Batcher<LookupAddress, Result<BTreeMap<LookupAddress, Holders>, String>>,
     pub(crate) provider_ids: Batcher<(String, String), messages::FoundSends>,
 }
 
@@ -64,7 +64,7 @@ pub struct KnownCustomer {
     /// The traits, which include addresses and the country.
     pub traits: Fields,
     /// What the customer has stated about topics.
-    pub subscriptions: BTreeMap<TopicId, Stated<Subscription>>,
+    pub subscriptions: BTreeMap<TopicId, StatedFact<Subscription>>,
     /// The addresses that the customer has given up.
     pub former_addresses: Vec<FormerAddress>,
     /// The channels on which the customer's address has bounced or complained.
@@ -115,8 +115,8 @@ impl OwnCalls {
 
     /// Who has each of these addresses in the whole cluster, in their order. It sees every event that was answered before; the error says
     /// why nobody can tell now.
-    pub fn find(&self, addresses: Vec<Address>) -> BoxFuture<'_, Result<Vec<Holders>, String>> {
-        let fetch = move |all: Vec<Address>| async move {
+    pub fn find(&self, addresses: Vec<LookupAddress>) -> BoxFuture<'_, Result<Vec<Holders>, String>> {
+        let fetch = move |all: Vec<LookupAddress>| async move {
             Ok(all.clone().into_iter().zip(self.customers.find_all(all).await?).collect())
         };
         let find = async move {

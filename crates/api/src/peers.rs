@@ -9,7 +9,7 @@ use baton_control::membership::incarnations::Incarnations;
 use baton_control::system::audit::Call;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ShardId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
@@ -52,7 +52,7 @@ pub(crate) struct PeerService {
     pub(crate) merges: crate::customers::CustomerService,
     pub(crate) syncs: baton_jobs::syncs::Syncs,
     /// The newest format that this node reads.
-    pub(crate) format: Format,
+    pub(crate) format: DataFormat,
     pub(crate) configured: Configured,
     pub(crate) forwarder: Forwarder,
     /// Becomes true when the server ends.
@@ -241,7 +241,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         by: &Actor,
     ) -> Result<Response<pb::AuditResponse>, Status> {
         let pb::SupportAction { action, subject, reason, .. } = request.into_inner();
-        let change = baton_model::audit::Change { what: subject, before: String::new(), after: reason };
+        let change = baton_model::audit::AuditChange { what: subject, before: String::new(), after: reason };
         answer(async {
             self.leadership
                 .system

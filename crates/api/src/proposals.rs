@@ -9,7 +9,7 @@ use std::sync::Arc;
 use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::ApplyRequest;
 use baton_jobs::review::Reviewer;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::actor::Actor;
@@ -134,7 +134,7 @@ impl ProposalService {
     {
         answer(async {
             check_workspace(workspace)?;
-            self.publisher.system.check_format(Format::ANALYTICS)?;
+            self.publisher.system.check_format(DataFormat::ANALYTICS)?;
             let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
             let here = |request| here(deadline, request);
             self.publisher.forwarder.ask_system(deadline, request.into_inner(), here, there).await

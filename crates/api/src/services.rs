@@ -28,7 +28,7 @@ use baton_jobs::models::Models;
 use baton_jobs::rebuilds::ErasureReplay;
 use baton_jobs::review::Reviewer;
 use baton_jobs::syncs::{SyncProgress, Syncs};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_ports::clock::Clock;
 use baton_ports::routing::Routing;
 use baton_rpc::events::router::Router;
@@ -432,7 +432,7 @@ impl Api {
             definitions: self.definitions(Port::Peer),
             merges: self.customers(Port::Peer),
             syncs: self.syncs(),
-            format: Format(self.config.cluster.format_max),
+            format: DataFormat(self.config.cluster.format_max),
             configured: self.configured.clone(),
             forwarder: self.forwarder(Port::Peer),
             ending,

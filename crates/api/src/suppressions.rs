@@ -11,10 +11,10 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::Call;
-use baton_model::audit::Change;
-use baton_model::format::Format;
+use baton_model::audit::AuditChange;
+use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
-use baton_model::suppression::{Cause, Destination, KINDS, Scope};
+use baton_model::suppression::{DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionCause, SuppressionScope};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
@@ -88,7 +88,7 @@ impl pb::suppression_service_server::SuppressionService for SuppressionService {
     ) -> Result<Response<pb::ImportSuppressionsResponse>, Status> {
         // A leader of an earlier release would ignore the field, and import.
         if request.get_ref().dry_run {
-            self.system.check_format(Format::CONTACT_IMPORTS).map_err(Failure::from)?;
+            self.system.check_format(DataFormat::CONTACT_IMPORTS).map_err(Failure::from)?;
         }
         self.forwarder
             .decide(request, |request| self.import_here(request, by), method!(SuppressionServiceClient::import))
@@ -121,10 +121,10 @@ impl pb::suppression_service_server::SuppressionService for SuppressionService {
 
 impl SuppressionService {
     fn check_list(&self) -> Result<(), ClusterError> {
-        self.system.check_format(Format::SUPPRESSION_LIST).map_err(ClusterError::refused)
+        self.system.check_format(DataFormat::SUPPRESSION_LIST).map_err(ClusterError::refused)
     }
 
-    fn destinations(&self, WrittenAddress { text, kind }: &WrittenAddress) -> Vec<Destination> {
+    fn destinations(&self, WrittenAddress { text, kind }: &WrittenAddress) -> Vec<DestinationAddress> {
         let kinds = match kind {
             Some(kind) => vec![*kind],
             None if text.contains('@') => vec![ChannelKind::Email],
@@ -133,7 +133,7 @@ impl SuppressionService {
         kinds.into_iter().filter_map(|kind| self.list.destination(kind, text, &Fields::new())).collect()
     }
 
-    async fn audit_list(&self, verb: &str, by: &Actor, changes: Vec<Change>) -> Result<(), ClusterError> {
+    async fn audit_list(&self, verb: &str, by: &Actor, changes: Vec<AuditChange>) -> Result<(), ClusterError> {
         let noted = self.system.note(audited_call(verb, by), changes).await;
         noted.map_err(ClusterError::unavailable)
     }
@@ -158,7 +158,7 @@ struct WrittenAddress {
 
 fn parse(suppression: pb::Suppression) -> Result<NewSuppression, RequestError> {
     let pb::Suppression { address, channel_type, cause, scope, time, id, detail, .. } = suppression;
-    let cause = parse_cause(&cause)?.unwrap_or(Cause::Manual);
+    let cause = parse_cause(&cause)?.unwrap_or(SuppressionCause::Manual);
 
     Ok(NewSuppression {
         address: written(address, &channel_type)?,
@@ -196,11 +196,11 @@ fn written(text: String, channel_type: &str) -> Result<WrittenAddress, RequestEr
 }
 
 fn parse_kind(name: &str) -> Result<Option<ChannelKind>, RequestError> {
-    one_of("channel_type", name, &KINDS, ChannelKind::name)
+    one_of("channel_type", name, &SUPPRESSIBLE_KINDS, ChannelKind::name)
 }
 
-fn parse_cause(name: &str) -> Result<Option<Cause>, RequestError> {
-    one_of("cause", name, &Cause::ALL, Cause::name)
+fn parse_cause(name: &str) -> Result<Option<SuppressionCause>, RequestError> {
+    one_of("cause", name, &SuppressionCause::ALL, SuppressionCause::name)
 }
 
 fn one_of<T: Copy>(
@@ -220,12 +220,12 @@ fn one_of<T: Copy>(
     Ok(known)
 }
 
-fn parse_scope(written: &str) -> Result<Option<Scope>, RequestError> {
+fn parse_scope(written: &str) -> Result<Option<SuppressionScope>, RequestError> {
     Ok(Some(match (written, written.strip_prefix("topic:")) {
         ("", _) => return Ok(None),
-        ("everything", _) => Scope::Everything,
-        ("marketing", _) => Scope::Marketing,
-        (_, Some(topic)) => Scope::Topic(topic.parse().map_err(|error| wrong("scope", error))?),
+        ("everything", _) => SuppressionScope::Everything,
+        ("marketing", _) => SuppressionScope::Marketing,
+        (_, Some(topic)) => SuppressionScope::Topic(topic.parse().map_err(|error| wrong("scope", error))?),
         _ => {
             let instead = "expected `everything`, `marketing`, or `topic:` followed by a topic id";
             return Err(wrong("scope", format!("unknown value `{}`: {instead}", one_line(written, 40))));

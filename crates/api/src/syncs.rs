@@ -1,7 +1,7 @@
 //! `baton.v1.SyncService`. The leader of the suppression list runs the syncs, and answers all calls.
 
 use baton_jobs::syncs::{Control, Syncs};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_rpc::actor::Actor;
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
@@ -21,7 +21,7 @@ pub(crate) struct SyncService {
 impl pb::sync_service_server::SyncService for SyncService {
     async fn list(&self, request: Request<pb::ListSyncsRequest>) -> Result<Response<pb::ListSyncsResponse>, Status> {
         check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
-        if self.syncs.system.format() < Format::SYNCS {
+        if self.syncs.system.format() < DataFormat::SYNCS {
             return Ok(Response::new(pb::ListSyncsResponse::default()));
         }
         let here = |_| async { Ok(pb::ListSyncsResponse { syncs: self.syncs.statuses().await? }) };

@@ -8,7 +8,7 @@ mod partition;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
-use baton_model::source::Stamp;
+use baton_model::source::RecordStamp;
 use baton_ports::broker::{Broker, BrokerError, Connection, Partition, Reading};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -81,7 +81,12 @@ impl Broker for Kafka {
         })
     }
 
-    fn sample(&self, topic: &str, partition: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>> {
+    fn sample(
+        &self,
+        topic: &str,
+        partition: u32,
+        from: u64,
+    ) -> BoxFuture<'_, Result<Option<RecordStamp>, BrokerError>> {
         let mut config = self.config.clone();
         let topic = topic.to_owned();
         config.set("group.id", &self.group).set("enable.partition.eof", "true");

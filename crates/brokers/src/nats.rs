@@ -20,7 +20,7 @@ use async_nats::jetstream::context::GetStreamErrorKind;
 use async_nats::jetstream::stream::{ConsumerError, ConsumerErrorKind, RetentionPolicy, State, Stream};
 use async_nats::jetstream::{self, ErrorCode};
 use async_nats::{Client, ConnectOptions};
-use baton_model::source::Stamp;
+use baton_model::source::RecordStamp;
 use baton_model::text_id::SourceId;
 use baton_ports::broker::{Broker, BrokerError, Connection, FETCH_RECORDS_MAX, Login, Partition, Reading};
 use consumers::Consumers;
@@ -149,7 +149,7 @@ impl Broker for Nats {
         async move { Ok(extent(&self.stream(&name).await?.cached_info().state)) }.boxed()
     }
 
-    fn sample(&self, topic: &str, _: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>> {
+    fn sample(&self, topic: &str, _: u32, from: u64) -> BoxFuture<'_, Result<Option<RecordStamp>, BrokerError>> {
         let name = topic.to_owned();
         async move { Ok(sample(&self.stream(&name).await?.cached_info().state, from)) }.boxed()
     }
@@ -195,11 +195,11 @@ fn extent(state: &State) -> Range<u64> {
 }
 
 /// The first or else the last message. The state of a stream has their times, so Baton needs no permission to get single messages.
-fn sample(state: &State, from: u64) -> Option<Stamp> {
+fn sample(state: &State, from: u64) -> Option<RecordStamp> {
     let ends = [(state.first_sequence, state.first_timestamp), (state.last_sequence, state.last_timestamp)];
     let (offset, time) = ends.into_iter().find(|(offset, _)| state.messages > 0 && *offset >= from)?;
     let millis = i64::try_from(time.unix_timestamp_nanos() / 1_000_000).ok().filter(|millis| *millis > 0)?;
-    Some(Stamp { offset, millis })
+    Some(RecordStamp { offset, millis })
 }
 
 fn is_over_limit(error: &ConsumerError) -> bool {

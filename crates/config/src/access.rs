@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use baton_model::access::{KEY_PREFIX, Key, Role};
+use baton_model::access::{ApiKey, KEY_PREFIX, Role};
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
 
@@ -58,7 +58,7 @@ pub(super) fn check_keys(keys: &BTreeMap<String, KeyConfig>) -> Result<(), Confi
     let mut owners = BTreeMap::new();
     for (name, key) in keys {
         let refuse = |field: &str, message: String| Err(ConfigError::new(format!("keys.{name}{field}"), message));
-        if Key::configured_name(name).is_none() {
+        if ApiKey::configured_name(name).is_none() {
             return refuse("", "has an invalid name: expected up to 57 ASCII letters, digits, `-` or `_`".to_owned());
         }
         if let Some(error) = key.roles.iter().find_map(|role| role.parse::<Role>().err()) {

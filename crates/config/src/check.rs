@@ -7,7 +7,7 @@ use std::ops::RangeInclusive;
 
 use baton_consensus::config::{ELECTION_TIMEOUT_MAX_MS, ELECTION_TIMEOUT_MIN_MS, HEARTBEAT_MS};
 use baton_governance::destination::is_country;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
 use baton_model::ids::ClusterId;
 use baton_placement::layout::CAPACITY_MAX;
@@ -101,12 +101,12 @@ pub fn cluster(cluster: &ClusterConfig) -> Result<(), ConfigError> {
     within("cluster.trigger_max_age_hours", cluster.trigger_max_age_hours, 1..=24 * DAYS_MAX)?;
     within("cluster.history_days", cluster.history_days, 1..=DAYS_MAX)?;
     within("cluster.records_days", cluster.records_days, 1..=DAYS_MAX)?;
-    within("cluster.format_max", cluster.format_max, Format::OLDEST.0..=Format::NEWEST.0)?;
-    if cluster.merge != MergeMode::Off && cluster.format_max < Format::MERGES.0 {
+    within("cluster.format_max", cluster.format_max, DataFormat::OLDEST.0..=DataFormat::NEWEST.0)?;
+    if cluster.merge != MergeMode::Off && cluster.format_max < DataFormat::MERGES.0 {
         return refuse(
             "cluster.merge",
             cluster.merge,
-            format!("expected `off`, or cluster.format_max of at least {}", Format::MERGES),
+            format!("expected `off`, or cluster.format_max of at least {}", DataFormat::MERGES),
         );
     }
     // What makes an event a repeat stands on its history row.

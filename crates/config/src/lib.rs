@@ -51,7 +51,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use baton_actors::ActorsConfig;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
 use baton_providers::Secret;
 use serde::{Deserialize, Serialize};
@@ -146,7 +146,7 @@ impl Default for ClusterConfig {
             history_days: 400,
             records_days: 90,
             merge: MergeMode::Off,
-            format_max: Format::NEWEST.0,
+            format_max: DataFormat::NEWEST.0,
         }
     }
 }

@@ -9,7 +9,7 @@ use axum::http::HeaderValue;
 use axum::http::header::AUTHORIZATION;
 use baton_journey::text::edit;
 use baton_journey::text::path::Path;
-use baton_model::access::Person;
+use baton_model::access::SsoUser;
 use baton_net::Origin;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
@@ -48,7 +48,7 @@ pub(crate) struct Api {
     pub(crate) node: Arc<dyn Node>,
     pub(crate) origin: Arc<Origin>,
     pub(crate) key: Option<String>,
-    pub(crate) person: Option<Arc<Person>>,
+    pub(crate) person: Option<Arc<SsoUser>>,
 }
 
 impl Api {

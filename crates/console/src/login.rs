@@ -3,7 +3,7 @@
 use axum::http::StatusCode;
 use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Redirect, Response};
-use baton_model::access::{KEY_PREFIX, Refusal};
+use baton_model::access::{AccessError, KEY_PREFIX};
 use baton_model::printable::one_line;
 use baton_ports::gatekeeper::FAILURE_DELAY;
 use jiff::SignedDuration;
@@ -27,7 +27,7 @@ pub(crate) async fn begin(caller: &Caller, form: &Address, back: &Address) -> Re
     // The API takes anything else for no key at all.
     let is_key = key.starts_with(KEY_PREFIX) && key.bytes().all(|byte| byte.is_ascii_graphic());
     let admitted =
-        if is_key { caller.admit_as(name.clone(), Some(key.to_owned()), None) } else { Err(Refusal::UnknownKey) };
+        if is_key { caller.admit_as(name.clone(), Some(key.to_owned()), None) } else { Err(AccessError::UnknownKey) };
     match admitted {
         Ok(_) => with_cookie(caller.seal_cookie(SESSION, KEYS, &format!("{key} {name}"), KEY_SESSION), back),
         Err(refusal) => refused(caller, &refusal, back).await,
@@ -54,21 +54,21 @@ pub(crate) fn with_cookie(cookie: Option<String>, next: &Address) -> Response {
 }
 
 /// The login, with why it is needed. `back` is where it leads.
-pub(crate) async fn refused(caller: &Caller, refusal: &Refusal, back: &Address) -> Response {
+pub(crate) async fn refused(caller: &Caller, refusal: &AccessError, back: &Address) -> Response {
     let gatekeeper = caller.node.gatekeeper();
     // Everybody comes without a key at first.
-    if *refusal != Refusal::NoKey {
+    if *refusal != AccessError::NoKey {
         gatekeeper.count(refusal.reason());
     }
-    if *refusal == Refusal::ManyFailures {
+    if *refusal == AccessError::ManyFailures {
         tokio::time::sleep(FAILURE_DELAY).await;
     }
     let body = html! {
         @match refusal {
             // No form: a key that is typed here would travel in plain text.
-            Refusal::Plaintext => p { "This cluster requires TLS. Open this URL with " code { "https://" } "." },
-            Refusal::NoKey if gatekeeper.is_closed() || caller.node.single_sign_on().is_some() => (form(caller, back)),
-            Refusal::NoKey => {
+            AccessError::Plaintext => p { "This cluster requires TLS. Open this URL with " code { "https://" } "." },
+            AccessError::NoKey if gatekeeper.is_closed() || caller.node.single_sign_on().is_some() => (form(caller, back)),
+            AccessError::NoKey => {
                 p {
                     "Without an API key, the console of an unsecured cluster is only available at an IP address or at "
                     code { "localhost" } "."
@@ -83,22 +83,22 @@ pub(crate) async fn refused(caller: &Caller, refusal: &Refusal, back: &Address) 
     };
     let mut response = frame::alone(problem(refusal).status(), "Log in", &body);
     // Else a session whose key has ended would keep its owner out of an open cluster.
-    let ended =
-        Some(caller.remove_cookie(SESSION)).filter(|_| matches!(refusal, Refusal::UnknownKey | Refusal::Expired(..)));
+    let ended = Some(caller.remove_cookie(SESSION))
+        .filter(|_| matches!(refusal, AccessError::UnknownKey | AccessError::Expired(..)));
     response.headers_mut().extend(ended.and_then(|cookie| Some((SET_COOKIE, cookie.parse().ok()?))));
     response
 }
 
 /// A refusal of somebody who had been logged in.
-pub(crate) fn problem(refusal: &Refusal) -> Problem {
+pub(crate) fn problem(refusal: &AccessError) -> Problem {
     let status = match refusal {
-        Refusal::Role { .. } | Refusal::Groups(_) | Refusal::BrowserKey(_) => StatusCode::FORBIDDEN,
-        Refusal::OutOfTouch => StatusCode::SERVICE_UNAVAILABLE,
+        AccessError::Role { .. } | AccessError::Groups(_) | AccessError::BrowserKey(_) => StatusCode::FORBIDDEN,
+        AccessError::StaleKeyring => StatusCode::SERVICE_UNAVAILABLE,
         _ => StatusCode::UNAUTHORIZED,
     };
     Problem::new(
         status,
-        &if *refusal == Refusal::NoKey { "your login has expired".to_owned() } else { refusal.to_string() },
+        &if *refusal == AccessError::NoKey { "your login has expired".to_owned() } else { refusal.to_string() },
     )
 }
 

@@ -14,7 +14,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::http::header::SET_COOKIE;
 use axum::response::{IntoResponse, Redirect, Response};
-use baton_model::access::{Person, Role};
+use baton_model::access::{Role, SsoUser};
 use baton_model::printable::one_line;
 use claims::Claims;
 use jiff::SignedDuration;
@@ -104,11 +104,11 @@ pub(crate) async fn serve(provider: &SingleSignOn, caller: &Caller, address: &Ad
 
 impl SingleSignOn {
     /// The name and the person of a caller's session. Groups are mapped each time, so a change of `roles` applies to existing logins.
-    pub(crate) fn session(&self, caller: &Caller) -> Option<(String, Arc<Person>)> {
+    pub(crate) fn session(&self, caller: &Caller) -> Option<(String, Arc<SsoUser>)> {
         let (name, id, groups): (_, _, BTreeSet<String>) =
             serde_json::from_str(&caller.open_cookie(SESSION, &self.session_kind())?).ok()?;
         let roles = self.roles.iter().filter(|(_, having)| having.iter().any(|group| groups.contains(group)));
-        Some((name, Arc::new(Person { id, roles: roles.map(|(role, _)| *role).collect() })))
+        Some((name, Arc::new(SsoUser { id, roles: roles.map(|(role, _)| *role).collect() })))
     }
 
     async fn begin(&self, caller: &Caller, address: &Address) -> Result<Response, Failure> {

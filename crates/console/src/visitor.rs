@@ -9,7 +9,7 @@ use std::sync::Arc;
 use axum::http::HeaderMap;
 use axum::http::header::{AUTHORIZATION, COOKIE, HOST};
 use axum::http::uri::Authority;
-use baton_model::access::{Person, Principal, Refusal, Transport};
+use baton_model::access::{AccessError, CallerTransport, Principal, SsoUser};
 use baton_net::Origin;
 use baton_ports::gatekeeper::Visit;
 use baton_wire::methods;
@@ -63,7 +63,7 @@ pub(crate) struct Caller {
 
 impl Caller {
     /// Lets them in by what they show.
-    pub(crate) fn admit(&self) -> Result<Visitor, Refusal> {
+    pub(crate) fn admit(&self) -> Result<Visitor, AccessError> {
         let bearer = self.headers.get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
         if let Some((name, person)) = self.node.single_sign_on().and_then(|provider| provider.session(self)) {
             return self.admit_as(name, None, Some(person));
@@ -78,14 +78,14 @@ impl Caller {
         &self,
         name: String,
         key: Option<String>,
-        person: Option<Arc<Person>>,
-    ) -> Result<Visitor, Refusal> {
+        person: Option<Arc<SsoUser>>,
+    ) -> Result<Visitor, AccessError> {
         let Origin { transport, address: from, .. } = *self.origin;
         let visit =
             Visit { method: methods::by_path(PAGES), transport, from, key: key.clone(), person: person.clone() };
         let principal = self.node.gatekeeper().admit(&visit)?;
         if principal == Principal::Anonymous && (!self.names_an_address() || self.node.single_sign_on().is_some()) {
-            return Err(Refusal::NoKey);
+            return Err(AccessError::NoKey);
         }
         let name = if name.is_empty() { "console".to_owned() } else { name };
         Ok(Visitor {
@@ -147,7 +147,7 @@ impl Caller {
     }
 
     fn cookie(&self, name: &str, value: &str, age: i64) -> String {
-        let is_tls = self.origin.transport == Transport::Tls || self.header("x-forwarded-proto") == Some("https");
+        let is_tls = self.origin.transport == CallerTransport::Tls || self.header("x-forwarded-proto") == Some("https");
         let secure = if is_tls { "; Secure" } else { "" };
         // Lax, so that a link from a colleague opens. No GET changes anything.
         format!("{}={value}; Path=/console; Max-Age={age}; HttpOnly; SameSite=Lax{secure}", self.cookie_name(name))
@@ -176,7 +176,7 @@ impl Caller {
 impl Visitor {
     /// Whether the API would let them call that method. It decides again when they do.
     pub(crate) fn may(&self, method: &str) -> bool {
-        self.principal.may(methods::by_path(method).need)
+        self.principal.is_authorised(methods::by_path(method).requirement)
     }
 
     /// What a form carries to show that it comes from a page that was made for them.

@@ -11,7 +11,8 @@ use std::time::Duration;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_config::{Config, KeyConfig};
 use baton_model::access::{
-    Attempt, KEY_PREFIX, Key, KeyHash, Keyring, Need, Principal, Refusal, SigningSecret, Transport,
+    AccessError, AccessRequest, AccessRequirement, ApiKey, CallerTransport, KEY_PREFIX, KeyHash, Keyring, Principal,
+    SigningSecret,
 };
 use baton_model::ids::NodeId;
 use baton_model::redaction::SignedLinks;
@@ -113,8 +114,8 @@ impl Guard {
     }
 
     /// Checks the secret that issued an inbox key, as if its holder called now.
-    pub fn admit_issuer(&self, secret: KeyHash) -> Result<Principal, Refusal> {
-        self.decide(&self.attempt(Need::AnyKey, Transport::Tls, Some(secret)))
+    pub fn admit_issuer(&self, secret: KeyHash) -> Result<Principal, AccessError> {
+        self.decide(&self.attempt(AccessRequirement::AnyKey, CallerTransport::Tls, Some(secret)))
     }
 
     /// The stored keys together with the configured ones.
@@ -124,21 +125,25 @@ impl Guard {
         all
     }
 
-    fn decide(&self, attempt: &Attempt) -> Result<Principal, Refusal> {
+    fn decide(&self, attempt: &AccessRequest) -> Result<Principal, AccessError> {
         if attempt.key.as_ref().is_none_or(|hash| self.configured.find(hash).is_none()) {
             return self.topology().keyring.admit(attempt);
         }
         // The cluster cannot revoke a configured key, so it works even on a node that has lost contact.
-        self.configured.admit(&Attempt { is_closed: self.is_closed(), keyring_age: Duration::ZERO, ..attempt.clone() })
+        self.configured.admit(&AccessRequest {
+            is_secured: self.is_closed(),
+            keyring_age: Duration::ZERO,
+            ..attempt.clone()
+        })
     }
 
-    fn attempt(&self, need: Need, transport: Transport, key: Option<KeyHash>) -> Attempt {
-        Attempt {
-            need,
+    fn attempt(&self, need: AccessRequirement, transport: CallerTransport, key: Option<KeyHash>) -> AccessRequest {
+        AccessRequest {
+            requirement: need,
             transport,
             key,
             now: self.clock.wall_now(),
-            is_closed: self.is_closed.load(Ordering::Relaxed),
+            is_secured: self.is_closed.load(Ordering::Relaxed),
             keyring_age: self.fresh_as_of.borrow().map_or(Duration::MAX, |as_of| as_of.elapsed()),
         }
     }
@@ -149,18 +154,18 @@ impl Guard {
 }
 
 impl Gatekeeper for Guard {
-    fn admit(&self, visit: &Visit) -> Result<Principal, Refusal> {
+    fn admit(&self, visit: &Visit) -> Result<Principal, AccessError> {
         if let Some(person) = &visit.person {
-            return person.admit(visit.method.need, visit.transport, self.is_closed());
+            return person.admit(visit.method.requirement, visit.transport, self.is_closed());
         }
-        let attempt = self.attempt(visit.method.need, visit.transport, visit.key.as_deref().map(hash));
+        let attempt = self.attempt(visit.method.requirement, visit.transport, visit.key.as_deref().map(hash));
         let admitted = self.decide(&attempt);
         match (&admitted, visit.from) {
             (Ok(principal), _) => self.usage().served(visit, principal, attempt.now),
-            (Err(Refusal::UnknownKey), Some(caller)) => {
+            (Err(AccessError::UnknownKey), Some(caller)) => {
                 tracing::warn!(%caller, "rejected a call with an unknown API key");
                 if self.usage().fails_often(caller, Instant::now()) {
-                    return Err(Refusal::ManyFailures);
+                    return Err(AccessError::ManyFailures);
                 }
             }
             (Err(_), _) => {}
@@ -168,11 +173,11 @@ impl Gatekeeper for Guard {
         admitted
     }
 
-    fn pace(&self, principal: &Principal) -> Result<(), Refusal> {
+    fn pace(&self, principal: &Principal) -> Result<(), AccessError> {
         let Principal::Key(key) = principal else { return Ok(()) };
         let Some(rate) = key.rate else { return Ok(()) };
         let paced = self.usage().pace(&key.name, rate, Instant::now());
-        paced.map_err(|after| Refusal::Rate { key: key.name.clone(), rate, after })
+        paced.map_err(|after| AccessError::Rate { key: key.name.clone(), rate, after })
     }
 
     fn count(&self, reason: &'static str) {
@@ -180,11 +185,11 @@ impl Gatekeeper for Guard {
     }
 
     fn is_closed(&self) -> bool {
-        self.is_closed.load(Ordering::Relaxed) || self.topology().keyring.is_closed
+        self.is_closed.load(Ordering::Relaxed) || self.topology().keyring.is_secured
     }
 
     fn knows_origin(&self, origin: &str) -> bool {
-        self.topology().keyring.knows_origin(origin)
+        self.topology().keyring.allows_origin(origin)
     }
 
     fn node(&self, node: NodeId) -> Listed {
@@ -205,8 +210,8 @@ impl Gatekeeper for Guard {
 fn configured(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
     let keys = keys.iter().filter_map(|(name, key)| {
         let roles: BTreeSet<_> = key.roles.iter().flat_map(|role| role.parse()).collect();
-        let key = Key {
-            name: Key::configured_name(name)?,
+        let key = ApiKey {
+            name: ApiKey::configured_name(name)?,
             roles: roles.into_iter().collect(),
             hash: hash(key.secret.expose()),
             previous: key.previous.as_ref().map(|secret| (hash(secret.expose()), Timestamp::MAX)),

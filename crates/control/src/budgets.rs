@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use baton_model::budget::{Account, Charge};
+use baton_model::budget::{BudgetAccount, BudgetCharge};
 use baton_model::money::Money;
 use baton_ports::budgets::{BudgetError, Budgets};
 use baton_rpc::peer::PeerChannels;
@@ -46,9 +46,9 @@ const PARTS: u64 = 8;
 pub struct NodeBudgets {
     system: Arc<SystemGroup>,
     peers: PeerChannels,
-    portions: std::sync::Mutex<BTreeMap<Account, Arc<Mutex<Portion>>>>,
+    portions: std::sync::Mutex<BTreeMap<BudgetAccount, Arc<Mutex<Portion>>>>,
     /// When each node last drew for more than one message, unless it has returned the rest.
-    holders: std::sync::Mutex<BTreeMap<(Account, u64), Instant>>,
+    holders: std::sync::Mutex<BTreeMap<(BudgetAccount, u64), Instant>>,
 }
 
 #[derive(Default)]
@@ -57,7 +57,7 @@ struct Portion {
     /// The messages of the last draw since money was last returned.
     messages: u32,
     /// The last draw that failed since then. Those that wait behind it need not ask again.
-    refused: Option<(Charge, BudgetError)>,
+    refused: Option<(BudgetCharge, BudgetError)>,
 }
 
 impl NodeBudgets {
@@ -89,7 +89,7 @@ impl NodeBudgets {
     /// Takes money back and grants a portion. Only the leader of the system group can. The error is for people.
     pub async fn grant(&self, draw: BudgetDraw) -> Result<BudgetGrant, String> {
         let BudgetDraw { journey, period, limit, cost, messages, returned, node } = draw;
-        let account = Account { journey: journey.parse().map_err(|error| format!("{error}"))?, period };
+        let account = BudgetAccount { journey: journey.parse().map_err(|error| format!("{error}"))?, period };
         let mut writer = self.system.writer().await.map_err(|error| error.to_string())?;
         let asked = account.clone();
         let read = self.system.read(move |records| {
@@ -111,12 +111,12 @@ impl NodeBudgets {
         Ok(BudgetGrant { amount, others_hold })
     }
 
-    fn portion(&self, account: &Account) -> Arc<Mutex<Portion>> {
+    fn portion(&self, account: &BudgetAccount) -> Arc<Mutex<Portion>> {
         Arc::clone(self.portions.lock().unwrap_or_else(PoisonError::into_inner).entry(account.clone()).or_default())
     }
 
     /// Draws a portion that covers the charge, in exchange for what is left of the last one.
-    async fn refill(&self, portion: &mut Portion, charge: &Charge) -> Result<(), BudgetError> {
+    async fn refill(&self, portion: &mut Portion, charge: &BudgetCharge) -> Result<(), BudgetError> {
         portion.messages = (portion.messages * 2).clamp(1, MESSAGES_MAX);
         let limit = charge.budget.amount.0;
         let cost = charge.cost.0;
@@ -136,7 +136,7 @@ impl NodeBudgets {
         }
     }
 
-    fn request(&self, Account { journey, period }: &Account) -> BudgetDraw {
+    fn request(&self, BudgetAccount { journey, period }: &BudgetAccount) -> BudgetDraw {
         BudgetDraw {
             journey: journey.to_string(),
             period: period.clone(),
@@ -160,12 +160,12 @@ impl NodeBudgets {
 }
 
 impl Budgets for NodeBudgets {
-    fn take<'a>(&'a self, charge: &'a Charge) -> BoxFuture<'a, Result<(), BudgetError>> {
+    fn take<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>> {
         let take = async move {
             let portion = self.portion(&charge.account);
             let mut portion = portion.lock().await;
             if portion.left < charge.cost {
-                let is_like = |refused: &Charge| refused.budget == charge.budget && refused.cost <= charge.cost;
+                let is_like = |refused: &BudgetCharge| refused.budget == charge.budget && refused.cost <= charge.cost;
                 if let Some((_, error)) = portion.refused.as_ref().filter(|(refused, _)| is_like(refused)) {
                     return Err(error.clone());
                 }
@@ -179,7 +179,7 @@ impl Budgets for NodeBudgets {
         take.boxed()
     }
 
-    fn refund<'a>(&'a self, charge: &'a Charge) -> BoxFuture<'a, ()> {
+    fn refund<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, ()> {
         let refund = async move {
             let portion = self.portion(&charge.account);
             let mut portion = portion.lock().await;

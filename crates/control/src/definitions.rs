@@ -7,14 +7,14 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
 
 use baton_journey::definitions::Definitions;
-use baton_journey::document::{Document, Kind};
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::library::{Library, LoadError};
 use baton_journey::publish;
 use baton_journey::references::{Name, Users};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_ports::channel::Renderer;
 use baton_ports::clock::Clock;
 use baton_ports::errors::{DefinitionsError, DocumentFault};
@@ -336,7 +336,7 @@ impl DefinitionStore {
     pub async fn users(&self, used: Name) -> Result<Vec<Name>, DefinitionsError> {
         let find = self.blocking(move |library, _| {
             let mut references = library.current().references.clone();
-            if used.0 == Kind::Template {
+            if used.0 == DocumentKind::Template {
                 TemplateSet::parse(template_sources(library.current())).report_references(&mut references);
             }
             Ok(references.users().direct(&used).map(|(user, _)| user.clone()).collect())
@@ -362,7 +362,7 @@ impl DefinitionStore {
     }
 
     /// Whether the newest documents look back no further than that. Blocks.
-    pub fn check_history(&self, history: Span) -> Result<(), LoadDefinitionsError> {
+    pub fn check_history(&self, history: CalendarSpan) -> Result<(), LoadDefinitionsError> {
         let version = self.version();
         match Self::compile(&self.archive.documents(version)?, version, history).err().as_deref() {
             Some([DocumentFault { file, line, message, .. }, ..]) => {
@@ -373,19 +373,21 @@ impl DefinitionStore {
     }
 
     /// How long the cluster keeps events. Read from the rows: the topology may not have caught up with them yet.
-    async fn history(&self) -> Result<Span, SystemRowsError> {
+    async fn history(&self) -> Result<CalendarSpan, SystemRowsError> {
         self.system.read(|records| Ok(history(cluster(records)?.as_ref()))).await
     }
 
     /// What all nodes read.
-    async fn format(&self) -> Result<Format, SystemRowsError> {
-        self.system.read(|records| Ok(cluster(records)?.map_or(Format::OLDEST, |cluster| Format(cluster.format)))).await
+    async fn format(&self) -> Result<DataFormat, SystemRowsError> {
+        self.system
+            .read(|records| Ok(cluster(records)?.map_or(DataFormat::OLDEST, |cluster| DataFormat(cluster.format))))
+            .await
     }
 
     fn compile(
         documents: &[Document],
         version: DefinitionsVersion,
-        history: Span,
+        history: CalendarSpan,
     ) -> Result<Compiled, Vec<DocumentFault>> {
         let published =
             guarded(documents, |documents| publish(documents, version, history)).map_err(|fault| vec![fault])?;

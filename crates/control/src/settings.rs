@@ -7,11 +7,11 @@ use baton_config::ClusterConfig;
 use baton_consensus::group::groups::Groups;
 use baton_customer::Settings;
 use baton_model::capabilities::Capabilities;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
 use baton_model::ids::ShardId;
-use baton_model::kill_switch::{KillSwitch, Scope};
-use baton_model::span::Span;
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
+use baton_model::span::CalendarSpan;
 use baton_storage::records::ClusterRecord;
 use jiff::SignedDuration;
 
@@ -28,7 +28,7 @@ pub(crate) fn decision_settings(
     default_country: Option<&str>,
 ) -> Settings {
     let Some(cluster) = &topology.cluster else {
-        return Settings { format: Format::OLDEST, ..Settings::default() };
+        return Settings { format: DataFormat::OLDEST, ..Settings::default() };
     };
     let days = |days: u32| SignedDuration::from_hours(24 * i64::from(days));
     let zone = baton_model::time::zone(&cluster.fallback_zone);
@@ -44,7 +44,7 @@ pub(crate) fn decision_settings(
         capabilities: capabilities.clone(),
         default_country: default_country.map(str::to_owned),
         merge: topology.merge.clone(),
-        format: Format(cluster.format),
+        format: DataFormat(cluster.format),
         ..Settings::default()
     };
     // The zone was checked when the cluster was founded; a later time zone database may still have lost it.
@@ -57,10 +57,10 @@ pub(crate) fn decision_settings(
     for KillSwitch { scope, hold } in on {
         match scope {
             // Shards that catch up send nothing anyway, and decide as of a time before the switch.
-            Scope::Everything if topology.catch_up().is_some() => {}
-            Scope::Everything => settings.cluster_hold = Some(hold),
-            Scope::Journey(journey) => drop(settings.journey_holds.insert(journey, hold)),
-            Scope::Channel(channel) => drop(settings.channel_holds.insert(channel, hold)),
+            KillSwitchScope::Everything if topology.catch_up().is_some() => {}
+            KillSwitchScope::Everything => settings.cluster_hold = Some(hold),
+            KillSwitchScope::Journey(journey) => drop(settings.journey_holds.insert(journey, hold)),
+            KillSwitchScope::Channel(channel) => drop(settings.channel_holds.insert(channel, hold)),
         }
     }
     settings
@@ -129,12 +129,12 @@ impl SettingsKeeper {
 }
 
 /// How long events are kept, for the rules of documents.
-pub(crate) fn history(cluster: Option<&ClusterRecord>) -> Span {
+pub(crate) fn history(cluster: Option<&ClusterRecord>) -> CalendarSpan {
     days(cluster.map_or_else(|| ClusterConfig::default().history_days, |cluster| cluster.history_days))
 }
 
 /// So many days.
-pub fn days(days: u32) -> Span {
+pub fn days(days: u32) -> CalendarSpan {
     format!("{days}d").parse().expect("a number of days is a span")
 }
 
@@ -144,7 +144,7 @@ pub async fn keep_snapshots(system: Arc<SystemGroup>, groups: Groups, configured
     loop {
         let now = Arc::clone(&topology.borrow_and_update());
         let said = now.balancer.snapshot_mib_per_second;
-        let compressed = now.format() >= Some(Format::COMPRESSED_SNAPSHOTS);
+        let compressed = now.format() >= Some(DataFormat::COMPRESSED_SNAPSHOTS);
         groups.set_snapshots(said.map_or(configured, u64::from) << 20, compressed);
         if topology.changed().await.is_err() {
             return;

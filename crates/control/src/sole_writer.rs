@@ -76,7 +76,7 @@ impl Writer<'_> {
 
     /// Where the next batch has its entries in the change feed.
     pub(crate) fn feed_position(&self) -> FeedPosition {
-        self.last_batch.map(|(epoch, seq)| FeedPosition::of_batch(epoch, seq).next_batch()).unwrap_or_default()
+        self.last_batch.map(|(epoch, seq)| FeedPosition::batch_start(epoch, seq).next_batch()).unwrap_or_default()
     }
 
     /// Writes rows as one batch, and returns when it is applied here.

@@ -24,11 +24,11 @@ use std::sync::atomic::AtomicBool;
 
 use baton_consensus::group::Group;
 use baton_governance::destination;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
-use baton_model::permission::Listed;
+use baton_model::permission::RecipientSuppressions;
 use baton_model::profile::Profile;
-use baton_model::suppression::{CanonicalAddress, Destination, Record, Statement};
+use baton_model::suppression::{CanonicalAddress, DestinationAddress, SuppressionRecord, SuppressionStatement};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::value::Fields;
 use baton_ports::clock::Clock;
@@ -86,8 +86,8 @@ pub type LedReplicas = BTreeMap<ShardId, Arc<dyn Replica>>;
 
 /// The addresses whose entries can apply to one recipient.
 pub struct Addresses {
-    own: Option<Destination>,
-    former: Vec<(Destination, Timestamp)>,
+    own: Option<DestinationAddress>,
+    former: Vec<(DestinationAddress, Timestamp)>,
 }
 
 /// Work for a background task.
@@ -143,21 +143,29 @@ impl Hasher {
     }
 
     /// The change to the list that a statement requests.
-    pub fn change(&self, statement: Statement) -> Change {
+    pub fn change(&self, statement: SuppressionStatement) -> Change {
         let CanonicalAddress { kind, text } = &statement.address;
         let national = destination::national_digits(&statement.address).map(|digits| self.national(*kind, &digits));
         Change::State { key: self.address(*kind, text), national, statement }
     }
 
     /// The records of all the forms under which an address may be listed.
-    pub fn records(&self, records: &dyn Records, destination: &Destination) -> Result<Vec<Record>, ReadError> {
+    pub fn records(
+        &self,
+        records: &dyn Records,
+        destination: &DestinationAddress,
+    ) -> Result<Vec<SuppressionRecord>, ReadError> {
         let keys = self.keys(records, destination)?;
         keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
     }
 
     /// What the list has about an address, and about the former addresses of the same person.
-    pub fn listed(&self, records: &dyn Records, Addresses { own, former }: &Addresses) -> Result<Listed, ReadError> {
-        let mut listed = Listed::default();
+    pub fn listed(
+        &self,
+        records: &dyn Records,
+        Addresses { own, former }: &Addresses,
+    ) -> Result<RecipientSuppressions, ReadError> {
+        let mut listed = RecipientSuppressions::default();
         if let Some(own) = own {
             listed.own = self.records(records, own)?;
         }
@@ -179,8 +187,9 @@ impl Hasher {
         Ok(keys.into_iter().map(ListKey::tag).collect())
     }
 
-    fn keys(&self, records: &dyn Records, destination: &Destination) -> Result<Vec<ListKey>, ReadError> {
-        let Destination { address: CanonicalAddress { kind, text }, other_digits, national_digits, .. } = destination;
+    fn keys(&self, records: &dyn Records, destination: &DestinationAddress) -> Result<Vec<ListKey>, ReadError> {
+        let DestinationAddress { address: CanonicalAddress { kind, text }, other_digits, national_digits, .. } =
+            destination;
         let mut keys: Vec<ListKey> =
             std::iter::once(text).chain(other_digits).map(|text| self.address(*kind, text)).collect();
         for digits in national_digits {
@@ -226,7 +235,7 @@ impl SuppressionList {
 
     /// Whether the cluster has the list, or is about to found it.
     pub fn exists(&self) -> bool {
-        self.system.topology().format() >= Some(Format::SUPPRESSION_LIST)
+        self.system.topology().format() >= Some(DataFormat::SUPPRESSION_LIST)
     }
 
     /// The replica here, if it runs.
@@ -245,12 +254,12 @@ impl SuppressionList {
     }
 
     /// Where a message to that address goes, for a customer with those traits.
-    pub fn destination(&self, kind: ChannelKind, written: &str, traits: &Fields) -> Option<Destination> {
+    pub fn destination(&self, kind: ChannelKind, written: &str, traits: &Fields) -> Option<DestinationAddress> {
         destination::of(kind, written, traits, self.default_country.as_deref())
     }
 
     /// An address on a type of channel, with the other addresses that its holder has had.
-    pub fn addresses(&self, kind: ChannelKind, own: Option<Destination>, holder: Option<&Profile>) -> Addresses {
+    pub fn addresses(&self, kind: ChannelKind, own: Option<DestinationAddress>, holder: Option<&Profile>) -> Addresses {
         let mut former =
             holder.map_or_else(Vec::new, |profile| destination::former(kind, profile, self.default_country.as_deref()));
         former.retain(|(former, _)| own.as_ref().is_none_or(|own| own.address != former.address));
@@ -263,14 +272,14 @@ impl SuppressionList {
     }
 
     /// Where a channel reaches a customer.
-    pub fn destination_of(&self, channel: &Channel, profile: &Profile) -> Option<Destination> {
+    pub fn destination_of(&self, channel: &Channel, profile: &Profile) -> Option<DestinationAddress> {
         destination::of_profile(channel, profile, self.default_country.as_deref())
     }
 
     /// What this node's copy has about each recipient.
-    pub async fn listed(&self, recipients: Vec<Addresses>) -> Result<Vec<Listed>, ListError> {
+    pub async fn listed(&self, recipients: Vec<Addresses>) -> Result<Vec<RecipientSuppressions>, ListError> {
         if !self.exists() || recipients.is_empty() {
-            return Ok(vec![Listed::default(); recipients.len()]);
+            return Ok(vec![RecipientSuppressions::default(); recipients.len()]);
         }
         self.read(move |records, hasher| recipients.iter().map(|one| hasher.listed(records, one)).collect()).await
     }
@@ -289,7 +298,7 @@ impl SuppressionList {
     }
 
     /// What this node's copy holds for an address in its canonical form.
-    pub async fn record(&self, address: CanonicalAddress) -> Result<Record, ListError> {
+    pub async fn record(&self, address: CanonicalAddress) -> Result<SuppressionRecord, ListError> {
         let record =
             self.read(move |records, hasher| rows::record(records, hasher.address(address.kind, &address.text)));
         Ok(record.await?.unwrap_or_default())

@@ -21,7 +21,7 @@ use std::time::Duration;
 
 use baton_consensus::group::Group;
 use baton_consensus::group::leadership::Leadership;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_model::kill_switch::KillSwitch;
 use baton_ports::clock::Clock;
@@ -196,12 +196,12 @@ impl SystemGroup {
 
 impl SystemGroup {
     /// What all nodes read.
-    pub fn format(&self) -> Format {
-        self.topology().format().unwrap_or(Format::OLDEST)
+    pub fn format(&self) -> DataFormat {
+        self.topology().format().unwrap_or(DataFormat::OLDEST)
     }
 
     /// Whether all nodes read what is about to be written.
-    pub fn check_format(&self, needed: Format) -> Result<(), AskError> {
+    pub fn check_format(&self, needed: DataFormat) -> Result<(), AskError> {
         if self.topology().format().is_some_and(|format| format >= needed) {
             return Ok(());
         }

@@ -10,14 +10,14 @@ use baton_model::event::{Event, EventKind};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use baton_model::language::Language;
 use baton_model::profile::{Device, Profile};
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::redaction::Masked;
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
 use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId, TopicId};
 use baton_model::tracking::Tracking;
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
 
 /// The answer to a command.
@@ -98,7 +98,7 @@ pub enum PermitAnswer {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Plan {
     /// Who can deliver it.
-    pub route: Route,
+    pub route: DeliveryRoute,
     /// After this instant it gets no permit.
     pub deadline: Timestamp,
     /// Its catalog items or attachments must be read first.
@@ -161,7 +161,7 @@ pub struct Permitted {
     /// What to ask a service, instead of a message.
     pub call: Option<HttpCall>,
     /// What the attempt must take from its journey's budget.
-    pub charge: Option<baton_model::budget::Charge>,
+    pub charge: Option<baton_model::budget::BudgetCharge>,
     /// What only the message itself may be rendered from. All other fields have placeholders.
     pub revealed: Option<Box<Revealed>>,
     /// Customer time of the permit.
@@ -190,7 +190,7 @@ impl Permitted {
 
     /// Whether the address is the customer's own.
     pub fn is_to_customer(&self) -> bool {
-        self.role.as_deref() != Some(baton_model::send::SendKind::OTHER_RECIPIENT)
+        self.role.as_deref() != Some(baton_model::send::SendAttributes::OTHER_RECIPIENT)
     }
 }
 
@@ -266,7 +266,7 @@ impl Rejection {
             sent_at: None,
             historical: true,
             properties: properties.into_iter().map(|(name, text)| (name.to_owned(), text.into())).collect(),
-            context: Packed::default(),
+            context: EncodedFields::default(),
             traits: Fields::new(),
         };
         (self.reason != ReasonCode::Erased && rejected.name != notice.name).then_some(notice)

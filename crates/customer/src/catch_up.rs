@@ -7,12 +7,12 @@ mod holds;
 mod preview;
 
 use baton_journey::step::call::CALL;
-use baton_model::address::Address;
-use baton_model::catch_up::{CatchUp, Finish};
+use baton_model::address::LookupAddress;
+use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
 use baton_model::event::Event;
 use baton_model::identity::MergeMode;
 use baton_model::reason::ReasonCode;
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::taxonomy::{ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use jiff::{SignedDuration, Timestamp};
@@ -31,7 +31,7 @@ pub const STEPS_MAX: u32 = 100_000;
 const SIGN_IN_WAIT: SignedDuration = SignedDuration::from_mins(15);
 
 /// The earliest time as of which anything is decided: an older event would have triggered nothing at the time of the backup.
-pub fn earliest(catch_up: &CatchUp, settings: &Settings) -> Timestamp {
+pub fn earliest(catch_up: &CatchUpPhase, settings: &Settings) -> Timestamp {
     baton_model::time::saturating_add(catch_up.backup_at, -settings.trigger_max_age)
 }
 
@@ -61,8 +61,8 @@ fn must_adopt(customer: &Customer, settings: &Settings) -> bool {
 }
 
 /// The addresses by which sources are to find the customer while the event is only stored.
-pub fn addresses(event: &Event) -> impl Iterator<Item = Address> {
-    Address::all_in(&event.traits).filter(|_| !is_unsigned(event))
+pub fn addresses(event: &Event) -> impl Iterator<Item = LookupAddress> {
+    LookupAddress::all_from_traits(&event.traits).filter(|_| !is_unsigned(event))
 }
 
 /// The visitor whom a stored event will merge into its customer.
@@ -111,13 +111,13 @@ pub(crate) fn resolve(customer: &Customer, command: Command, environment: &Envir
 fn step_until(
     customer: &Customer,
     until: Timestamp,
-    finish: Finish,
+    finish: CatchUpFinish,
     environment: &Environment<'_>,
 ) -> Option<(Command, Timestamp)> {
     let sections = customer.sections();
     let at = sections.head.at;
     let ledger = sections.ledger;
-    let overdue = |send: &Send| {
+    let overdue = |send: &OutboundMessage| {
         let drop = can_be_dropped(send, &environment.library.current().taxonomy)
             && finish.drop_before.is_some_and(|before| at < before);
         let is_open = is_in_outbox(send) && !ledger.is_requested(send.id) && (drop || !ledger.is_overdue(send.id));
@@ -131,7 +131,7 @@ fn step_until(
 }
 
 /// A journey needs the response to a call, and an inbox message that the old cluster delivered was lost with that cluster.
-fn can_be_dropped(send: &Send, taxonomy: &Taxonomy) -> bool {
+fn can_be_dropped(send: &OutboundMessage, taxonomy: &Taxonomy) -> bool {
     let channel = &send.kind.channel;
     channel.as_str() != CALL && taxonomy.channels.get(channel).is_none_or(|channel| channel.kind != ChannelKind::Inbox)
 }
@@ -148,10 +148,10 @@ fn dated(mut event: Event, received_at: Timestamp, settings: &Settings) -> Event
     Event { timestamp: at, sent_at: None, historical, ..event }
 }
 
-fn waits_for_merge(send: &Send) -> bool {
+fn waits_for_merge(send: &OutboundMessage) -> bool {
     matches!(&send.state, SendState::Deferred { reason, .. } if reason.code == ReasonCode::Merging)
 }
 
-fn is_in_outbox(send: &Send) -> bool {
+fn is_in_outbox(send: &OutboundMessage) -> bool {
     matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
 }

@@ -4,7 +4,7 @@ use baton_governance::{Asked, Attempt, AttemptOutcome, Carried};
 use baton_model::erasure::Tombstone;
 use baton_model::event::Event;
 use baton_model::ids::{EnrolmentId, Epoch, SendId};
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 use jiff::Timestamp;
@@ -115,7 +115,7 @@ pub enum Command {
         choice: Option<Choice>,
     },
     /// A person holds the customer's sends and step changes.
-    Pause(Pause),
+    Pause(SendingPause),
     /// A person ends the pause, or has what failed decisions parked tried again.
     Resume {
         /// Who.

@@ -19,7 +19,7 @@ mod settle;
 mod unhold;
 
 use baton_model::conversation::AgentAction;
-use baton_model::erasure::Kept;
+use baton_model::erasure::RetainedState;
 
 use crate::catch_up::waits_for_hold;
 use crate::merge::{self, MergeStep};
@@ -28,7 +28,7 @@ use crate::turn::{GivenUp, Turn};
 use crate::{Answer, Command};
 
 /// Carries a command out; due timers come first. `kept` is set for the first command of a customer who returns after an erasure.
-pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<Kept>) -> Result<Answer, GivenUp> {
+pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<RetainedState>) -> Result<Answer, GivenUp> {
     if turn.state.identity.seal.is_some() {
         return merge::seal::as_alias(turn, &command);
     }
@@ -49,7 +49,7 @@ pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<Kept>) -> 
         returned::run(turn, kept);
     }
     match command {
-        Command::Ingest(event) => match AgentAction::of(&event.name, &event.context) {
+        Command::Ingest(event) => match AgentAction::from_event(&event.name, &event.context) {
             Some(action) => agent_action::run(turn, action, *event),
             None => ingest::run(turn, *event),
         },

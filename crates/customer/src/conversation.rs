@@ -9,13 +9,13 @@ use baton_model::conversation::{
     Conversation, ConversationState, Escalation, Excerpt, MessageSummary, SURVEY_ANSWER, channel_type_of, is_automatic,
     labels_of,
 };
-use baton_model::email_reply::own_text;
-use baton_model::format::Format;
+use baton_model::email_reply::strip_quotations;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::printable::one_line;
-use baton_model::profile::Pause;
-use baton_model::send::{Send, SendState};
+use baton_model::profile::SendingPause;
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::Owner;
 use jiff::Timestamp;
@@ -49,7 +49,7 @@ pub(crate) fn receive(turn: &mut Turn<'_>, event: &StoredEvent) {
     {
         return;
     }
-    let phone = Channel::of_kind(ChannelKind::Whatsapp)
+    let phone = Channel::placeholder(ChannelKind::Whatsapp)
         .address(&turn.state.profile)
         .filter(|_| channel_type == "whatsapp")
         .map(String::from);
@@ -68,7 +68,7 @@ fn summary(event: &StoredEvent, channel_type: &str) -> MessageSummary {
     let text = ["text", "subject"]
         .into_iter()
         .filter_map(|name| event.properties.text(name))
-        .map(own_text)
+        .map(strip_quotations)
         .find(|text| !text.is_empty());
     let words = text.unwrap_or_default().split_whitespace().collect::<Vec<_>>().join(" ");
     MessageSummary {
@@ -86,7 +86,8 @@ pub(crate) fn escalate(turn: &mut Turn<'_>, journey: &Journey, step: &Approval, 
     }
     let at = turn.at;
     let by = Owner::new(journey.id.as_str()).ok().filter(|_| step.pauses_messages);
-    let pause = by.map(|by| Pause { by, reason: format!("in a conversation with {}", step.who), since: at, until });
+    let pause =
+        by.map(|by| SendingPause { by, reason: format!("in a conversation with {}", step.who), since: at, until });
     let conversation = edit(turn);
     conversation.set_state(ConversationState::Open, at);
     conversation.escalate(Escalation { team: step.who.clone(), journey: journey.id.clone(), at, pause });
@@ -142,7 +143,7 @@ pub(crate) fn finish(turn: &mut Turn<'_>) {
     }
 }
 
-fn has_failed(send: &Send) -> bool {
+fn has_failed(send: &OutboundMessage) -> bool {
     let reports = send.engagement.get();
     matches!(send.state, SendState::Dead { .. })
         || (send.is_final() && !send.may_arrive())
@@ -150,5 +151,5 @@ fn has_failed(send: &Send) -> bool {
 }
 
 fn has_conversations(turn: &Turn<'_>) -> bool {
-    turn.environment.settings.format >= Format::CONVERSATIONS
+    turn.environment.settings.format >= DataFormat::CONVERSATIONS
 }

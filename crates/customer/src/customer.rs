@@ -17,9 +17,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use baton_governance::Provenance;
-use baton_model::decision::Cause;
-use baton_model::format::Format;
-use baton_model::history::{History, Past as _};
+use baton_model::decision::DecisionCause;
+use baton_model::format::DataFormat;
+use baton_model::history::{EventHistory, HistorySource as _};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -80,7 +80,7 @@ impl Customer {
     }
 
     /// The events that are kept; none, while some of them are only on disk.
-    pub fn history(&self) -> &History {
+    pub fn history(&self) -> &EventHistory {
         self.log.events()
     }
 
@@ -156,7 +156,7 @@ impl Customer {
     pub fn memory(&self) -> usize {
         let sends = self.state.ledger.sends();
         let enrolments = self.state.enrolments.live.len();
-        let sends = sends.pending().len() * SEND_BYTES + sends.ended().memory();
+        let sends = sends.pending().len() * SEND_BYTES + sends.ended().heap_bytes();
         EMPTY_BYTES + self.log.memory() + self.state_rows.memory() + enrolments * ENROLMENT_BYTES + sends
     }
 
@@ -237,7 +237,7 @@ impl Customer {
             at,
             due: if self.state.head.at == Timestamp::MIN { at } else { self.state.head.at },
             messages: StepMessages(environment.library),
-            cause: Cause::Publish(current.version),
+            cause: DecisionCause::Publish(current.version),
             current,
             input: state.head.next_input,
             state,
@@ -260,11 +260,11 @@ impl Customer {
     /// The state in which a decision begins.
     ///
     /// Traits that were stored without a time count as stated at the customer's newest decision before the first one that stores it.
-    fn state_at(&mut self, at: Timestamp, format: Format) -> State {
+    fn state_at(&mut self, at: Timestamp, format: DataFormat) -> State {
         let mut state = self.state.clone();
-        if state.profile.is_undated() {
-            Arc::make_mut(&mut state.profile).date(state.head.at);
-            if format < Format::STATED_TIMES {
+        if state.profile.lacks_trait_times() {
+            Arc::make_mut(&mut state.profile).backfill_trait_times(state.head.at);
+            if format < DataFormat::STATED_TIMES {
                 // Its row has no place for that, so there is nothing to write.
                 self.state.profile = Arc::clone(&state.profile);
             }
@@ -288,7 +288,7 @@ impl Customer {
     /// Takes on the new state.
     fn take(&mut self, mut state: State, output: Output, written: Written) -> Decision {
         let Written { answer, finished, at, work, format } = written;
-        let is_silent = format >= Format::ERASURES && !output.rows.iter().any(|row| row.input.is_activity());
+        let is_silent = format >= DataFormat::ERASURES && !output.rows.iter().any(|row| row.input.is_activity());
         let last_active = Some(self.state.head.last_active()).filter(|then| Timestamp::MIN < *then && *then < at);
         state.head.silent_since = last_active.filter(|_| is_silent);
         let Finished { removed, timers, wake_violations, too_expensive } = finished;
@@ -346,7 +346,7 @@ struct Written {
     finished: Finished,
     at: Timestamp,
     work: u64,
-    format: Format,
+    format: DataFormat,
 }
 
 /// A decision that changes nothing.

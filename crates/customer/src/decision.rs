@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use baton_governance::OutboxChange;
-use baton_model::address::{Address, AddressKind};
-use baton_model::conversation::QueueEntry;
+use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::conversation::ConversationQueueEntry;
 use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
 use baton_model::ids::{EnrolmentId, SendId};
@@ -77,16 +77,16 @@ pub struct ApprovalChange {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QueueChange {
     /// The row to remove.
-    pub before: Option<QueueEntry>,
+    pub before: Option<ConversationQueueEntry>,
     /// The row to add.
-    pub after: Option<QueueEntry>,
+    pub after: Option<ConversationQueueEntry>,
 }
 
 /// The customer gets or loses an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddressChange {
     /// Which.
-    pub address: Address,
+    pub address: LookupAddress,
     /// The customer has it now.
     pub has: bool,
     /// It is an email address that they have given up.
@@ -112,7 +112,7 @@ impl AddressChange {
 
     /// Those from no profile to this one.
     pub fn all(profile: &Profile) -> Vec<Self> {
-        let current: Vec<_> = Address::all_in(&profile.traits).collect();
+        let current: Vec<_> = LookupAddress::all_from_traits(&profile.traits).collect();
         let former = profile.former_emails().filter(|address| !current.contains(address)).map(|address| Self {
             address,
             has: false,

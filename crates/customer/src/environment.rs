@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use baton_journey::library::Library;
 use baton_model::capabilities::Capabilities;
-use baton_model::catch_up::CatchUp;
-use baton_model::format::Format;
+use baton_model::catch_up::CatchUpPhase;
+use baton_model::format::DataFormat;
 use baton_model::identity::MergeSettings;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
-use baton_model::kill_switch::{KillSwitch, Lifted};
-use baton_model::profile::Pause;
+use baton_model::kill_switch::{KillSwitch, LiftedSwitch};
+use baton_model::profile::SendingPause;
 use baton_model::text_id::{ChannelId, JourneyId};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -45,20 +45,20 @@ pub struct Settings {
     /// How long decision records are kept.
     pub records_retention: SignedDuration,
     /// Everything is held.
-    pub cluster_hold: Option<Pause>,
+    pub cluster_hold: Option<SendingPause>,
     /// Journeys that are held.
-    pub journey_holds: BTreeMap<JourneyId, Pause>,
+    pub journey_holds: BTreeMap<JourneyId, SendingPause>,
     /// Channels that are held.
-    pub channel_holds: BTreeMap<ChannelId, Pause>,
+    pub channel_holds: BTreeMap<ChannelId, SendingPause>,
     /// Holds that were lifted before their end: whoever waits for that is to be asked
     /// ([`Command::Unhold`](crate::Command::Unhold)).
-    pub lifted_holds: Vec<Lifted>,
+    pub lifted_holds: Vec<LiftedSwitch>,
     /// The cluster whose send ids this one continues, if it was restored.
     pub lineage: Option<ClusterId>,
     /// The documents that customers adopt during a catch-up, because the lost cluster was still taking them to its customers.
     pub unadopted_version: DefinitionsVersion,
     /// The catch-up after that restore, if there was one.
-    pub catch_up: Option<CatchUp>,
+    pub catch_up: Option<CatchUpPhase>,
     /// The kill switches of its backup, each ending with the restore at the latest. They apply only to the steps of the catch-up.
     pub backed_up_holds: Vec<KillSwitch>,
     /// What the providers can do.
@@ -68,7 +68,7 @@ pub struct Settings {
     /// Whether events merge customers.
     pub merge: MergeSettings,
     /// What all nodes read of the rows that are written.
-    pub format: Format,
+    pub format: DataFormat,
     /// Every rule is evaluated with every input, whatever changed. It makes no difference to what is decided, which is what tests compare.
     pub asks_everybody: bool,
 }
@@ -94,7 +94,7 @@ impl Default for Settings {
             capabilities: Capabilities::default(),
             default_country: None,
             merge: MergeSettings::default(),
-            format: Format::NEWEST,
+            format: DataFormat::NEWEST,
             asks_everybody: false,
         }
     }

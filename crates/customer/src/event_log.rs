@@ -22,7 +22,7 @@ use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
 use baton_model::event::Event;
-use baton_model::history::{History, InputNumber, Past, StoredEvent};
+use baton_model::history::{EventHistory, HistorySource, InputNumber, StoredEvent};
 use baton_model::text_id::{EventName, MessageId};
 use baton_rules::{RuleState, Tracked as _};
 use jiff::Timestamp;
@@ -40,7 +40,7 @@ pub(crate) struct EventLog {
     on_disk: EventsOnDisk,
     in_memory: EventsInMemory,
     /// What rules see, once one has looked.
-    history: OnceCell<History>,
+    history: OnceCell<EventHistory>,
     /// Somebody looked for an event that is on disk.
     missed: Cell<bool>,
     /// Something other than the state of rules has needed older events, and may need them again.
@@ -52,7 +52,7 @@ pub(crate) struct EventLog {
 }
 
 /// What rules see of a past that is on disk. The decision is given up, whatever they make of it.
-static NOTHING: LazyLock<History> = LazyLock::new(History::default);
+static NOTHING: LazyLock<EventHistory> = LazyLock::new(EventHistory::default);
 
 /// So many of the newest events stay in memory when older ones are evicted: a repeat comes soon, if it comes.
 const NEWEST: usize = 2;
@@ -60,8 +60,8 @@ const NEWEST: usize = 2;
 /// As many may be in memory before older ones are evicted. With the next event they fill the smallest allocation of their queue.
 const IN_MEMORY_MAX: usize = 3;
 
-impl Past for EventLog {
-    fn events(&self) -> &History {
+impl HistorySource for EventLog {
+    fn events(&self) -> &EventHistory {
         self.is_pinned.set(true);
         self.history().unwrap_or(&NOTHING)
     }
@@ -69,16 +69,16 @@ impl Past for EventLog {
 
 impl EventLog {
     /// All events that rules see; `None` if some are on disk.
-    fn history(&self) -> Option<&History> {
+    fn history(&self) -> Option<&EventHistory> {
         if self.history.get().is_none() && (self.missed.get() || !self.on_disk.is_empty()) {
             self.missed.set(true);
             return None;
         }
         Some(self.history.get_or_init(|| {
-            let mut history = History::default();
+            let mut history = EventHistory::default();
             // Also those that do not count: once all were read, nobody looks for rows to forget.
             for (summary, event) in self.in_memory.iter() {
-                let event = event.read(|event| history.share_name(&mut event.name));
+                let event = event.read(|event| history.intern_name(&mut event.name));
                 if summary.counts {
                     history.insert(Arc::clone(event));
                 }
@@ -201,7 +201,7 @@ impl EventLog {
     /// Makes `name` the one that another event of that name has, if the whole history is in memory, so that a long name is stored once.
     pub fn share_name(&self, name: &mut EventName) {
         if let Some(history) = self.history.get() {
-            history.share_name(name);
+            history.intern_name(name);
         }
     }
 
@@ -284,7 +284,7 @@ impl EventLog {
             let same_time = event.client_timestamp.is_some() && known.client_timestamp == event.client_timestamp;
             let is_same = same_time
                 || baton_model::survey::is_answer_id(id)
-                || id.as_str().starts_with(baton_model::confirmation::EVENT_ID);
+                || id.as_str().starts_with(baton_model::confirmation::CONFIRMATION_ID_PREFIX);
             age <= settings.dedup_retention || (is_same && age <= settings.history_retention)
         })
     }

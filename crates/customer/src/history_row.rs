@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use baton_governance::{Asked, AttemptOutcome, Carried};
-use baton_model::erasure::Kept;
+use baton_model::erasure::RetainedState;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId};
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
@@ -143,7 +143,7 @@ pub enum Input {
         choice: Option<Choice>,
     },
     /// A person paused the customer.
-    Paused(Pause),
+    Paused(SendingPause),
     /// A person ended the pause.
     Resumed {
         /// Who.
@@ -161,7 +161,7 @@ pub enum Input {
         drop: bool,
     },
     /// The first input of a customer who was erased and allowed again.
-    Returned(Kept),
+    Returned(RetainedState),
     /// An event of a customer who is being merged into this one. It belongs to the next [`MergeStep::Absorb`](crate::MergeStep::Absorb).
     Absorbed {
         /// The event, with its origin in the context.
@@ -232,7 +232,8 @@ impl Input {
         }
     }
 
-    /// Whether it restarts the period after which [retention](baton_model::erasure::Retention) erases a customer.
+    /// Whether it restarts the period after which [retention](baton_model::erasure::CustomerRetention) erases a
+    /// customer.
     pub fn is_activity(&self) -> bool {
         match self {
             Self::Event { .. } | Self::SetAside { event: Some(_), .. } | Self::Merge(_) | Self::Paused(_) => true,

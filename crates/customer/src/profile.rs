@@ -16,13 +16,13 @@ pub(crate) mod ticket;
 
 use self::imported::ImportedConsent;
 use baton_model::event::{Event, EventKind, IMPORTED};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::identity::is_from_visitor;
-use baton_model::permission::{Authority, Preference, Statement};
-use baton_model::profile::{ALL_TOPICS, Profile, Stated};
+use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
+use baton_model::profile::{ALL_TOPICS, Profile, StatedFact};
 use baton_model::reason::ReasonCode;
 use baton_model::small_map::SmallMap;
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::Rejection;
@@ -67,7 +67,7 @@ pub(crate) fn after(
     if joins {
         group::join(&mut next, event, stated_at);
     } else {
-        next.state_traits(&event.traits, stated_at);
+        next.update_traits(&event.traits, stated_at);
     }
     if let Some(statement) = statement {
         if let Some(consent) = consent::confirmed_with(&statement, &event.properties) {
@@ -93,12 +93,12 @@ pub(crate) fn after(
 /// Takes over a changed profile, and what follows from it.
 pub(crate) fn take(turn: &mut Turn<'_>, mut profile: Profile) {
     let before = &turn.state.profile;
-    if turn.environment.settings.format >= Format::SUPPRESSION_LIST {
+    if turn.environment.settings.format >= DataFormat::SUPPRESSION_LIST {
         profile.keep_address_times(before);
     }
     addresses::follow(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy);
     addresses::remember_former(before, &mut profile, &turn.current.taxonomy, turn.at);
-    if turn.environment.settings.format < Format::PERSONAL_OPT_OUTS {
+    if turn.environment.settings.format < DataFormat::PERSONAL_OPT_OUTS {
         older_formats::reduce(&mut profile);
     }
     turn.touched.note_profile(before, &profile);
@@ -115,21 +115,21 @@ pub(crate) fn is_statement(event: &Event) -> bool {
 /// # Errors
 ///
 /// If the event has the name of a statement, but not its properties.
-pub fn statement(event: &Event, at: Timestamp) -> Result<Option<Statement>, Rejection> {
+pub fn statement(event: &Event, at: Timestamp) -> Result<Option<PreferenceStatement>, Rejection> {
     if !is_statement(event) || is_unsigned(event) {
         return Ok(None);
     }
     let parse = if event.name.as_str() == consent::CHANGED { consent::parse } else { subscription::parse };
     let authority = if is_from_visitor(&event.context) {
-        Authority::Visitor
+        StatementBasis::Visitor
     } else if is_undated_import(event, at) {
-        Authority::Undated
+        StatementBasis::Undated
     } else if event.client_timestamp.is_some() {
-        Authority::Dated
+        StatementBasis::Dated
     } else {
-        Authority::Live
+        StatementBasis::Live
     };
-    Ok(Some(Statement { value: parse(&event.properties)?, at, source: source(&event.properties), authority }))
+    Ok(Some(PreferenceStatement { value: parse(&event.properties)?, at, source: source(&event.properties), authority }))
 }
 
 /// Whether an imported event does not say when it happened. A date in the future says nothing either.
@@ -146,7 +146,7 @@ pub(crate) fn fits(before: &Profile, after: &Profile) -> bool {
 }
 
 /// Records a statement, and returns whether there was room. There always is for an opt-out from something published.
-pub(crate) fn record(turn: &mut Turn<'_>, statement: Statement) -> bool {
+pub(crate) fn record(turn: &mut Turn<'_>, statement: PreferenceStatement) -> bool {
     let taxonomy = &turn.current.taxonomy;
     let is_published = match &statement.value {
         Preference::Consent(id, _) => taxonomy.purposes.contains_key(id),
@@ -166,7 +166,7 @@ pub(crate) fn record(turn: &mut Turn<'_>, statement: Statement) -> bool {
 }
 
 /// Applies the properties of an event that happened at that time.
-type Change = fn(&mut Profile, &Packed, Timestamp) -> Result<(), Rejection>;
+type Change = fn(&mut Profile, &EncodedFields, Timestamp) -> Result<(), Rejection>;
 
 /// What an event with another reserved name changes.
 pub(crate) fn reserved(event: &Event) -> Option<Change> {
@@ -194,13 +194,13 @@ pub(crate) fn zone_differs(before: &Profile, after: &Profile) -> bool {
 }
 
 /// A property that must be text.
-fn text<'a>(properties: &'a Packed, name: &str, write: &str) -> Result<&'a str, Rejection> {
+fn text<'a>(properties: &'a EncodedFields, name: &str, write: &str) -> Result<&'a str, Rejection> {
     let text = properties.text(name);
     text.ok_or_else(|| invalid(name, format!("missing or not a string: expected {write}")))
 }
 
 /// A property that must be an id, which may be written as a number, and lose the spaces around it.
-fn id(properties: &Packed, name: &str, write: &str) -> Result<String, Rejection> {
+fn id(properties: &EncodedFields, name: &str, write: &str) -> Result<String, Rejection> {
     match properties.get(name) {
         Some(Value::Int(number)) => Ok(number.to_string()),
         _ => text(properties, name, write).map(|text| text.trim().to_owned()),
@@ -208,12 +208,12 @@ fn id(properties: &Packed, name: &str, write: &str) -> Result<String, Rejection>
 }
 
 /// Where a statement comes from; empty if the event does not say.
-fn source(properties: &Packed) -> String {
+fn source(properties: &EncodedFields) -> String {
     properties.text("source").unwrap_or("").to_owned()
 }
 
 /// Keeps what is stated, unless something else was stated later.
-pub(crate) fn state<Id: Ord, T>(known: &mut SmallMap<Id, Stated<T>>, about: Id, stated: Stated<T>) {
+pub(crate) fn state<Id: Ord, T>(known: &mut SmallMap<Id, StatedFact<T>>, about: Id, stated: StatedFact<T>) {
     if known.get(&about).is_none_or(|known| known.at <= stated.at) {
         known.insert(about, stated);
     }

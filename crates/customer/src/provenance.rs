@@ -3,13 +3,13 @@
 use baton_governance::{Provenance, Trust, destination};
 use baton_model::event::{Event, EventKind};
 use baton_model::history::{InputNumber, StoredEvent};
-use baton_model::identity::{is_from_visitor, origin};
+use baton_model::identity::{is_from_visitor, merged_from};
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::{Guest, Profile};
 use baton_model::taxonomy::{Channel, text_or_number};
 use baton_model::text_id::CustomerId;
 use baton_model::time::saturating_add;
-use baton_model::value::{Fields, Packed, Value, weight};
+use baton_model::value::{EncodedFields, Fields, Value, weight};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::merge::claim;
@@ -36,7 +36,7 @@ pub(crate) fn of_incoming(turn: &Turn<'_>, event: &Event) -> Provenance {
     if turn.state.identity.aliases.is_empty() || !is_from_visitor(&event.context) {
         return provenance;
     }
-    let Some(visitor) = origin(&event.context).and_then(|id| id.parse().ok()) else { return provenance };
+    let Some(visitor) = merged_from(&event.context).and_then(|id| id.parse().ok()) else { return provenance };
     let customer = &turn.state.profile;
     let stated = Profile { traits: std::mem::take(&mut provenance.traits), ..Profile::default() };
     if stated.traits.is_empty() {
@@ -55,7 +55,7 @@ pub(crate) fn of_incoming(turn: &Turn<'_>, event: &Event) -> Provenance {
 /// Remembers a guest for the events that follow their `identify`, until the customer is back in that browser.
 pub(crate) fn follow_guest(turn: &mut Turn<'_>, event: &Event, provenance: &Provenance) {
     let has_left = |guest: &Guest| {
-        let is_back = origin(&event.context) == Some(guest.visitor.as_str())
+        let is_back = merged_from(&event.context) == Some(guest.visitor.as_str())
             || claim::named_by(event).as_ref() == Some(&guest.visitor);
         is_back || guest.until <= turn.at
     };
@@ -187,7 +187,7 @@ impl Turn<'_> {
         }
         let mut context = enrolment.context().to_fields();
         context.retain(|name, _| trust == Trust::Customer && !unsigned.contains(name));
-        let context = Packed::from(context);
+        let context = EncodedFields::from(context);
         let profile = self.state.profile.trusted();
         value(self, view)
             != value(self, View { enrolment: None, context: Some(&context), profile: Some(&profile), ..view })

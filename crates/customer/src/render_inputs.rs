@@ -9,12 +9,12 @@ use baton_journey::step::message::Message;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::language::Language;
-use baton_model::selection::Selection;
-use baton_model::send::{Send, SendKind};
+use baton_model::selection::FieldSelection;
+use baton_model::send::{OutboundMessage, SendAttributes};
 use baton_model::sensitive::{SensitiveValues, placeholders_in};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::TemplateId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
 use crate::commands::permit::event_fields;
@@ -53,7 +53,7 @@ impl Permitted {
     pub fn missing_sensitive_value<'l>(
         &self,
         library: &'l Library,
-        reads: impl FnOnce() -> Selection,
+        reads: impl FnOnce() -> FieldSelection,
     ) -> Option<&'l str> {
         let versions = library.version(self.version).into_iter().chain([library.current()]);
         let mut names = versions.flat_map(|definitions| definitions.index.sensitive_names()).peekable();
@@ -61,11 +61,14 @@ impl Permitted {
         let reads = reads();
         let vars = match library.current().taxonomy.channels.get(&self.channel)?.kind {
             ChannelKind::Inbox => return None,
-            ChannelKind::Email => reads.of("vars"),
-            _ => &Selection::All,
+            ChannelKind::Email => reads.field("vars"),
+            _ => &FieldSelection::All,
         };
-        let used =
-            [vars.apply(&self.vars), reads.of("event").apply(&self.event), reads.of("context").apply(&self.context)];
+        let used = [
+            vars.apply(&self.vars),
+            reads.field("event").apply(&self.event),
+            reads.field("context").apply(&self.context),
+        ];
         let texts: Vec<_> = used.into_iter().flat_map(|fields| SensitiveValues(fields).texts()).collect();
         names.find(|name| texts.iter().flat_map(|text| placeholders_in(text)).any(|found| found == *name))
     }
@@ -73,7 +76,7 @@ impl Permitted {
 
 impl RenderInputs {
     /// Takes from a permit what its template `reads`.
-    pub fn of(permitted: &Permitted, reads: &Selection, library: &Library) -> Self {
+    pub fn of(permitted: &Permitted, reads: &FieldSelection, library: &Library) -> Self {
         let channel_kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
         let carried = permitted.carried.as_ref().filter(|_| permitted.call.is_none());
         let mut captured = Fields::new();
@@ -84,9 +87,9 @@ impl RenderInputs {
         let event = carried.map(|Carried { event, .. }| {
             let step = library.message_step(permitted.version, &permitted.journey, &permitted.step);
             let (properties, context) = event_reads(step, reads);
-            let select = |selection: &Selection, field: &str| match permitted.event.get(field) {
-                Some(Value::Map(fields)) => Packed::from(selection.apply(fields)),
-                _ => Packed::default(),
+            let select = |selection: &FieldSelection, field: &str| match permitted.event.get(field) {
+                Some(Value::Map(fields)) => EncodedFields::from(selection.apply(fields)),
+                _ => EncodedFields::default(),
             };
             Provenance::of(event).without_sensitive().attach(&Arc::new(StoredEvent {
                 client_timestamp: None,
@@ -106,11 +109,11 @@ impl RenderInputs {
             traits: if permitted.call.is_some() {
                 Fields::new()
             } else {
-                reads.of("customer").apply(&permitted.customer)
+                reads.field("customer").apply(&permitted.customer)
             },
             event,
             captured,
-            vars: if is_text_only { reads.of("vars") } else { &Selection::All }.apply(&permitted.vars),
+            vars: if is_text_only { reads.field("vars") } else { &FieldSelection::All }.apply(&permitted.vars),
             lacks_items: permitted.lacks_items,
             call: permitted.call.clone(),
         }
@@ -118,9 +121,9 @@ impl RenderInputs {
 
     /// Whether the event fields that were stored for a failed send include all that its retry reads, under the current documents.
     pub fn suffice_for_retry(
-        failed: &SendKind,
+        failed: &SendAttributes,
         library: &Library,
-        reads: impl Fn(DefinitionsVersion, &TemplateId) -> Selection,
+        reads: impl Fn(DefinitionsVersion, &TemplateId) -> FieldSelection,
     ) -> bool {
         let step = |version| library.message_step(version, &failed.journey, &failed.step);
         let current = library.current().version;
@@ -153,7 +156,7 @@ impl RenderInputs {
     }
 
     /// A permit that renders the same message. It is only for showing: it lacks what delivery needs.
-    pub fn into_permit(self, send: &Send) -> Permitted {
+    pub fn into_permit(self, send: &OutboundMessage) -> Permitted {
         let kind = &*send.kind;
         let carried = self.carried(None);
         Permitted {
@@ -200,19 +203,19 @@ impl std::fmt::Debug for RenderInputs {
 }
 
 /// What a step and its template read of an event's properties, and of the event's own context.
-fn event_reads(step: Option<&Message>, reads: &Selection) -> (Selection, Selection) {
-    let mut properties = step.map_or(Selection::All, context_read_by_step);
-    properties.merge(reads.of("context"));
-    properties.merge(reads.of("event").of("properties"));
-    (properties, reads.of("event").of("context").clone())
+fn event_reads(step: Option<&Message>, reads: &FieldSelection) -> (FieldSelection, FieldSelection) {
+    let mut properties = step.map_or(FieldSelection::All, context_read_by_step);
+    properties.merge(reads.field("context"));
+    properties.merge(reads.field("event").field("properties"));
+    (properties, reads.field("event").field("context").clone())
 }
 
 /// The context that the variables and the guard of the step may read. A resend evaluates them again.
-fn context_read_by_step(message: &Message) -> Selection {
+fn context_read_by_step(message: &Message) -> FieldSelection {
     if message.guard.as_ref().is_some_and(|guard| guard.reads().context) {
-        return Selection::All;
+        return FieldSelection::All;
     }
-    let mut selection = Selection::default();
+    let mut selection = FieldSelection::default();
     for binding in message.vars.values().chain(&message.to) {
         if let Binding::Expression(expression) = binding {
             expression.select_context(&mut selection);

@@ -9,28 +9,28 @@ use baton_journey::step::StepKind;
 use baton_journey::step::call::Call;
 use baton_journey::step::message::OnRefusal as StepRefusal;
 use baton_model::budget::Budget;
-use baton_model::conversation::REPLY;
+use baton_model::conversation::AGENT_REPLY_ID;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::send::{Category, SendKind};
-use baton_model::span::Span;
+use baton_model::send::{Category, SendAttributes};
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{JourneyId, StepId, TemplateId};
 
-static REPLY_TEMPLATE: LazyLock<TemplateId> = LazyLock::new(|| REPLY.parse().expect("it is a valid id"));
+static REPLY_TEMPLATE: LazyLock<TemplateId> = LazyLock::new(|| AGENT_REPLY_ID.parse().expect("it is a valid id"));
 
 /// As long as `WhatsApp`'s window, so that a reply there can expire with it.
-static REPLY_WAIT_MAX: LazyLock<Span> = LazyLock::new(|| "24h".parse().expect("it is a duration"));
+static REPLY_WAIT_MAX: LazyLock<CalendarSpan> = LazyLock::new(|| "24h".parse().expect("it is a duration"));
 
 /// The message steps of the versions in use.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StepMessages<'a>(pub &'a Library);
 
 impl Messages for StepMessages<'_> {
-    fn budget(&self, send: &SendKind) -> Option<Budget> {
+    fn budget(&self, send: &SendAttributes) -> Option<Budget> {
         self.0.budget(send)
     }
 
     fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<Message<'_>> {
-        if journey.as_str() == REPLY {
+        if journey.as_str() == AGENT_REPLY_ID {
             return Some(unconditional(&REPLY_TEMPLATE, &REPLY_WAIT_MAX));
         }
         let journey = self.0.version(version)?.journeys.get(journey)?;
@@ -74,7 +74,7 @@ fn of_call<'a>(journey: &'a Journey, call: &'a Call) -> Message<'a> {
 }
 
 /// A transactional message without policies, a guard or a choice of channels.
-fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a Span) -> Message<'a> {
+fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a CalendarSpan) -> Message<'a> {
     Message {
         channels: &[],
         strategy: Strategy::FirstReachable,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use baton_governance::{Intent, OutboxChange, Provenance};
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::history::InputNumber;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::Reason;
@@ -52,7 +52,7 @@ pub(crate) struct Turn<'a> {
     /// The current input.
     pub input: InputNumber,
     /// What the current input is.
-    pub cause: Cause,
+    pub cause: DecisionCause,
     /// The documents are others than those of the last decision.
     pub adopted: bool,
     /// The segments that came with them. They are looked at as of now, whatever is `due`.
@@ -114,7 +114,7 @@ pub(crate) enum GivenUp {
 
 impl Turn<'_> {
     /// Opens the next input: it gets a number and a row, and records name it until the next one.
-    pub fn open_input(&mut self, cause: Cause, input: impl FnOnce(InputNumber) -> Input) {
+    pub fn open_input(&mut self, cause: DecisionCause, input: impl FnOnce(InputNumber) -> Input) {
         let number = self.state.head.next_input;
         self.state.head.next_input = InputNumber(number.0 + 1);
         self.input = number;

@@ -10,7 +10,7 @@ use baton_governance::country_of;
 use baton_journey::journey::JOURNEY_STARTED;
 use baton_journey::step::statement::LISTS;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::inbox;
 use baton_model::profile::Profile;
@@ -115,7 +115,7 @@ pub(crate) fn restricted(
 
 /// Marks the values that differ from `before` as unsigned. Returns whether every address is still the same.
 pub(crate) fn mark_and_compare(turn: &Turn<'_>, before: &Profile, after: &mut Profile) -> bool {
-    if turn.environment.settings.format >= Format::UNSIGNED_VALUES {
+    if turn.environment.settings.format >= DataFormat::UNSIGNED_VALUES {
         after.mark_unsigned_since(before);
     }
     same_addresses(before, after, &turn.current.taxonomy)

@@ -8,7 +8,7 @@ use baton_journey::journey::JOURNEY_STARTED;
 use baton_journey::nearest::{edits, nearest};
 use baton_model::event::{Event, EventKind, EventWarning};
 use baton_model::taxonomy::Taxonomy;
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 
 use crate::profile::{consent, device, subscription, ticket};
 
@@ -100,7 +100,7 @@ fn misspelt(folded: &str) -> Option<&'static str> {
 
 /// An id that no published document has. The statement is kept, and counts once there is one.
 fn unpublished<'a, Id: Display + 'a>(
-    properties: &Packed,
+    properties: &EncodedFields,
     what: &str,
     known: impl Iterator<Item = &'a Id>,
 ) -> Option<EventWarning> {

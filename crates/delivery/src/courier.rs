@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{ListError, Refusal, SuppressionList};
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::reason::Reason;
 use baton_model::send::MessageStatus;
-use baton_model::suppression::{Action, CanonicalAddress, Cause, Scope, Statement};
+use baton_model::suppression::{
+    CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
+};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 use baton_ports::channel::{Delivery, Outcome};
@@ -48,7 +50,7 @@ struct NodeAdmission {
 }
 
 impl Courier for NodeCourier {
-    fn try_admit(&self, route: &Route) -> Option<Box<dyn Admission>> {
+    fn try_admit(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>> {
         if !self.0.list.allows(route.category) {
             return None;
         }
@@ -56,7 +58,12 @@ impl Courier for NodeCourier {
         Some(self.admission(if is_inbox { None } else { Some(self.0.providers.courier.try_admit(route)?) }))
     }
 
-    fn admit(&self, route: Route, wanted: usize, patience: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
+    fn admit(
+        &self,
+        route: DeliveryRoute,
+        wanted: usize,
+        patience: Duration,
+    ) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
         let this = self.clone();
         let admit = async move {
             let CourierParts { providers, list, .. } = &*this.0;
@@ -72,7 +79,7 @@ impl Courier for NodeCourier {
         admit.boxed()
     }
 
-    fn obstacle(&self, route: &Route) -> Obstacle {
+    fn obstacle(&self, route: &DeliveryRoute) -> Obstacle {
         let list = &self.0.list;
         let obstacle = self.0.providers.courier.obstacle(route);
         if list.allows(route.category) {
@@ -138,8 +145,8 @@ impl Admission for NodeAdmission {
                 && parts.list.exists()
             {
                 let by = attempted.provider.clone().unwrap_or_default();
-                let action = Action::Suppress(Cause::Bounce, Scope::Everything);
-                let bounce = address.map(|address| Statement {
+                let action = SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything);
+                let bounce = address.map(|address| SuppressionStatement {
                     address,
                     action,
                     at: None,
@@ -156,7 +163,7 @@ impl Admission for NodeAdmission {
         attempt.boxed()
     }
 
-    fn successor(&self, route: &Route) -> Option<Box<dyn Admission>> {
+    fn successor(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>> {
         let slot = self.slot.as_ref().filter(|_| self.parts.list.allows(route.category))?.successor(route)?;
         Some(Box::new(Self { parts: Arc::clone(&self.parts), slot: Some(slot) }))
     }
@@ -167,7 +174,11 @@ impl CourierParts {
         self.definitions.newest().current().taxonomy.channels.get(channel).map(|known| known.kind)
     }
 
-    async fn record_bad_address(&self, bounce: Option<Statement>, token: Option<String>) -> Result<(), ListError> {
+    async fn record_bad_address(
+        &self,
+        bounce: Option<SuppressionStatement>,
+        token: Option<String>,
+    ) -> Result<(), ListError> {
         let hasher = self.list.hasher()?;
         let forgotten = token.map(|token| token_forget(hasher.token(&token)).into());
         self.list

@@ -18,9 +18,9 @@ use std::sync::Arc;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_control::system::SystemGroup;
 use baton_model::form_link::FormLink;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::suppression::{CanonicalAddress, KINDS};
+use baton_model::suppression::{CanonicalAddress, SUPPRESSIBLE_KINDS};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::callbacks::References;
 use baton_ports::preferences::UnsubscribeLinks;
@@ -216,7 +216,7 @@ impl UnsubscribeLinks for Links {
     ) -> Option<String> {
         let url = self.url.as_ref()?;
         let topology = self.system.topology();
-        let link = if topology.format() >= Some(Format::SUPPRESSION_LIST) {
+        let link = if topology.format() >= Some(DataFormat::SUPPRESSION_LIST) {
             let address = address.into_iter().flat_map(|address| [address.kind.name(), &address.text]);
             let texts: Vec<&str> = [customer.as_str(), topic.as_str()].into_iter().chain(address).collect();
             self.signer(ADDRESSED)?.seal(&[&send.0.to_be_bytes(), texts.join("\0").as_bytes()].concat())
@@ -247,7 +247,10 @@ impl UnsubscribeLinks for Links {
 /// Reads a type of channel and an address.
 fn address<'t>(mut texts: impl Iterator<Item = &'t str>) -> Option<CanonicalAddress> {
     let name = texts.next()?;
-    Some(CanonicalAddress { kind: KINDS.into_iter().find(|kind| kind.name() == name)?, text: texts.next()?.to_owned() })
+    Some(CanonicalAddress {
+        kind: SUPPRESSIBLE_KINDS.into_iter().find(|kind| kind.name() == name)?,
+        text: texts.next()?.to_owned(),
+    })
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use std::time::Duration;
 use baton_actors::WaitingSends;
 use baton_control::rule_health::FailingRules;
 use baton_control::suppression::SuppressionList;
-use baton_model::redaction::without_provider_words;
+use baton_model::redaction::redact_provider_response;
 use baton_model::text_id::ChannelId;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_providers::ProviderCourier;
@@ -102,7 +102,7 @@ impl ProviderHealth {
                 match line {
                     Line::Fails(FailingProvider { provider, since, answer, waiting, .. }) => {
                         let paused = answer.ends_with(PAUSED);
-                        let answer = without_provider_words(&answer);
+                        let answer = redact_provider_response(&answer);
                         tracing::warn!(provider, %since, answer, waiting, paused, "a provider is failing");
                     }
                     Line::Works(provider) => tracing::info!(provider, "a provider has recovered"),

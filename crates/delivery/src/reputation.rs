@@ -12,8 +12,8 @@ use baton_config::DeliveryConfig;
 use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
 use baton_model::ids::ShardId;
-use baton_model::kill_switch::Scope;
-use baton_model::profile::Pause;
+use baton_model::kill_switch::KillSwitchScope;
+use baton_model::profile::SendingPause;
 use baton_model::send::{Category, MessageStatus};
 use baton_model::text_id::ChannelId;
 use jiff::Timestamp;
@@ -138,10 +138,13 @@ pub async fn watch<F, E>(
         for channel in definitions.newest().current().taxonomy.channels.keys() {
             let mut switches =
                 topology.kill_switches.on.iter().filter(|switch| switch.hold.until.is_none_or(|until| until > now));
-            let held = switches.find(|switch| matches!(&switch.scope, Scope::Channel(held) if held == channel));
+            let held =
+                switches.find(|switch| matches!(&switch.scope, KillSwitchScope::Channel(held) if held == channel));
             metrics.recipes.set_channel_paused(
                 channel.as_str(),
-                held.is_some_and(|switch| [Pause::BY_REPUTATION, BY_TRANSACTIONAL].contains(&switch.hold.by.as_str())),
+                held.is_some_and(|switch| {
+                    [SendingPause::BY_REPUTATION, BY_TRANSACTIONAL].contains(&switch.hold.by.as_str())
+                }),
             );
             if let Some(switch) = held {
                 // The person who resumes the channel has seen these reports.
@@ -153,7 +156,7 @@ pub async fn watch<F, E>(
         }
         for (stream, reason) in reputation.beyond(&limits, now) {
             let channel = &stream.channel;
-            let by = if stream.is_transactional { BY_TRANSACTIONAL } else { Pause::BY_REPUTATION };
+            let by = if stream.is_transactional { BY_TRANSACTIONAL } else { SendingPause::BY_REPUTATION };
             match hold(channel.clone(), by, reason.clone(), PAUSE).await {
                 Ok(()) => {
                     reputation.all().remove(&stream);

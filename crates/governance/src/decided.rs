@@ -1,6 +1,6 @@
 //! What was decided about a send: ready to be written as a decision record.
 
-use baton_model::decision::{Check, Verdict};
+use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::ids::{EnrolmentId, SendId, Visit};
 use baton_model::text_id::{JourneyId, StepId};
 use jiff::Timestamp;
@@ -14,10 +14,10 @@ pub struct Decided {
     pub step: StepId,
     /// Which visit to the step.
     pub visit: Visit,
-    /// [`Verdict::Send`] or [`Verdict::NoSend`].
-    pub verdict: Verdict,
+    /// [`DecisionOutcome::Send`] or [`DecisionOutcome::NoSend`].
+    pub verdict: DecisionOutcome,
     /// Each check in the order in which it was made.
-    pub checks: Vec<Check>,
+    pub checks: Vec<CheckRecord>,
     /// When something happens to it by itself, if nothing else happens first.
     pub next: Option<Timestamp>,
     /// What changes in the outbox.

@@ -5,9 +5,9 @@
 
 mod numbering;
 
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::profile::{FormerAddress, Profile};
-use baton_model::suppression::{CanonicalAddress, Destination};
+use baton_model::suppression::{CanonicalAddress, DestinationAddress};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
@@ -21,21 +21,30 @@ const NATIONAL_DIGITS_MIN: usize = 6;
 
 /// Where a message to an address goes; `None` if the suppression list does not cover that type of channel, or the address is empty.
 /// A national phone number is completed with the country in the customer's `traits`, else with `default_country`.
-pub fn of(kind: ChannelKind, written: &str, traits: &Fields, default_country: Option<&str>) -> Option<Destination> {
+pub fn of(
+    kind: ChannelKind,
+    written: &str,
+    traits: &Fields,
+    default_country: Option<&str>,
+) -> Option<DestinationAddress> {
     let text = match kind {
         ChannelKind::Email => email(written)?,
         ChannelKind::Chat => Some(written.trim()).filter(|id| !id.is_empty())?.to_owned(),
         ChannelKind::Sms | ChannelKind::Whatsapp | ChannelKind::Voice => {
-            return phone(kind.listed_as(), written, || country(stated_country(traits), default_country));
+            return phone(kind.suppression_kind(), written, || country(stated_country(traits), default_country));
         }
         ChannelKind::Push | ChannelKind::Inbox | ChannelKind::Webhook => return None,
     };
     let address = CanonicalAddress { kind, text };
-    Some(Destination { address, corrected: None, other_digits: Vec::new(), national_digits: Vec::new() })
+    Some(DestinationAddress { address, corrected: None, other_digits: Vec::new(), national_digits: Vec::new() })
 }
 
 /// The same for each former address of a customer that channels of that type would have used, with the time until which they had it.
-pub fn former(kind: ChannelKind, profile: &Profile, default_country: Option<&str>) -> Vec<(Destination, Timestamp)> {
+pub fn former(
+    kind: ChannelKind,
+    profile: &Profile,
+    default_country: Option<&str>,
+) -> Vec<(DestinationAddress, Timestamp)> {
     let destination = |former: &FormerAddress| {
         let traits = Fields::from_iter([("country".to_owned(), Value::from(former.country.as_str()))]);
         Some((of(kind, &former.address, &traits, default_country)?, former.until))
@@ -44,7 +53,7 @@ pub fn former(kind: ChannelKind, profile: &Profile, default_country: Option<&str
 }
 
 /// Where a channel reaches a customer.
-pub fn of_profile(channel: &Channel, profile: &Profile, default_country: Option<&str>) -> Option<Destination> {
+pub fn of_profile(channel: &Channel, profile: &Profile, default_country: Option<&str>) -> Option<DestinationAddress> {
     of(channel.kind, &channel.address(profile)?, &profile.country_traits(), default_country)
 }
 
@@ -68,7 +77,7 @@ pub fn international(kind: ChannelKind, digits: &str) -> CanonicalAddress {
     } else {
         format!("+{}", unified(&without_trunk_prefix(digits)))
     };
-    CanonicalAddress { kind: kind.listed_as(), text }
+    CanonicalAddress { kind: kind.suppression_kind(), text }
 }
 
 /// An international number without its country code and leading zeros; `None` for any other address.
@@ -79,7 +88,7 @@ pub fn national_digits(address: &CanonicalAddress) -> Option<String> {
 }
 
 /// The forms in which profiles may have an address, as the index of addresses spells them. Some may belong to other addresses.
-pub fn spellings(address: &CanonicalAddress) -> Vec<Address> {
+pub fn spellings(address: &CanonicalAddress) -> Vec<LookupAddress> {
     let text = address.text.as_str();
     let (kind, mut forms) = match address.kind {
         ChannelKind::Email => {
@@ -99,7 +108,7 @@ pub fn spellings(address: &CanonicalAddress) -> Vec<Address> {
         _ => return Vec::new(),
     };
     forms.push(text.to_owned());
-    let mut spellings: Vec<Address> = forms.iter().filter_map(|form| Address::new(kind, form)).collect();
+    let mut spellings: Vec<LookupAddress> = forms.iter().filter_map(|form| LookupAddress::new(kind, form)).collect();
     spellings.sort();
     spellings.dedup();
     spellings
@@ -113,16 +122,16 @@ pub fn is_country(country: &str) -> bool {
 fn email(written: &str) -> Option<String> {
     // `Ada <ada@example.org>`
     let bare = written.rsplit_once('<').map_or(written, |(_, address)| address.trim_end().trim_end_matches('>'));
-    let lower = Address::new(AddressKind::Email, bare)?;
+    let lower = LookupAddress::new(AddressKind::Email, bare)?;
     let Some((local, domain)) = lower.as_str().rsplit_once('@') else { return Some(lower.as_str().to_owned()) };
     let domain = domain.trim_end_matches('.');
     let punycode = if domain.is_ascii() { None } else { idna::domain_to_ascii(domain).ok() };
     Some(format!("{local}@{}", punycode.as_deref().unwrap_or(domain)))
 }
 
-fn phone(kind: ChannelKind, written: &str, country: impl FnOnce() -> Option<Id>) -> Option<Destination> {
+fn phone(kind: ChannelKind, written: &str, country: impl FnOnce() -> Option<Id>) -> Option<DestinationAddress> {
     let number = without_extension(written);
-    let stored = Address::new(AddressKind::Phone, number)?.as_str().to_owned();
+    let stored = LookupAddress::new(AddressKind::Phone, number)?.as_str().to_owned();
     let lead = &number[number.find(|letter: char| letter == '+' || letter.is_ascii_digit())?..];
     let has_code = lead.starts_with('+') || lead.starts_with("00");
     let complete = if has_code { Some(without_trunk_prefix(&stored)) } else { completed(number, &stored, country()) };
@@ -134,14 +143,14 @@ fn phone(kind: ChannelKind, written: &str, country: impl FnOnce() -> Option<Id>)
         national_digits.dedup();
         let corrected = (number != written).then(|| number.trim().to_owned());
         let address = CanonicalAddress { kind, text: stored };
-        return Some(Destination { address, corrected, other_digits: Vec::new(), national_digits });
+        return Some(DestinationAddress { address, corrected, other_digits: Vec::new(), national_digits });
     };
     let corrected = (!has_code || digits != stored || number != written).then(|| format!("+{digits}"));
     let canonical = unified(&digits);
     let other_digits =
         [stored].into_iter().filter(|stored| *stored != canonical).chain(argentine_variant(&canonical)).collect();
     let address = CanonicalAddress { kind, text: format!("+{canonical}") };
-    Some(Destination { address, corrected, other_digits, national_digits: Vec::new() })
+    Some(DestinationAddress { address, corrected, other_digits, national_digits: Vec::new() })
 }
 
 /// The number up to a word or a separator that follows its digits, as in `+1 415 555 0107 ext. 12`.

@@ -1,7 +1,7 @@
 //! What a message step asks for when an enrolment comes to it.
 
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Visit};
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::{JourneyId, StepId};
 
 /// One visit to a message step. What the message is, [`Messages`](crate::Messages) knows.
@@ -21,7 +21,7 @@ pub struct Intent {
 
 impl Intent {
     /// The intent that a send came from.
-    pub(crate) fn of(send: &Send) -> Self {
+    pub(crate) fn of(send: &OutboundMessage) -> Self {
         Self {
             enrolment: send.enrolment,
             journey: send.kind.journey.clone(),

@@ -9,7 +9,7 @@ use crate::ledger::Ledger;
 /// The local hour of the first interaction with each message, oldest first.
 pub fn hours(ledger: &Ledger, zone: &TimeZone) -> Vec<usize> {
     let own = ledger.sends().iter().filter(|send| send.kind.is_to_customer());
-    let mut instants: Vec<_> = own.filter_map(|send| send.engagement.get().reacted()).collect();
+    let mut instants: Vec<_> = own.filter_map(|send| send.engagement.get().first_reaction_at()).collect();
     instants.sort_unstable();
     instants.into_iter().map(|instant| hour(instant, zone)).collect()
 }
@@ -22,7 +22,7 @@ pub fn messages(ledger: &Ledger, sent_by: Timestamp) -> Vec<(ChannelId, bool)> {
         let Some(sent) = send.counted_at().filter(|sent| *sent <= sent_by) else { continue };
         let others: Vec<_> = ledger.to_other_devices(&send).filter(|other| other.counted_at().is_some()).collect();
         if others.iter().all(|other| send.id < other.id) {
-            let is_hit = others.iter().chain([&send]).any(|one| one.engagement.get().reacted().is_some());
+            let is_hit = others.iter().chain([&send]).any(|one| one.engagement.get().first_reaction_at().is_some());
             all.push((sent, send.kind.channel.clone(), is_hit));
         }
     }

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::address::AddressHash;
 use baton_model::ids::{EnrolmentId, SendId, Visit};
-use baton_model::send::{Send, SendState};
-use baton_model::sends::Sends;
+use baton_model::send::{OutboundMessage, SendState};
+use baton_model::sends::CustomerSends;
 use baton_model::text_id::{ChannelId, PolicyId, StepId};
 use jiff::Timestamp;
 
@@ -17,7 +17,7 @@ pub use contents::Contents;
 /// The sends, and where policies stand.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Ledger {
-    sends: Sends,
+    sends: CustomerSends,
     /// Suppression policies with a cool-down: until when they hold although their rule does not.
     cooldowns: BTreeMap<PolicyId, Cooldown>,
     /// The resends, retries and overdue sends. No step waits for one, so each keeps what it is written from.
@@ -59,7 +59,7 @@ impl Ledger {
     pub const ENDED_MAX: usize = 1_000;
 
     /// The ledger that was stored.
-    pub fn restore(sends: Sends, cooldowns: impl IntoIterator<Item = (PolicyId, Cooldown)>) -> Self {
+    pub fn restore(sends: CustomerSends, cooldowns: impl IntoIterator<Item = (PolicyId, Cooldown)>) -> Self {
         Self { sends, cooldowns: cooldowns.into_iter().collect(), ..Self::default() }
     }
 
@@ -90,28 +90,33 @@ impl Ledger {
     }
 
     /// Every send.
-    pub fn sends(&self) -> &Sends {
+    pub fn sends(&self) -> &CustomerSends {
         &self.sends
     }
 
     /// The send of that id.
-    pub fn get(&self, id: SendId) -> Option<Send> {
+    pub fn get(&self, id: SendId) -> Option<OutboundMessage> {
         self.sends.get(id)
     }
 
     /// The sends that are not final.
-    pub fn pending(&self) -> impl ExactSizeIterator<Item = &Send> {
+    pub fn pending(&self) -> impl ExactSizeIterator<Item = &OutboundMessage> {
         self.sends.pending()
     }
 
     /// The sends that one visit to a message step made.
-    pub fn visit(&self, enrolment: EnrolmentId, step: &StepId, visit: Visit) -> impl Iterator<Item = Send> {
+    pub fn visit(&self, enrolment: EnrolmentId, step: &StepId, visit: Visit) -> impl Iterator<Item = OutboundMessage> {
         self.visit_and_resends(enrolment, step, visit).filter(move |send| !self.is_requested(send.id))
     }
 
     /// The same, and those that somebody asked for.
-    pub fn visit_and_resends(&self, enrolment: EnrolmentId, step: &StepId, visit: Visit) -> impl Iterator<Item = Send> {
-        let of_enrolment = self.sends.of_enrolment(enrolment);
+    pub fn visit_and_resends(
+        &self,
+        enrolment: EnrolmentId,
+        step: &StepId,
+        visit: Visit,
+    ) -> impl Iterator<Item = OutboundMessage> {
+        let of_enrolment = self.sends.for_enrolment(enrolment);
         of_enrolment.filter(move |send| send.visit == visit && send.kind.step == *step)
     }
 
@@ -146,7 +151,7 @@ impl Ledger {
     }
 
     /// The newest retry of a send, if it has any. Each retry replaces the one before it.
-    pub fn last_retry(&self, send: SendId) -> Option<Send> {
+    pub fn last_retry(&self, send: SendId) -> Option<OutboundMessage> {
         let next = |id: &SendId| Some(id.retry()).filter(|retry| self.is_requested(*retry));
         self.get(std::iter::successors(next(&send), next).last()?)
     }
@@ -157,7 +162,7 @@ impl Ledger {
     }
 
     /// Adds a send or replaces the one of its id.
-    pub fn put(&mut self, send: Send) {
+    pub fn put(&mut self, send: OutboundMessage) {
         if send.is_final() {
             // It is not written any more.
             self.contents.items.remove(&send.id);
@@ -175,7 +180,7 @@ impl Ledger {
     }
 
     /// Whether a provider has accepted the send, or may have.
-    pub fn may_have_left(&self, send: &Send) -> bool {
+    pub fn may_have_left(&self, send: &OutboundMessage) -> bool {
         let is_in_doubt = match send.state {
             SendState::Attempting { attempts, refused, .. } => attempts > refused,
             SendState::Dead { maybe_delivered, .. } => maybe_delivered,
@@ -210,14 +215,14 @@ impl Ledger {
     }
 
     /// Adds a send that somebody asked for.
-    pub(crate) fn put_resend(&mut self, send: Send, resend: Resend) {
+    pub(crate) fn put_resend(&mut self, send: OutboundMessage, resend: Resend) {
         self.resends.insert(send.id, resend);
         self.put(send);
     }
 
     /// Has the sends on that channel that do not say where they went say that they went there.
     pub fn note_address(&mut self, channel: &ChannelId, address: AddressHash) {
-        self.sends.note_address(channel, address);
+        self.sends.backfill_address(channel, address);
     }
 
     /// Removes final sends.
@@ -241,6 +246,6 @@ impl Ledger {
 }
 
 /// The last instant at which a send matters by itself.
-pub(crate) fn newest(send: &Send) -> Timestamp {
+pub(crate) fn newest(send: &OutboundMessage) -> Timestamp {
     send.counted_at().unwrap_or(send.decided_at).max(send.decided_at)
 }

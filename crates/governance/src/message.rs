@@ -4,8 +4,8 @@
 
 use baton_model::budget::Budget;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::send::{Category, SendKind};
-use baton_model::span::Span;
+use baton_model::send::{Category, SendAttributes};
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, JourneyId, PolicyId, PurposeId, StepId, TemplateId, TopicId};
 use baton_rules::Rule;
 use jiff::tz::TimeZone;
@@ -16,7 +16,7 @@ pub trait Messages {
     fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<Message<'_>>;
 
     /// The budget that a send is charged to, as it is now.
-    fn budget(&self, _send: &SendKind) -> Option<Budget> {
+    fn budget(&self, _send: &SendAttributes) -> Option<Budget> {
         None
     }
 }
@@ -51,9 +51,9 @@ pub struct Message<'a> {
     /// The zone of a customer whose own is not known.
     pub fallback_zone: Option<&'a TimeZone>,
     /// How long it may wait.
-    pub max_defer: &'a Span,
+    pub max_defer: &'a CalendarSpan,
     /// It goes out at the hour, within this time, at which the customer reacts most often.
-    pub send_within: Option<&'a Span>,
+    pub send_within: Option<&'a CalendarSpan>,
     /// When a cap is full or a message of higher priority takes the slot.
     pub on_capped: OnRefusal,
     /// When a suppression policy that does not say itself refuses.

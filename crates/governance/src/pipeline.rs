@@ -32,10 +32,10 @@ mod spacing;
 pub(crate) mod suppression;
 pub(crate) mod trials;
 
-use baton_model::decision::Check;
-use baton_model::explain::Explain;
+use baton_model::decision::CheckRecord;
+use baton_model::explain::RuleExplanation;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::PolicyId;
 use baton_rules::DecisionBudget;
 use jiff::Timestamp;
@@ -92,7 +92,7 @@ impl Row {
 /// The message at hand, in its world.
 #[derive(Clone, Copy)]
 pub(crate) struct Subject<'s> {
-    pub send: &'s Send,
+    pub send: &'s OutboundMessage,
     pub message: &'s Message<'s>,
     pub ledger: &'s Ledger,
     pub world: &'s World<'s>,
@@ -136,7 +136,7 @@ pub(crate) fn first_refusal(
     rows: &[Row],
     subject: &Subject<'_>,
     budget: &mut DecisionBudget,
-    checks: &mut Vec<Check>,
+    checks: &mut Vec<CheckRecord>,
 ) -> Option<(Row, Refusal)> {
     let Subject { send, ledger, .. } = subject;
     let applies = |row: &&Row| row.applies_to(send.kind.category) && !(row.is_about_others() && ledger.is_exempt(send));
@@ -159,13 +159,13 @@ pub(crate) fn first_refusal(
 }
 
 /// A check that let the message pass.
-pub(crate) fn passed(name: impl Into<String>, detail: impl Into<String>) -> Check {
-    Check { name: name.into(), passed: true, detail: detail.into(), explain: None }
+pub(crate) fn passed(name: impl Into<String>, detail: impl Into<String>) -> CheckRecord {
+    CheckRecord { name: name.into(), passed: true, detail: detail.into(), explain: None }
 }
 
 /// A check that refused.
-fn refused(name: impl Into<String>, detail: impl Into<String>) -> Check {
-    Check { name: name.into(), passed: false, detail: detail.into(), explain: None }
+fn refused(name: impl Into<String>, detail: impl Into<String>) -> CheckRecord {
+    CheckRecord { name: name.into(), passed: false, detail: detail.into(), explain: None }
 }
 
 /// The name of a policy's check, such as `frequency_cap three-a-week`. Each message has several: `format!` would allocate twice for one.
@@ -174,6 +174,6 @@ pub(crate) fn named(check: &str, policy: &PolicyId) -> String {
 }
 
 /// A check with the rule behind it.
-fn ruled(name: String, passed: bool, detail: String, explain: Explain) -> Check {
-    Check { name, passed, detail, explain: Some(explain) }
+fn ruled(name: String, passed: bool, detail: String, explain: RuleExplanation) -> CheckRecord {
+    CheckRecord { name, passed, detail, explain: Some(explain) }
 }

@@ -31,7 +31,7 @@ mod window;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::{PolicyId, SegmentId};
 use baton_rules::{Reference, Referrer, Rule};
 use jiff::Timestamp;
@@ -140,7 +140,7 @@ pub(crate) fn concerning<'a>(world: &World<'a>, message: &Message<'a>) -> impl I
 }
 
 /// Whether a cap, a gap or a spacing still has to count a send that was counted then.
-pub(crate) fn reaches_back_to(policies: &Policies, send: &Send, counted: Timestamp, at: Timestamp) -> bool {
+pub(crate) fn reaches_back_to(policies: &Policies, send: &OutboundMessage, counted: Timestamp, at: Timestamp) -> bool {
     policies.values().flat_map(|policy| &policy.checks).any(|check| match check {
         PolicyCheck::FrequencyCap(cap) => cap.window.reach(at) < counted && cap.counts(send),
         PolicyCheck::Spacing(spacing) => spacing.gap.reach(at) < counted && spacing.counts(send),

@@ -2,7 +2,7 @@
 
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::StepId;
 use jiff::Timestamp;
 
@@ -63,7 +63,7 @@ pub fn visit_status(ledger: &Ledger, enrolment: EnrolmentId, step: &StepId, visi
 struct Last(Option<((Timestamp, Timestamp), Reason)>);
 
 impl Last {
-    fn note(&mut self, send: &Send, at: Timestamp, reason: &Reason) {
+    fn note(&mut self, send: &OutboundMessage, at: Timestamp, reason: &Reason) {
         let ended = (at, send.decided_at);
         if self.0.as_ref().is_none_or(|(last, _)| *last <= ended) {
             self.0 = Some((ended, reason.clone()));

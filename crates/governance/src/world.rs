@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_learning::engagement::Engagement;
 use baton_model::capabilities::Capabilities;
 use baton_model::ids::{ClusterId, EnrolmentId, Epoch};
-use baton_model::profile::{Pause, Profile};
-use baton_model::send::Send;
+use baton_model::profile::{Profile, SendingPause};
+use baton_model::send::OutboundMessage;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId};
 use baton_rules::{Facts, Recall};
@@ -67,13 +67,13 @@ pub struct World<'a> {
 #[derive(Debug, Clone, Copy)]
 pub struct Holds<'a> {
     /// The kill switch of the cluster.
-    pub cluster: Option<&'a Pause>,
+    pub cluster: Option<&'a SendingPause>,
     /// The pause of a customer who is handed over to an agent. It holds no transactional message.
-    pub conversation: Option<&'a Pause>,
+    pub conversation: Option<&'a SendingPause>,
     /// Journeys that are held.
-    pub journeys: &'a BTreeMap<JourneyId, Pause>,
+    pub journeys: &'a BTreeMap<JourneyId, SendingPause>,
     /// Channels that are held.
-    pub channels: &'a BTreeMap<ChannelId, Pause>,
+    pub channels: &'a BTreeMap<ChannelId, SendingPause>,
     /// Until when a merge of the customer is in progress. [`Timestamp::MAX`] if only a further input ends it.
     pub merging_until: Option<Timestamp>,
 }
@@ -98,7 +98,7 @@ impl<'a> World<'a> {
     }
 
     /// Where a send comes from.
-    pub(crate) fn provenance_of(&self, send: &Send, ledger: &Ledger) -> Provenance {
+    pub(crate) fn provenance_of(&self, send: &OutboundMessage, ledger: &Ledger) -> Provenance {
         match ledger.resends().get(&send.id).and_then(|resend| resend.carried.as_ref()) {
             Some(carried) => Provenance::of(&carried.event),
             None => (self.provenance)(send.enrolment),
@@ -106,7 +106,7 @@ impl<'a> World<'a> {
     }
 
     /// The message step that a send comes from.
-    pub(crate) fn message(&self, send: &Send) -> Option<Message<'a>> {
+    pub(crate) fn message(&self, send: &OutboundMessage) -> Option<Message<'a>> {
         self.messages.message(send.kind.version, &send.kind.journey, &send.kind.step)
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, X_CONTENT_TYPE_OPTIONS};
 use axum::response::{IntoResponse, Response};
-use baton_model::access::Refusal;
+use baton_model::access::AccessError;
 use baton_model::printable::one_line;
 use baton_ports::events::EventAnswer;
 use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper};
@@ -28,7 +28,7 @@ pub(crate) enum Refused {
     #[error("unknown provider: expected the name of a provider whose recipe defines `outcomes`")]
     NoProvider,
     #[error(transparent)]
-    Access(#[from] Refusal),
+    Access(#[from] AccessError),
     #[error(transparent)]
     Webhook(#[from] WebhookError),
     #[error(
@@ -100,7 +100,7 @@ impl Refused {
         if let Some(reason) = self.reason() {
             gatekeeper.count(reason);
         }
-        if matches!(self, Self::Access(Refusal::ManyFailures)) {
+        if matches!(self, Self::Access(AccessError::ManyFailures)) {
             tokio::time::sleep(FAILURE_DELAY).await;
         }
         self.into_response()
@@ -123,7 +123,7 @@ impl Refused {
             Self::NoCall => ("no_call", self.to_string()),
             Self::NoProvider => ("no_provider", self.to_string()),
             Self::Webhook(WebhookError::NoSource) => ("no_source", self.to_string()),
-            Self::Access(Refusal::NoKey) => (
+            Self::Access(AccessError::NoKey) => (
                 "no_key",
                 "missing write key: send it as a bearer token or as the user name of basic authentication; the Segment \
                  API also accepts it in `writeKey`"

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::body::{Body, Bytes};
 use axum::http::HeaderMap;
 use axum::http::header::{CONTENT_ENCODING, CONTENT_LENGTH};
-use baton_model::access::Refusal;
+use baton_model::access::AccessError;
 use baton_wire::segment::CALL_BYTES_MAX;
 use flate2::read::MultiGzDecoder;
 use futures::StreamExt;
@@ -66,7 +66,7 @@ impl Held<'_> {
             return Err(Refused::TooLarge(bytes_max));
         }
         let arrived =
-            timeout(self.budget.read_max, self.arrive(body, bytes_max)).await.map_err(|_| Refusal::Slow)??;
+            timeout(self.budget.read_max, self.arrive(body, bytes_max)).await.map_err(|_| AccessError::Slow)??;
         if !is_packed {
             return Ok(Arrived { unpacked: arrived.into(), packed: None });
         }

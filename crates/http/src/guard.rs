@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
-use baton_model::access::{Refusal, Transport};
+use baton_model::access::{AccessError, CallerTransport};
 use baton_net::{Certificates, Origin};
 use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper, Visit};
 use baton_wire::methods;
@@ -53,7 +53,7 @@ pub(crate) async fn guard(
         return next.run(request).await;
     };
     gatekeeper.count(refusal.reason());
-    if refusal == Refusal::ManyFailures {
+    if refusal == AccessError::ManyFailures {
         tokio::time::sleep(FAILURE_DELAY).await;
     }
     let status = status_of(&refusal);
@@ -76,23 +76,25 @@ pub(crate) async fn with_origin(ConnectInfo(Caller(origin)): ConnectInfo<Caller>
 /// Scheme and host that a request was sent to.
 pub(crate) fn asked_for<'a>(origin: &Origin, headers: &'a HeaderMap) -> (&'a str, &'a str) {
     let header = |name| headers.get(name).and_then(|value| value.to_str().ok());
-    let is_tls = origin.transport == Transport::Tls || header("x-forwarded-proto") == Some("https");
+    let is_tls = origin.transport == CallerTransport::Tls || header("x-forwarded-proto") == Some("https");
     (if is_tls { "https" } else { "http" }, header(HOST.as_str()).unwrap_or_default())
 }
 
-pub(crate) fn status_of(refusal: &Refusal) -> StatusCode {
+pub(crate) fn status_of(refusal: &AccessError) -> StatusCode {
     match refusal {
-        Refusal::Plaintext | Refusal::NoKey | Refusal::UnknownKey | Refusal::ManyFailures | Refusal::Expired(..) => {
-            StatusCode::UNAUTHORIZED
-        }
-        Refusal::Role { .. }
-        | Refusal::Groups(_)
-        | Refusal::BrowserKey(_)
-        | Refusal::Origin(_)
-        | Refusal::SecretInPage(_) => StatusCode::FORBIDDEN,
-        Refusal::Rate { .. } => StatusCode::TOO_MANY_REQUESTS,
-        Refusal::Slow => StatusCode::REQUEST_TIMEOUT,
-        Refusal::OutOfTouch | Refusal::Connections | Refusal::Streams => StatusCode::SERVICE_UNAVAILABLE,
+        AccessError::Plaintext
+        | AccessError::NoKey
+        | AccessError::UnknownKey
+        | AccessError::ManyFailures
+        | AccessError::Expired(..) => StatusCode::UNAUTHORIZED,
+        AccessError::Role { .. }
+        | AccessError::Groups(_)
+        | AccessError::BrowserKey(_)
+        | AccessError::Origin(_)
+        | AccessError::SecretInPage(_) => StatusCode::FORBIDDEN,
+        AccessError::Rate { .. } => StatusCode::TOO_MANY_REQUESTS,
+        AccessError::Slow => StatusCode::REQUEST_TIMEOUT,
+        AccessError::StaleKeyring | AccessError::Connections | AccessError::Streams => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 
@@ -113,11 +115,11 @@ pub(crate) mod tests {
     struct Open;
 
     impl Gatekeeper for Open {
-        fn admit(&self, _: &Visit) -> Result<Principal, Refusal> {
+        fn admit(&self, _: &Visit) -> Result<Principal, AccessError> {
             Ok(Principal::Anonymous)
         }
 
-        fn pace(&self, _: &Principal) -> Result<(), Refusal> {
+        fn pace(&self, _: &Principal) -> Result<(), AccessError> {
             Ok(())
         }
 

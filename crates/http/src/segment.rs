@@ -19,7 +19,7 @@ use axum::http::header::{ORIGIN, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderValue, Method as Verb, StatusCode};
 use axum::response::Response;
 use axum::routing::{get, post};
-use baton_model::access::{Key, Principal, Refusal};
+use baton_model::access::{AccessError, ApiKey, Principal};
 use baton_net::Origin;
 use baton_ports::events::IngestEvent;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
@@ -114,7 +114,7 @@ impl SegmentApi {
         origin: &Origin,
         headers: &HeaderMap,
         secret: Option<String>,
-    ) -> Result<Arc<Key>, Refusal> {
+    ) -> Result<Arc<ApiKey>, AccessError> {
         let visit = Visit {
             method: methods::by_path(route),
             transport: origin.transport,
@@ -123,9 +123,9 @@ impl SegmentApi {
             person: None,
         };
         let principal = self.gatekeeper.admit(&visit)?;
-        let Principal::Key(key) = &principal else { return Err(Refusal::NoKey) };
+        let Principal::Key(key) = &principal else { return Err(AccessError::NoKey) };
         if let Some(page) = headers.get(ORIGIN) {
-            key.admit_page(page.to_str().unwrap_or_default())?;
+            key.check_origin(page.to_str().unwrap_or_default())?;
         }
         self.gatekeeper.pace(&principal)?;
         // What everybody has earns no place at a full port.

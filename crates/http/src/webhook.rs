@@ -20,7 +20,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
-use baton_model::access::{Principal, Refusal};
+use baton_model::access::{AccessError, Principal};
 use baton_model::source::SourceCounts;
 use baton_net::Origin;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
@@ -92,7 +92,7 @@ impl WebhookApi {
         Ok(receipt)
     }
 
-    fn admit(&self, origin: &Origin, head: &Parts) -> Result<(), Refusal> {
+    fn admit(&self, origin: &Origin, head: &Parts) -> Result<(), AccessError> {
         let mut query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let in_query = || query.find(|(name, _)| name == "access_token").map(|(_, key)| key.into_owned());
         let key = write_key::in_headers(&head.headers).or_else(in_query);
@@ -109,10 +109,10 @@ impl WebhookApi {
             Principal::Key(key)
                 if head.headers.get(ORIGIN).is_some_and(|page| page.as_bytes().starts_with(b"http")) =>
             {
-                Err(Refusal::SecretInPage(key.name.clone()))
+                Err(AccessError::SecretInPage(key.name.clone()))
             }
             Principal::Key(_) => self.gatekeeper.pace(&principal),
-            Principal::Anonymous | Principal::Socket | Principal::Person(_) => Err(Refusal::NoKey),
+            Principal::Anonymous | Principal::Socket | Principal::Person(_) => Err(AccessError::NoKey),
         }
     }
 }

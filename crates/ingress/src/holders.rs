@@ -8,12 +8,12 @@ use baton_api::own_calls::{KnownCustomer, OwnCallError, OwnCalls};
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::{CustomerNotice, ListError, SuppressionList};
 use baton_governance::destination;
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::event::{Event, EventKind};
 use baton_model::suppression::{CanonicalAddress, LIFTED, LIFTED_CHANNELS};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::events::{EventAnswer, IngestEvent};
 use baton_storage::records::suppression_list::{Change, Effect, TokenOwner};
 use jiff::Timestamp;
@@ -63,8 +63,12 @@ async fn deliver(
         }
         CustomerNotice::Lifted(address, named) => {
             let library = definitions.newest();
-            let channels =
-                library.current().taxonomy.channels.values().filter(|channel| channel.kind.listed_as() == address.kind);
+            let channels = library
+                .current()
+                .taxonomy
+                .channels
+                .values()
+                .filter(|channel| channel.kind.suppression_kind() == address.kind);
             let channels: Vec<&str> = channels.map(|channel| channel.id.as_str()).collect();
             let mut events = Vec::new();
             for customer in holders(list, calls, &address).await?.into_iter().chain(named) {
@@ -95,7 +99,7 @@ pub(crate) async fn holders(
         return Ok(Vec::new());
     }
     let found = retry(async || calls.find(spellings.clone()).await.map_err(|reason| OwnCallError { reason })).await?;
-    let exact = Address::new(AddressKind::Phone, &address.text);
+    let exact = LookupAddress::new(AddressKind::Phone, &address.text);
     let national = destination::national_digits(address);
     let mut holders = Vec::new();
     for (spelling, Holders(customers)) in spellings.iter().zip(found) {
@@ -137,7 +141,7 @@ fn event(
         sent_at: None,
         historical: false,
         properties: [(property.to_owned(), value)].into_iter().collect(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     };
     IngestEvent { customer, event }

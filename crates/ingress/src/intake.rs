@@ -8,7 +8,7 @@ use std::sync::Arc;
 use baton_api::events::warnings::EventWarnings;
 use baton_api::own_calls::OwnCalls;
 use baton_control::definitions::DefinitionStore;
-use baton_model::access::{KEY_PREFIX, Key};
+use baton_model::access::{ApiKey, KEY_PREFIX};
 use baton_model::event::EventWarning;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
@@ -33,7 +33,7 @@ pub struct LibraryIntake {
 }
 
 impl Intake for LibraryIntake {
-    fn take(&self, key: Arc<Key>, calls: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
+    fn take(&self, key: Arc<ApiKey>, calls: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
         let take = async move {
             let mut answers = vec![EventAnswer::Unknown; calls.len()];
             let mut waiting = Vec::new();
@@ -74,7 +74,7 @@ impl Intake for LibraryIntake {
 
 impl LibraryIntake {
     /// The event as far as its key vouches for it.
-    fn as_trusted(&self, key: &Key, posted: Posted) -> Result<IngestEvent, Unreadable> {
+    fn as_trusted(&self, key: &ApiKey, posted: Posted) -> Result<IngestEvent, Unreadable> {
         if key.browser.is_none() {
             return Ok(posted.event);
         }
@@ -87,7 +87,7 @@ impl LibraryIntake {
         Ok(event)
     }
 
-    fn note_rejection(&self, key: &Key, answer: &EventAnswer, customer: Option<&CustomerId>) {
+    fn note_rejection(&self, key: &ApiKey, answer: &EventAnswer, customer: Option<&CustomerId>) {
         let EventAnswer::Rejected { reason, field } = answer else { return };
         let customer = customer.filter(|_| reason.code != ReasonCode::Erased);
         let message = format!("a call with API key `{}` was rejected: {}", key.name, reason.detail);

@@ -18,11 +18,11 @@ use baton_delivery::links::{Links, Named};
 use baton_journey::definitions::Definitions;
 use baton_model::brand::Brand;
 use baton_model::event::{Event, EventKind};
-use baton_model::profile::{ALL_TOPICS, Stated, Subscription};
+use baton_model::profile::{ALL_TOPICS, StatedFact, Subscription};
 use baton_model::reason::ReasonCode;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::TopicId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
 use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
 use baton_ports::preferences::{Choices, OptIn, Preferences, PreferencesError, TopicChoice, Wish};
@@ -71,7 +71,7 @@ pub struct CustomerPreferences {
 }
 
 /// What the customer has stated about topics.
-type Statements = BTreeMap<TopicId, Stated<Subscription>>;
+type Statements = BTreeMap<TopicId, StatedFact<Subscription>>;
 
 impl Preferences for CustomerPreferences {
     fn read(&self, link: String) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
@@ -193,7 +193,7 @@ impl CustomerPreferences {
                 self.count(named, wish).await;
                 let at = self.clock.now();
                 let source = source(wish);
-                in_effect.extend(missing.into_iter().map(|(topic, value)| (topic, Stated::new(value, at, source))));
+                in_effect.extend(missing.into_iter().map(|(topic, value)| (topic, StatedFact::new(value, at, source))));
                 return Ok(self.shown(named, &known, &in_effect));
             }
             if !answers.contains(&EventAnswer::Duplicate) {
@@ -302,7 +302,7 @@ fn missing(
 fn statement(
     topic: &TopicId,
     value: Subscription,
-    before: Option<&Stated<Subscription>>,
+    before: Option<&StatedFact<Subscription>>,
     wish: &Wish,
     salt: &str,
 ) -> Event {
@@ -325,7 +325,7 @@ fn event(id: &str, name: &str, properties: &[(&str, &str)]) -> Event {
         sent_at: None,
         historical: false,
         properties: properties.iter().map(|&(name, text)| (name.to_owned(), Value::from(text))).collect(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     }
 }

@@ -7,9 +7,9 @@ use baton_api::own_calls::{OwnCallError, OwnCalls, SentMessage};
 use baton_control::definitions::DefinitionStore;
 use baton_delivery::links::Links;
 use baton_model::event::{Event, EventKind};
-use baton_model::survey::{Question, SURVEY_ANSWERED, answer_id};
+use baton_model::survey::{SURVEY_ANSWERED, SurveyQuestion, answer_id};
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::events::{EventAnswer, IngestEvent};
 use baton_ports::preferences::PreferencesError;
 use baton_ports::surveys::{Answered, Surveys};
@@ -71,7 +71,7 @@ pub(crate) async fn take_reply(
     let reply = reply.properties.text("text").unwrap_or_default();
     if reply.trim_start().starts_with(|first: char| first.is_ascii_digit())
         && let Some(question) = question_of(definitions, message).await?
-        && let Some(answer) = question.answer_in(reply)
+        && let Some(answer) = question.parse_answer(reply)
     {
         record(calls, customer, message, &question, answer, Some(id.clone())).await?;
         return Ok(!reply.contains(char::is_alphabetic));
@@ -79,7 +79,10 @@ pub(crate) async fn take_reply(
     Ok(false)
 }
 
-async fn question_of(definitions: &DefinitionStore, message: &SentMessage) -> Result<Option<Question>, OwnCallError> {
+async fn question_of(
+    definitions: &DefinitionStore,
+    message: &SentMessage,
+) -> Result<Option<SurveyQuestion>, OwnCallError> {
     let SentMessage { version, journey, step, .. } = message.clone();
     let found = definitions
         .blocking(move |library, _| Ok(library.message_step(version, &journey, &step).and_then(|it| it.ask.clone())));
@@ -90,7 +93,7 @@ async fn record(
     calls: &OwnCalls,
     customer: &CustomerId,
     message: &SentMessage,
-    question: &Question,
+    question: &SurveyQuestion,
     (answer, comment): (u8, &str),
     reply: Option<MessageId>,
 ) -> Result<Answered, OwnCallError> {
@@ -113,7 +116,7 @@ async fn record(
         sent_at: None,
         historical: false,
         properties: texts.into_iter().chain([("answer".to_owned(), Value::Int(answer.into()))]).collect(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     };
     match persist(calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {

@@ -9,7 +9,7 @@ use baton_delivery::tracked_links::TRACKED;
 use baton_model::ids::SendId;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CustomerId, PurposeId};
-use baton_model::tracking::{Origin, link_name};
+use baton_model::tracking::{ReportOrigin, link_name};
 use baton_ports::tracker::{Followed, Tracker};
 use tokio::sync::Semaphore;
 
@@ -65,9 +65,9 @@ impl Tracker for LinkTracker {
         if counts {
             let send = SendId(u128::from_be_bytes(*send));
             let detail = link_name(page, &[&customer]).unwrap_or_default();
-            let origin = Origin {
+            let origin = ReportOrigin {
                 user_agent: Some(user_agent.chars().take(USER_AGENT_CHARS_MAX).collect()),
-                ..Origin::default()
+                ..ReportOrigin::default()
             };
             self.note(purpose, OutcomeReport { detail, origin, ..OutcomeReport::new(customer, send, status) });
         }

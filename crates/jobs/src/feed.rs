@@ -21,7 +21,7 @@ use std::sync::{Arc, Mutex};
 
 use baton_control::suppression::SuppressionList;
 use baton_delivery::provider_health::ProviderHealth;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::redaction::SignedLinks;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
@@ -80,7 +80,7 @@ impl Feed {
 
     /// Whether every node can write the feed.
     pub fn exists(&self) -> bool {
-        self.customers.system.format() >= Format::FEED
+        self.customers.system.format() >= DataFormat::FEED
     }
 
     async fn read_list<T: Send + 'static>(

@@ -19,7 +19,7 @@ pub mod syncs;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use baton_journey::nearest::nearest;
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::send::Category;
 use baton_ports::errors::AskError;
 use baton_worker::customers::LocalCustomers;
@@ -59,10 +59,10 @@ fn random() -> u64 {
 }
 
 /// The route of a request that is no message. It yields to transactional and service messages.
-fn background_route(provider: String) -> Route {
-    Route {
+fn background_route(provider: String) -> DeliveryRoute {
+    DeliveryRoute {
         category: Category::Marketing,
         was_turned_away: true,
-        ..Route::urgent("none".parse().expect("it is an id"), vec![provider])
+        ..DeliveryRoute::urgent("none".parse().expect("it is an id"), vec![provider])
     }
 }

@@ -20,7 +20,7 @@ use baton_journey::recommender::Recommender;
 use baton_journey::score::Prediction;
 use baton_journey::step::split::{Adaptation, Split};
 use baton_learning::Fit;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{FitId, StepId};
 use baton_ports::errors::{AskError, DefinitionsError};
 use baton_rpc::deadline::Deadline;
@@ -166,7 +166,7 @@ impl<'d> Model<'d> {
     }
 
     /// The time between its fits, if it learns.
-    pub fn every(&self) -> Option<Span> {
+    pub fn every(&self) -> Option<CalendarSpan> {
         match self.learner {
             Learner::Split(adaptive) => adaptive.split.learn().map(|learn| learn.every),
             Learner::Engagement => Some(engagement::every()),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_delivery::provider_health::ProviderHealth;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, Slot};
 use baton_providers::{Demand, LOAN_ROUND, RATE_PARTS};
 use baton_wire::pb::peer::v1 as pb;
@@ -19,7 +19,7 @@ pub async fn share(providers: Arc<ProviderHealth>, customers: Arc<LocalCustomers
     loop {
         let end = Instant::now() + LOAN_ROUND;
         let topology = system.topology();
-        let can_borrow = system.format() >= Format::RATE_LOANS;
+        let can_borrow = system.format() >= DataFormat::RATE_LOANS;
         let demands =
             providers.courier.demands().into_iter().map(|(provider, demand)| (provider, demand == Demand::Urgent));
         let request = pb::BorrowRatesRequest { node: system.node().0, is_urgent: demands.collect() };

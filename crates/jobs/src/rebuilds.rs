@@ -10,7 +10,7 @@ use std::time::Duration;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::topology::Topology;
 use baton_model::erasure::{ErasureId, Tombstone};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::{AskError, ClusterError};
@@ -42,7 +42,7 @@ pub async fn copy_tombstone(
     list: &SuppressionList,
     customer: &CustomerId,
 ) -> Result<(), Failure> {
-    if customers.system.format() < Format::REBUILDS {
+    if customers.system.format() < DataFormat::REBUILDS {
         return Ok(());
     }
     let id = list.hasher().map_err(ClusterError::from)?.erasure_id(customer);

@@ -8,7 +8,7 @@ mod simulation;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::actor::Actor;
 use baton_rpc::deadline::{Deadline, WALK_MAX};
@@ -68,7 +68,7 @@ impl Reviewer {
     pub fn job(self, backend: Box<dyn Backend>) -> Job {
         let system = Arc::clone(&self.customers.system);
         let occasion = |(this, _): &(Self, _)| {
-            (this.customers.system.format() >= Format::ANALYTICS).then(|| today(&this.customers))
+            (this.customers.system.format() >= DataFormat::ANALYTICS).then(|| today(&this.customers))
         };
         Job::scheduled("daily-review", &system, LOOK_EVERY, &Arc::new((self, backend)), occasion, |state| async move {
             let (this, backend) = &*state;

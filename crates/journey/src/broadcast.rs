@@ -1,6 +1,6 @@
 //! A broadcast: a schedule that fires once, at a time that its document names. Each customer enters it at most once.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -20,13 +20,13 @@ pub struct Broadcast {
     /// A fixed date, or `None` for [`NOW`].
     pub date: Option<DueDate>,
     /// The period after that time over which the entries are spread.
-    pub spread: Option<Span>,
+    pub spread: Option<CalendarSpan>,
     /// Identifies its start, however that is spelt. A cancellation lasts until this changes.
     pub start: Digest,
 }
 
 impl Broadcast {
-    pub(crate) fn new(date: Option<DueDate>, spread: Option<Span>) -> Self {
+    pub(crate) fn new(date: Option<DueDate>, spread: Option<CalendarSpan>) -> Self {
         let mut broadcast = Self { date, spread, start: Digest::default() };
         // Two time zones tell a local time from a fixed moment.
         for zone in [0, 1].map(|hours| TimeZone::fixed(jiff::tz::offset(hours))) {

@@ -2,7 +2,7 @@
 
 use baton_learning::classifier::Labelling;
 use baton_model::conversation::is_automatic;
-use baton_model::email_reply::{is_reply_subject, own_text};
+use baton_model::email_reply::{is_reply_subject, strip_quotations};
 use baton_model::event::{Event, MESSAGE_RECEIVED};
 use baton_model::text_id::EventName;
 
@@ -34,7 +34,7 @@ impl Classifier {
         let quoted_subject = properties.text("subject").filter(|subject| is_reply_subject(subject));
         let texts =
             self.text.iter().flat_map(|path| path.texts(properties)).filter(|text| Some(&**text) != quoted_subject);
-        texts.map(|text| own_text(&text)).filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n")
+        texts.map(|text| strip_quotations(&text)).filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n")
     }
 }
 

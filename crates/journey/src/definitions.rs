@@ -19,7 +19,7 @@ use crate::broadcast::Intervention;
 use crate::catalog::Catalog;
 use crate::classifier::Classifier;
 use crate::concerned::Concerned;
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::index::Index;
 use crate::journey::{Journey, RunningPolicy, Trigger};
 use crate::measure::EventMeasure;
@@ -39,7 +39,7 @@ pub struct Definitions {
     /// Its number.
     pub version: DefinitionsVersion,
     /// The display names of documents, by kind and id.
-    pub names: BTreeMap<(Kind, String), String>,
+    pub names: BTreeMap<(DocumentKind, String), String>,
     /// Journeys by id.
     pub journeys: BTreeMap<JourneyId, Arc<Journey>>,
     /// Segments in the order in which they are computed: each after those its rule names.
@@ -223,55 +223,57 @@ impl Definitions {
     }
 
     /// Whether a document that others can refer to exists.
-    pub fn contains(&self, kind: Kind, id: &str) -> bool {
+    pub fn contains(&self, kind: DocumentKind, id: &str) -> bool {
         self.ids(kind).any(|known| known == id)
     }
 
     /// The ids that references of a kind can have.
-    pub(crate) fn ids(&self, kind: Kind) -> Box<dyn Iterator<Item = &str> + '_> {
+    pub(crate) fn ids(&self, kind: DocumentKind) -> Box<dyn Iterator<Item = &str> + '_> {
         fn keys<K: Borrow<str>, V>(map: &BTreeMap<K, V>) -> Box<dyn Iterator<Item = &str> + '_> {
             Box::new(map.keys().map(Borrow::borrow))
         }
         match kind {
-            Kind::Journey => keys(&self.journeys),
-            Kind::Policy => keys(&self.policies),
-            Kind::Template => keys(&self.templates),
-            Kind::Topic => keys(&self.taxonomy.topics),
-            Kind::Purpose => keys(&self.taxonomy.purposes),
-            Kind::Channel => keys(&self.taxonomy.channels),
-            Kind::Catalog => keys(&self.catalogs),
-            Kind::Score => keys(&self.scores),
-            Kind::Classifier => keys(&self.classifiers),
-            Kind::Recommender => keys(&self.recommenders),
-            Kind::Segment => Box::new(self.segments.iter().map(|segment| segment.id.as_str())),
-            Kind::Revenue => Box::new(self.revenue.iter().map(|_| "default")),
-            Kind::Brand => Box::new(self.brand.name.iter().map(|_| "default")),
-            Kind::Source | Kind::Measure | Kind::Sync | Kind::Fit => Box::new(std::iter::empty()),
+            DocumentKind::Journey => keys(&self.journeys),
+            DocumentKind::Policy => keys(&self.policies),
+            DocumentKind::Template => keys(&self.templates),
+            DocumentKind::Topic => keys(&self.taxonomy.topics),
+            DocumentKind::Purpose => keys(&self.taxonomy.purposes),
+            DocumentKind::Channel => keys(&self.taxonomy.channels),
+            DocumentKind::Catalog => keys(&self.catalogs),
+            DocumentKind::Score => keys(&self.scores),
+            DocumentKind::Classifier => keys(&self.classifiers),
+            DocumentKind::Recommender => keys(&self.recommenders),
+            DocumentKind::Segment => Box::new(self.segments.iter().map(|segment| segment.id.as_str())),
+            DocumentKind::Revenue => Box::new(self.revenue.iter().map(|_| "default")),
+            DocumentKind::Brand => Box::new(self.brand.name.iter().map(|_| "default")),
+            DocumentKind::Source | DocumentKind::Measure | DocumentKind::Sync | DocumentKind::Fit => {
+                Box::new(std::iter::empty())
+            }
         }
     }
 
     /// Removes a document. The set must be compiled again afterwards.
-    pub(crate) fn remove(&mut self, kind: Kind, id: &str) {
+    pub(crate) fn remove(&mut self, kind: DocumentKind, id: &str) {
         self.references.remove(&(kind, id.to_owned()));
         self.names.remove(&(kind, id.to_owned()));
         match kind {
-            Kind::Journey => drop(self.journeys.remove(id)),
-            Kind::Segment => self.segments.retain(|segment| segment.id.as_str() != id),
-            Kind::Policy => drop(self.policies.remove(id)),
-            Kind::Template => drop(self.templates.remove(id)),
-            Kind::Topic => drop((self.taxonomy.topics.remove(id), self.topic_texts.remove(id))),
-            Kind::Purpose => drop(self.taxonomy.purposes.remove(id)),
-            Kind::Channel => drop(self.taxonomy.channels.remove(id)),
-            Kind::Source => drop(self.event_sources.remove(id)),
-            Kind::Catalog => drop(self.catalogs.remove(id)),
-            Kind::Measure => drop(self.measures.remove(id)),
-            Kind::Score => drop(self.scores.remove(id)),
-            Kind::Classifier => drop(self.classifiers.remove(id)),
-            Kind::Recommender => drop(self.recommenders.remove(id)),
-            Kind::Revenue => self.revenue = None,
-            Kind::Brand => self.brand = Arc::default(),
-            Kind::Sync => drop(self.syncs.remove(id)),
-            Kind::Fit => drop(self.fits.remove(id)),
+            DocumentKind::Journey => drop(self.journeys.remove(id)),
+            DocumentKind::Segment => self.segments.retain(|segment| segment.id.as_str() != id),
+            DocumentKind::Policy => drop(self.policies.remove(id)),
+            DocumentKind::Template => drop(self.templates.remove(id)),
+            DocumentKind::Topic => drop((self.taxonomy.topics.remove(id), self.topic_texts.remove(id))),
+            DocumentKind::Purpose => drop(self.taxonomy.purposes.remove(id)),
+            DocumentKind::Channel => drop(self.taxonomy.channels.remove(id)),
+            DocumentKind::Source => drop(self.event_sources.remove(id)),
+            DocumentKind::Catalog => drop(self.catalogs.remove(id)),
+            DocumentKind::Measure => drop(self.measures.remove(id)),
+            DocumentKind::Score => drop(self.scores.remove(id)),
+            DocumentKind::Classifier => drop(self.classifiers.remove(id)),
+            DocumentKind::Recommender => drop(self.recommenders.remove(id)),
+            DocumentKind::Revenue => self.revenue = None,
+            DocumentKind::Brand => self.brand = Arc::default(),
+            DocumentKind::Sync => drop(self.syncs.remove(id)),
+            DocumentKind::Fit => drop(self.fits.remove(id)),
         }
     }
 

@@ -2,7 +2,7 @@
 
 use baton_governance::PolicyDocument;
 use baton_learning::Fit;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_source::SourceDocument;
 
 use crate::error::DocumentError;
@@ -48,7 +48,7 @@ use sync::SyncDocument;
 use template::TemplateDocument;
 use topic::TopicDocument;
 
-pub use baton_model::document_kind::Kind;
+pub use baton_model::document_kind::DocumentKind;
 
 /// The most bytes of names, reasons and roles, because they stand in records.
 pub(crate) const WORD_BYTES_MAX: usize = 256;
@@ -62,7 +62,7 @@ pub struct Document {
     /// Its own text, and where it came from.
     pub source: Source,
     /// The kind.
-    pub kind: Kind,
+    pub kind: DocumentKind,
     /// The id, unique among its kind.
     pub id: String,
     pub(crate) tree: Node,
@@ -71,7 +71,7 @@ pub struct Document {
 
 impl Document {
     /// A warning about the value at `path`.
-    pub fn diagnostic(&self, code: Code, path: &Path, message: impl Into<String>) -> DocumentError {
+    pub fn diagnostic(&self, code: DiagnosticCode, path: &Path, message: impl Into<String>) -> DocumentError {
         DocumentError {
             code,
             file: self.source.name.clone(),

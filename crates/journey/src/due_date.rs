@@ -3,7 +3,7 @@
 //!
 //! A date without a time begins with the day on the customer's clock.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::value::Value;
 use baton_rules::{Moment, Reads};
 use jiff::Timestamp;
@@ -21,7 +21,7 @@ pub struct DueDate {
     /// It comes again every year; which year the date names does not count.
     pub yearly: bool,
     /// Added to it; may be negative.
-    pub offset: Option<Span>,
+    pub offset: Option<CalendarSpan>,
     /// The time of that day; without one it is that of the date.
     pub time: Option<Time>,
 }

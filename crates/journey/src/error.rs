@@ -1,14 +1,14 @@
 //! What is wrong with documents, for the people who write them.
 
-use baton_model::diagnostic::Code;
-use baton_model::format::Format;
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::format::DataFormat;
 use baton_model::text_id::EventName;
 use baton_rules::{Referent, Referrer, RuleError};
 
 use std::fmt;
 use std::sync::Arc;
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::publish::known::absent;
 use crate::references::{Location, References};
 use crate::text::node::Node;
@@ -27,7 +27,7 @@ pub struct DocumentError {
     /// What is wrong and what to write instead.
     pub message: String,
     /// What kind of error or warning it is.
-    pub code: Code,
+    pub code: DiagnosticCode,
 }
 
 impl fmt::Display for DocumentError {
@@ -89,10 +89,10 @@ pub(crate) struct Reporter<'a> {
 impl Reporter<'_> {
     /// Notes a fault of the value at `path`.
     pub(crate) fn add(&mut self, path: &Path, message: impl Into<String>) {
-        self.add_coded(Code::InvalidValue, path, message);
+        self.add_coded(DiagnosticCode::InvalidValue, path, message);
     }
 
-    pub(crate) fn add_coded(&mut self, code: Code, path: &Path, message: impl Into<String>) {
+    pub(crate) fn add_coded(&mut self, code: DiagnosticCode, path: &Path, message: impl Into<String>) {
         let at = self.tree.locate(path);
         self.faults.push(DocumentError {
             code,
@@ -106,7 +106,7 @@ impl Reporter<'_> {
     /// Notes something that the value at `path` uses.
     pub(crate) fn refer(&mut self, path: &Path, referent: Referent) {
         let text = |field| self.tree.get(field).and_then(Node::as_str).unwrap_or_default();
-        if let Some(kind) = Kind::named(text("kind")) {
+        if let Some(kind) = DocumentKind::from_name(text("kind")) {
             self.faults.references.add(
                 (kind, text("id").to_owned()),
                 Location { path: path.clone(), in_text: None },
@@ -123,14 +123,14 @@ impl Reporter<'_> {
     pub(crate) fn document<'k>(
         &mut self,
         path: &Path,
-        kind: Kind,
+        kind: DocumentKind,
         id: &str,
         known: impl Iterator<Item = &'k str> + Clone,
     ) -> bool {
         self.refer(path, Referent::Document(kind, id.to_owned()));
         let exists = known.clone().any(|known| known == id);
         if !exists {
-            self.add_coded(Code::UnknownDocument, path, absent(kind, id, known));
+            self.add_coded(DiagnosticCode::UnknownDocument, path, absent(kind, id, known));
         }
         exists
     }
@@ -153,7 +153,7 @@ impl Reporter<'_> {
     }
 
     /// Notes that these fields below `path` need a data format. Earlier releases reject them even without a value.
-    pub(crate) fn require(&mut self, format: Format, path: &Path, fields: &[&str]) {
+    pub(crate) fn require(&mut self, format: DataFormat, path: &Path, fields: &[&str]) {
         for path in fields.iter().map(|field| path.join(field)) {
             if self.tree.find(&path).is_some() {
                 self.refer(&path, Referent::Format(format));

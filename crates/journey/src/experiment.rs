@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use baton_model::bucket::HashVersion;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CustomerId, StepId};
 use baton_rules::Expression;
 
@@ -41,7 +41,7 @@ pub struct Holdout {
 impl Holdout {
     /// Whether a customer is kept out. These are always the same ones, as long as the share does not shrink.
     pub fn contains(&self, customer: &CustomerId) -> bool {
-        self.share > 0.0 && HashVersion::V2.place(&self.seed, customer.as_str()) < self.share
+        self.share > 0.0 && HashVersion::V2.bucket(&self.seed, customer.as_str()) < self.share
     }
 }
 
@@ -85,7 +85,7 @@ pub struct Stratum {
 
 impl Journey {
     /// For how long its experiments observe each participant.
-    pub fn window(&self) -> Option<Span> {
+    pub fn window(&self) -> Option<CalendarSpan> {
         self.goal.as_ref()?.within.or(self.limits.max_age)
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::ChannelId;
 use baton_model::time::saturating_add;
 use jiff::civil::Date;
@@ -110,7 +110,7 @@ fn offsets(journey: &Journey, limit: i64) -> BTreeSet<i64> {
 
 #[expect(clippy::cast_possible_truncation, reason = "a duration has far fewer seconds")]
 fn elapsed_after(step: &Step, target: Target, elapsed: i64) -> i64 {
-    let seconds = |span: &Span| span.nominal_seconds() as i64;
+    let seconds = |span: &CalendarSpan| span.nominal_seconds() as i64;
     match &step.kind {
         StepKind::Delay(Delay { deadline: Deadline::For(span) | Deadline::Random { min: span, .. }, .. }) => {
             elapsed + seconds(span)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_model::send::MessageStatus;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::StepId;
 use baton_rules::{Expression, Rule};
 
@@ -16,7 +16,7 @@ pub struct Goal {
     /// What reaches it.
     pub trigger: GoalTrigger,
     /// Only within that time of the entry, also after the enrolment's end; without one, only while it is live.
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
     /// What it is worth.
     pub value: Option<Expression>,
     /// The definition that its event and value come from, if they do.

@@ -8,9 +8,9 @@ use std::collections::BTreeMap;
 use baton_model::budget::Budget;
 use baton_model::form_link::FormLink;
 use baton_model::send::Category;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_rules::{Expression, Moment, Rule};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -69,7 +69,7 @@ pub struct Journey {
     /// The zone of customers whose own is not known.
     pub timezone: Option<TimeZone>,
     /// How long a message may wait, from its first decision.
-    pub max_defer: Span,
+    pub max_defer: CalendarSpan,
     /// What it means for enrolments of the versions before.
     pub running: Running,
     /// What its document says.
@@ -158,7 +158,7 @@ pub const JOURNEY_STARTED: &str = "Journey Started";
 pub const STARTED_JOURNEY: &str = "journey";
 
 /// The journey that the event is to start; `None` for any other event.
-pub fn started(event: &EventName, properties: &Packed) -> Option<JourneyId> {
+pub fn started(event: &EventName, properties: &EncodedFields) -> Option<JourneyId> {
     let journey = || properties.text(STARTED_JOURNEY).and_then(|id| JourneyId::new(id.trim()).ok());
     if event.as_str() == JOURNEY_STARTED { journey() } else { None }
 }
@@ -222,7 +222,7 @@ impl Entry {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Existing {
     /// Over how long they are spread; all at once without one.
-    pub spread: Option<Span>,
+    pub spread: Option<CalendarSpan>,
 }
 
 /// What a publish means for the enrolments of earlier versions.
@@ -266,7 +266,7 @@ pub struct Reentry {
     /// Whether a key may enter again.
     pub policy: ReentryPolicy,
     /// The least time between two entries of one key.
-    pub min_interval: Option<Span>,
+    pub min_interval: Option<CalendarSpan>,
     /// The most live enrolments of this journey one customer may have, over all keys.
     pub max_concurrent: Option<u32>,
     /// What an entry does while one with its key is live.
@@ -323,7 +323,7 @@ pub struct Limits {
     /// The most visits to one step; one more exits `max_visits`.
     pub max_visits: Option<u32>,
     /// The longest life of an enrolment, from its entry; then it exits `max_age`.
-    pub max_age: Option<Span>,
+    pub max_age: Option<CalendarSpan>,
 }
 
 /// When customers may enter: `[from, until)`.

@@ -12,7 +12,7 @@ use std::sync::{Arc, OnceLock};
 use baton_model::budget::Budget;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::money::Money;
-use baton_model::send::{Category, SendKind};
+use baton_model::send::{Category, SendAttributes};
 use baton_model::taxonomy::Channel;
 use baton_model::text_id::{ChannelId, JourneyId, StepId};
 use baton_rules::Reads;
@@ -159,14 +159,14 @@ impl Library {
     }
 
     /// What a send costs: the current price of its channel, and what its step adds.
-    pub fn costs(&self, send: &SendKind) -> (Money, Money) {
+    pub fn costs(&self, send: &SendAttributes) -> (Money, Money) {
         let channel = self.channel(&send.channel, send.version).map(|channel| channel.cost);
         let step = self.message_step(send.version, &send.journey, &send.step).map(|message| message.cost);
         (channel.unwrap_or_default(), step.unwrap_or_default())
     }
 
     /// The budget that a send is charged to: that of its journey as it is now or, if it was deleted, as it was last.
-    pub fn budget(&self, send: &SendKind) -> Option<Budget> {
+    pub fn budget(&self, send: &SendAttributes) -> Option<Budget> {
         let journey = self.current().journeys.get(&send.journey);
         let journey = journey.or_else(|| {
             let deleted = self.current().deletions.deleted.get(&send.journey)?;

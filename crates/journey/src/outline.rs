@@ -43,16 +43,16 @@ impl Step {
                 channels.join(if message.strategy == Strategy::All { " and " } else { " or " })
             }
             StepKind::Delay(delay) => match &delay.deadline {
-                Deadline::For(span) => format!("wait {}", span.words()),
-                Deadline::SinceEntry(span) => format!("wait until {} after entry", span.words()),
+                Deadline::For(span) => format!("wait {}", span.in_words()),
+                Deadline::SinceEntry(span) => format!("wait until {} after entry", span.in_words()),
                 Deadline::At(_) => "wait for a date".to_owned(),
                 Deadline::LocalTime { time, .. } => format!("wait until {}", time.strftime("%H:%M")),
-                Deadline::Random { min, max } => format!("wait {} to {}", min.words(), max.words()),
+                Deadline::Random { min, max } => format!("wait {} to {}", min.in_words(), max.in_words()),
             },
             StepKind::TimeWindow(window) => {
                 format!("from {} to {}", window.from.strftime("%H:%M"), window.to.strftime("%H:%M"))
             }
-            StepKind::WaitFor(WaitFor { timeout: Some(timeout), .. }) => format!("wait up to {}", timeout.words()),
+            StepKind::WaitFor(WaitFor { timeout: Some(timeout), .. }) => format!("wait up to {}", timeout.in_words()),
             StepKind::WaitFor(_) => "wait".to_owned(),
             StepKind::Branch(_) => "branch".to_owned(),
             StepKind::Split(split) if split.winner.is_some() => {
@@ -70,7 +70,7 @@ impl Step {
             StepKind::List(change) => if change.add { "add to a list" } else { "remove from a list" }.to_owned(),
             StepKind::Emit(_) => "emit an event".to_owned(),
             StepKind::Digest(_) => "collect a digest".to_owned(),
-            StepKind::Throttle(throttle) => format!("at most {} in {}", throttle.limit, throttle.window.words()),
+            StepKind::Throttle(throttle) => format!("at most {} in {}", throttle.limit, throttle.window.in_words()),
             StepKind::Approval(approval) => format!("ask {}", approval.who),
             StepKind::Recommend(recommend) => format!("recommendation from {}", recommend.model),
             StepKind::Call(_) => "call a service".to_owned(),

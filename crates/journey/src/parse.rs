@@ -1,12 +1,12 @@
 //! Text to documents: every document that has the right form, or every error of every one.
 
 use baton_governance::PolicyDocument;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use serde::de::DeserializeOwned;
 
 use crate::document::journey::JourneyDocument;
 use crate::document::step::{StepDocument, TYPE_KEYS};
-use crate::document::{Body, Document, Kind};
+use crate::document::{Body, Document, DocumentKind};
 use crate::error::{DocumentError, Faults, Reporter};
 use crate::text::deserializer::{ReadError, WrongField, read_fields};
 use crate::text::node::{Data, Node};
@@ -66,7 +66,7 @@ fn parse_within(sources: &[Source], mut size: Option<Size>) -> Result<Vec<Docume
 
 /// An error of a whole text.
 fn whole(source: &Source, at: Position, message: String) -> DocumentError {
-    DocumentError { code: Code::Syntax, file: source.name.clone(), at, path: Path::root(), message }
+    DocumentError { code: DiagnosticCode::Syntax, file: source.name.clone(), at, path: Path::root(), message }
 }
 
 /// One document, if nothing is wrong with its form.
@@ -79,13 +79,13 @@ fn document(source: &Source, tree: Node, faults: &mut Faults) -> Option<Document
 }
 
 /// What `kind` says.
-fn kind(tree: &Node, reporter: &mut Reporter<'_>) -> Option<Kind> {
-    let known = Kind::ALL.map(Kind::name);
+fn kind(tree: &Node, reporter: &mut Reporter<'_>) -> Option<DocumentKind> {
+    let known = DocumentKind::ALL.map(DocumentKind::name);
     let all = format!("expected one of {}", known.join(", "));
     let path = Path::root().field("kind");
     let Data::Map(_) = tree.data else {
         reporter.add_coded(
-            Code::InvalidField,
+            DiagnosticCode::InvalidField,
             &Path::root(),
             "expected a document: a map with `kind`, `id` and the fields of that kind",
         );
@@ -93,39 +93,43 @@ fn kind(tree: &Node, reporter: &mut Reporter<'_>) -> Option<Kind> {
     };
     let Some(name) = tree.get("kind").and_then(Node::as_str) else {
         let fault = if tree.get("kind").is_some() { "`kind` must be a string" } else { "the document has no `kind`" };
-        reporter.add_coded(Code::InvalidField, &path, format!("{fault}: {all}"));
+        reporter.add_coded(DiagnosticCode::InvalidField, &path, format!("{fault}: {all}"));
         return None;
     };
-    let found = Kind::named(name);
+    let found = DocumentKind::from_name(name);
     if found.is_none() && KINDS_TO_COME.contains(&name) {
-        reporter.add_coded(Code::InvalidField, &path, format!("kind `{name}` is not supported in this release: {all}"));
+        reporter.add_coded(
+            DiagnosticCode::InvalidField,
+            &path,
+            format!("kind `{name}` is not supported in this release: {all}"),
+        );
     } else if found.is_none() {
-        reporter.add_coded(Code::InvalidField, &path, format!("unknown kind `{name}`: {all}"));
+        reporter.add_coded(DiagnosticCode::InvalidField, &path, format!("unknown kind `{name}`: {all}"));
     }
     found
 }
 
 /// What the document says, apart from its kind.
-fn body(kind: Kind, tree: &Node, reporter: &mut Reporter<'_>) -> Option<Body> {
+fn body(kind: DocumentKind, tree: &Node, reporter: &mut Reporter<'_>) -> Option<Body> {
     let root = Path::root();
     match kind {
-        Kind::Journey => journey(tree, reporter).map(Box::new).map(Body::Journey),
-        Kind::Segment => typed(tree, &root, reporter).map(Body::Segment),
-        Kind::Policy => typed::<PolicyDocument>(tree, &root, reporter).map(Box::new).map(Body::Policy),
-        Kind::Template => typed(tree, &root, reporter).map(Body::Template),
-        Kind::Topic => typed(tree, &root, reporter).map(Body::Topic),
-        Kind::Purpose => typed(tree, &root, reporter).map(Body::Purpose),
-        Kind::Channel => typed(tree, &root, reporter).map(Body::Channel),
-        Kind::Source => typed(tree, &root, reporter).map(Box::new).map(Body::Source),
-        Kind::Catalog => typed(tree, &root, reporter).map(Body::Catalog),
-        Kind::Measure => typed(tree, &root, reporter).map(Box::new).map(Body::Measure),
-        Kind::Score => typed(tree, &root, reporter).map(Box::new).map(Body::Score),
-        Kind::Classifier => typed(tree, &root, reporter).map(Box::new).map(Body::Classifier),
-        Kind::Recommender => typed(tree, &root, reporter).map(Box::new).map(Body::Recommender),
-        Kind::Brand => typed(tree, &root, reporter).map(Box::new).map(Body::Brand),
-        Kind::Revenue => typed(tree, &root, reporter).map(Box::new).map(Body::Revenue),
-        Kind::Sync => typed(tree, &root, reporter).map(Box::new).map(Body::Sync),
-        Kind::Fit => typed(tree, &root, reporter).map(Box::new).map(Body::Fit),
+        DocumentKind::Journey => journey(tree, reporter).map(Box::new).map(Body::Journey),
+        DocumentKind::Segment => typed(tree, &root, reporter).map(Body::Segment),
+        DocumentKind::Policy => typed::<PolicyDocument>(tree, &root, reporter).map(Box::new).map(Body::Policy),
+        DocumentKind::Template => typed(tree, &root, reporter).map(Body::Template),
+        DocumentKind::Topic => typed(tree, &root, reporter).map(Body::Topic),
+        DocumentKind::Purpose => typed(tree, &root, reporter).map(Body::Purpose),
+        DocumentKind::Channel => typed(tree, &root, reporter).map(Body::Channel),
+        DocumentKind::Source => typed(tree, &root, reporter).map(Box::new).map(Body::Source),
+        DocumentKind::Catalog => typed(tree, &root, reporter).map(Body::Catalog),
+        DocumentKind::Measure => typed(tree, &root, reporter).map(Box::new).map(Body::Measure),
+        DocumentKind::Score => typed(tree, &root, reporter).map(Box::new).map(Body::Score),
+        DocumentKind::Classifier => typed(tree, &root, reporter).map(Box::new).map(Body::Classifier),
+        DocumentKind::Recommender => typed(tree, &root, reporter).map(Box::new).map(Body::Recommender),
+        DocumentKind::Brand => typed(tree, &root, reporter).map(Box::new).map(Body::Brand),
+        DocumentKind::Revenue => typed(tree, &root, reporter).map(Box::new).map(Body::Revenue),
+        DocumentKind::Sync => typed(tree, &root, reporter).map(Box::new).map(Body::Sync),
+        DocumentKind::Fit => typed(tree, &root, reporter).map(Box::new).map(Body::Fit),
     }
 }
 
@@ -135,16 +139,20 @@ fn journey(tree: &Node, reporter: &mut Reporter<'_>) -> Option<JourneyDocument> 
     let path = Path::root().field("steps");
     match tree.get("steps").map(|steps| &steps.data) {
         None => reporter.add_coded(
-            Code::InvalidField,
+            DiagnosticCode::InvalidField,
             &path,
             "missing field `steps`: a journey needs a list of at least one step",
         ),
         Some(Data::List(items)) if items.is_empty() => {
-            reporter.add_coded(Code::InvalidField, &path, "the list is empty: a journey needs at least one step");
+            reporter.add_coded(
+                DiagnosticCode::InvalidField,
+                &path,
+                "the list is empty: a journey needs at least one step",
+            );
         }
         Some(Data::List(_)) => (),
         Some(_) => reporter.add_coded(
-            Code::InvalidField,
+            DiagnosticCode::InvalidField,
             &path,
             "expected a list of steps, each written as `- {id: ..., ...}`",
         ),
@@ -163,7 +171,7 @@ fn step(item: &Node, path: &Path, reporter: &mut Reporter<'_>) -> Option<StepDoc
     match keys.as_slice() {
         [key] if item.get(key).is_some_and(|value| value.data == Data::Null) => {
             reporter.add_coded(
-                Code::InvalidField,
+                DiagnosticCode::InvalidField,
                 &path.field(key),
                 format!("`{key}` has no value: add the settings of the step"),
             );
@@ -172,7 +180,7 @@ fn step(item: &Node, path: &Path, reporter: &mut Reporter<'_>) -> Option<StepDoc
         [_] => Some(step),
         [] => {
             reporter.add_coded(
-                Code::InvalidField,
+                DiagnosticCode::InvalidField,
                 path,
                 format!("the step has no type: expected one of the fields {}", TYPE_KEYS.join(", ")),
             );
@@ -180,7 +188,7 @@ fn step(item: &Node, path: &Path, reporter: &mut Reporter<'_>) -> Option<StepDoc
         }
         [first, second, ..] => {
             let message = format!("a step can have only one type: move `{first}` and `{second}` into separate steps");
-            reporter.add_coded(Code::InvalidField, path, message);
+            reporter.add_coded(DiagnosticCode::InvalidField, path, message);
             None
         }
     }
@@ -209,5 +217,5 @@ fn report(error: ReadError, below: &Path, reporter: &mut Reporter<'_>) {
         None => path,
     };
     let file = reporter.file.clone();
-    reporter.faults.push(DocumentError { code: Code::InvalidField, file, at, path, message: error.message });
+    reporter.faults.push(DocumentError { code: DiagnosticCode::InvalidField, file, at, path, message: error.message });
 }

@@ -1,6 +1,6 @@
 //! A place in the properties of events, which may lead through lists.
 
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 
 /// The names below `event.properties`; at least one.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -18,7 +18,7 @@ impl PropertyPath {
     }
 
     /// The strings and whole numbers at this place, as text.
-    pub fn texts(&self, properties: &Packed) -> Vec<String> {
+    pub fn texts(&self, properties: &EncodedFields) -> Vec<String> {
         let mut texts = Vec::new();
         if let Some(value) = properties.get(&self.0[0]) {
             collect(&value, &self.0[1..], &mut texts);

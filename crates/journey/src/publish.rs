@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_governance::Policies;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::printable::one_line;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{JourneyId, TemplateId};
 use baton_rules::Names;
 
@@ -18,7 +18,7 @@ use crate::definitions::Definitions;
 use crate::design::Designs;
 use crate::digest::Digest;
 use crate::document::topic::NAME_MAX;
-use crate::document::{Body, Document, Kind};
+use crate::document::{Body, Document, DocumentKind};
 use crate::error::{DocumentError, Faults, Reporter};
 use crate::index::Index;
 use crate::journey::{Journey, Trigger};
@@ -77,7 +77,7 @@ pub const DOCUMENTS_MAX: usize = 2_000;
 pub fn publish(
     documents: &[Document],
     version: DefinitionsVersion,
-    history: Span,
+    history: CalendarSpan,
 ) -> Result<Definitions, Vec<DocumentError>> {
     let mut faults = Faults::default();
     check_set(documents, &mut faults);
@@ -98,7 +98,7 @@ pub fn publish(
 pub fn revise(
     base: &Definitions,
     version: DefinitionsVersion,
-    removed: &[(Kind, String)],
+    removed: &[(DocumentKind, String)],
     documents: &[Document],
 ) -> Result<Definitions, Vec<DocumentError>> {
     let mut set = Definitions { version, ..base.clone() };
@@ -167,7 +167,7 @@ fn check_set(documents: &[Document], faults: &mut Faults) {
             );
         }
         let path = Path::root().field("id");
-        if document.id == baton_model::conversation::REPLY {
+        if document.id == baton_model::conversation::AGENT_REPLY_ID {
             reporter.add(&path, "this id is reserved for the replies of agents: choose another");
         }
         if let Some(other) = first.get(&(document.kind, document.id.as_str())) {
@@ -181,7 +181,7 @@ fn check_set(documents: &[Document], faults: &mut Faults) {
 }
 
 /// The name that people have given a document.
-fn display_name(document: &Document, faults: &mut Faults) -> Option<((Kind, String), String)> {
+fn display_name(document: &Document, faults: &mut Faults) -> Option<((DocumentKind, String), String)> {
     let name = match &document.body {
         Body::Journey(body) => &body.name,
         Body::Segment(body) => &body.name,
@@ -190,8 +190,8 @@ fn display_name(document: &Document, faults: &mut Faults) -> Option<((Kind, Stri
         _ => return None,
     };
     let name = one_line(name.as_ref()?, NAME_MAX);
-    if document.kind != Kind::Topic {
-        reporter(document, faults).require(Format::BLOCKS, &Path::root(), &["name"]);
+    if document.kind != DocumentKind::Topic {
+        reporter(document, faults).require(DataFormat::BLOCKS, &Path::root(), &["name"]);
     }
     Some(((document.kind, document.id.clone()), name))
 }

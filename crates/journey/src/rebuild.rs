@@ -8,7 +8,7 @@ use baton_governance::AwaitedSegment;
 use baton_model::text_id::SegmentId;
 
 use crate::definitions::Definitions;
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::segment::Segment;
 
 /// The state of a segment that waits for a fit.
@@ -38,9 +38,11 @@ impl Definitions {
     pub fn set_rebuilds(&mut self, rebuilds: BTreeMap<SegmentId, Rebuild>) {
         self.policies.values_mut().for_each(|policy| policy.awaited.clear());
         for segment in self.segments.iter().filter(|segment| rebuilds.get(&segment.id) == Some(&Rebuild::Unbuilt)) {
-            let dependants = self.references.users().closure(&(Kind::Segment, segment.id.to_string()));
-            for policy in
-                self.policies.values_mut().filter(|policy| dependants.contains(&(Kind::Policy, policy.id.to_string())))
+            let dependants = self.references.users().closure(&(DocumentKind::Segment, segment.id.to_string()));
+            for policy in self
+                .policies
+                .values_mut()
+                .filter(|policy| dependants.contains(&(DocumentKind::Policy, policy.id.to_string())))
             {
                 policy.awaited.push(AwaitedSegment {
                     id: segment.id.clone(),
@@ -48,7 +50,7 @@ impl Definitions {
                     is_audience: policy
                         .segment
                         .as_ref()
-                        .is_some_and(|id| dependants.contains(&(Kind::Segment, id.to_string()))),
+                        .is_some_and(|id| dependants.contains(&(DocumentKind::Segment, id.to_string()))),
                 });
             }
         }

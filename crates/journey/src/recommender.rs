@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use baton_learning::recommender::{Basket, RECENT_DAYS};
-use baton_model::history::History;
-use baton_model::span::Span;
+use baton_model::history::EventHistory;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CatalogId, EventName, ItemId};
 use baton_rules::Formula;
 use jiff::Timestamp;
@@ -27,13 +27,13 @@ pub struct Recommender {
     /// Where its items are.
     pub catalog: CatalogId,
     /// The events that name items, where they do, and how long they count.
-    pub sources: Vec<(EventName, PropertyPath, Option<Span>)>,
+    pub sources: Vec<(EventName, PropertyPath, Option<CalendarSpan>)>,
     /// What the variable `item` must pass.
     pub filter: Option<Formula>,
     /// What it recommends last.
     pub fallback: Vec<ItemId>,
     /// The time between fits.
-    pub every: Span,
+    pub every: CalendarSpan,
     /// Whether good fits are published without a proposal.
     pub is_automatic: bool,
 }
@@ -43,8 +43,8 @@ impl Recommender {
     pub const OWN: &str = "own_items";
 
     /// The items in a customer's events.
-    pub fn basket(&self, history: &History, now: Timestamp) -> Basket {
-        let before = |span: Span| span.before(now, &TimeZone::UTC);
+    pub fn basket(&self, history: &EventHistory, now: Timestamp) -> Basket {
+        let before = |span: CalendarSpan| span.before(now, &TimeZone::UTC);
         let events = self.sources.iter().flat_map(|(name, path, within)| {
             history.named_within(name, within.map(before), now).rev().take(OWN_MAX).map(move |event| (event, path))
         });

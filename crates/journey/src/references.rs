@@ -5,20 +5,20 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 pub use baton_rules::Referent;
 
-use crate::document::{Document, Kind};
+use crate::document::{Document, DocumentKind};
 use crate::error::DocumentError;
 use crate::text::path::Path;
 
 /// The kind and the id of a document.
-pub type Name = (Kind, String);
+pub type Name = (DocumentKind, String);
 
 /// Reads `Kind/id`.
 pub fn parse_name(text: &str) -> Option<Name> {
     let (kind, id) = text.split_once('/')?;
-    Some((Kind::named(kind)?, id.to_owned()))
+    Some((DocumentKind::from_name(kind)?, id.to_owned()))
 }
 
 /// A place in a document.
@@ -32,7 +32,7 @@ pub struct Location {
 
 impl Location {
     /// An error or a warning about this place.
-    pub fn diagnostic(&self, document: &Document, code: Code, message: impl Into<String>) -> DocumentError {
+    pub fn diagnostic(&self, document: &Document, code: DiagnosticCode, message: impl Into<String>) -> DocumentError {
         let of_field = document.diagnostic(code, &self.path, message);
         let exact =
             self.in_text.and_then(|(line, column)| document.place_in_text(&self.path.to_string(), line, column).ok());
@@ -99,7 +99,7 @@ impl Users {
         let mut found = BTreeSet::new();
         let mut open = vec![used];
         while let Some(name) = open.pop() {
-            if found.insert(name.clone()) && name.0 != Kind::Journey {
+            if found.insert(name.clone()) && name.0 != DocumentKind::Journey {
                 open.extend(self.direct(name).map(|(user, _)| user));
             }
         }

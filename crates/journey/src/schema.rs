@@ -12,7 +12,7 @@ use schemars::transform::RecursiveTransform;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value, json};
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::document::brand::BrandDocument;
 use crate::document::catalog::CatalogDocument;
 use crate::document::channel::ChannelDocument;
@@ -32,11 +32,11 @@ use crate::document::topic::TopicDocument;
 const KIND_DESCRIPTION: &str = "The kind of document.";
 
 /// The draft-07 schema of a document of any of `kinds`, as formatted JSON.
-pub fn json_schema(kinds: &[Kind]) -> String {
+pub fn json_schema(kinds: &[DocumentKind]) -> String {
     let settings = SchemaSettings::draft07().with_transform(RecursiveTransform(tidy));
     let mut generator = settings.into_generator();
     // With `if` rather than `oneOf`, an editor reports only the errors of the kind that a document names.
-    let case = |kind: &Kind| {
+    let case = |kind: &DocumentKind| {
         let is_kind = json!({"properties": {"kind": {"const": kind.name()}}, "required": ["kind"]});
         json!({"if": is_kind, "then": define(*kind, &mut generator)})
     };
@@ -55,25 +55,25 @@ pub fn json_schema(kinds: &[Kind]) -> String {
 }
 
 /// Adds the definition of a kind, which has the kind's name, and returns a reference to it.
-fn define(kind: Kind, generator: &mut SchemaGenerator) -> Schema {
+fn define(kind: DocumentKind, generator: &mut SchemaGenerator) -> Schema {
     let reference = match kind {
-        Kind::Journey => generator.subschema_for::<JourneyDocument>(),
-        Kind::Segment => generator.subschema_for::<SegmentDocument>(),
-        Kind::Policy => generator.subschema_for::<PolicyDocument>(),
-        Kind::Template => generator.subschema_for::<TemplateDocument>(),
-        Kind::Topic => generator.subschema_for::<TopicDocument>(),
-        Kind::Purpose => generator.subschema_for::<PurposeDocument>(),
-        Kind::Channel => generator.subschema_for::<ChannelDocument>(),
-        Kind::Source => generator.subschema_for::<SourceDocument>(),
-        Kind::Catalog => generator.subschema_for::<CatalogDocument>(),
-        Kind::Measure => generator.subschema_for::<MeasureDocument>(),
-        Kind::Score => generator.subschema_for::<ScoreDocument>(),
-        Kind::Classifier => generator.subschema_for::<ClassifierDocument>(),
-        Kind::Brand => generator.subschema_for::<BrandDocument>(),
-        Kind::Revenue => generator.subschema_for::<RevenueDocument>(),
-        Kind::Sync => generator.subschema_for::<SyncDocument>(),
-        Kind::Recommender => generator.subschema_for::<RecommenderDocument>(),
-        Kind::Fit => generator.subschema_for::<Fit>(),
+        DocumentKind::Journey => generator.subschema_for::<JourneyDocument>(),
+        DocumentKind::Segment => generator.subschema_for::<SegmentDocument>(),
+        DocumentKind::Policy => generator.subschema_for::<PolicyDocument>(),
+        DocumentKind::Template => generator.subschema_for::<TemplateDocument>(),
+        DocumentKind::Topic => generator.subschema_for::<TopicDocument>(),
+        DocumentKind::Purpose => generator.subschema_for::<PurposeDocument>(),
+        DocumentKind::Channel => generator.subschema_for::<ChannelDocument>(),
+        DocumentKind::Source => generator.subschema_for::<SourceDocument>(),
+        DocumentKind::Catalog => generator.subschema_for::<CatalogDocument>(),
+        DocumentKind::Measure => generator.subschema_for::<MeasureDocument>(),
+        DocumentKind::Score => generator.subschema_for::<ScoreDocument>(),
+        DocumentKind::Classifier => generator.subschema_for::<ClassifierDocument>(),
+        DocumentKind::Brand => generator.subschema_for::<BrandDocument>(),
+        DocumentKind::Revenue => generator.subschema_for::<RevenueDocument>(),
+        DocumentKind::Sync => generator.subschema_for::<SyncDocument>(),
+        DocumentKind::Recommender => generator.subschema_for::<RecommenderDocument>(),
+        DocumentKind::Fit => generator.subschema_for::<Fit>(),
     };
     // The parser reads `kind` itself, so the document types do not have that field.
     let definition = &mut generator.definitions_mut()[kind.name()];

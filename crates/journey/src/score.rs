@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_learning::Fit;
 use baton_learning::score::ScoreFit;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, ScoreId};
 use baton_rules::Scale;
 
@@ -31,11 +31,11 @@ pub struct Prediction {
     /// Whether it is the chance that the event occurs, or that it does not.
     pub occurs: bool,
     /// How far it looks ahead.
-    pub within: Span,
+    pub within: CalendarSpan,
     /// The days of history that a fit needs: `within`, and the longest window of a signal.
     pub days_needed: f64,
     /// The time between fits.
-    pub every: Span,
+    pub every: CalendarSpan,
     /// Whether good fits are published without a proposal.
     pub is_automatic: bool,
     /// Of `predicts` and the rules of the signals. Their names can change.

@@ -1,6 +1,6 @@
 //! A compiled step: one of eighteen kinds, with every target resolved.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{PurposeId, StepId, TopicId};
 use baton_rules::Reads;
 
@@ -161,9 +161,9 @@ pub struct Retry {
     /// The most tries after the first.
     pub max: u32,
     /// The time before the first of them.
-    pub backoff: Span,
+    pub backoff: CalendarSpan,
     /// What each further wait is multiplied by; at least 1.
     pub factor: f64,
     /// The longest wait.
-    pub max_backoff: Span,
+    pub max_backoff: CalendarSpan,
 }

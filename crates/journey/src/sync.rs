@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_governance::destination;
-use baton_model::permission::{Contact, Listed, Person, Recipient, may_contact};
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::profile::{Consent, Profile};
 use baton_model::send::Category;
-use baton_model::suppression::Cause;
+use baton_model::suppression::SuppressionCause;
 use baton_model::sync::ExternalList;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy, text_or_number};
 use baton_model::text_id::{CustomerId, PurposeId, SegmentId, SyncId};
@@ -74,7 +74,9 @@ impl ListSync {
         if profile.pause.is_some() {
             return Err(Exclusion::NoConsent);
         }
-        if self.purpose.is_some() && !self.may_share(Some(Person { id, profile }), Listed::default()) {
+        if self.purpose.is_some()
+            && !self.may_share(Some(CustomerRecipient { id, profile }), RecipientSuppressions::default())
+        {
             return Err(Exclusion::NoConsent);
         }
         let traits = profile.trusted().traits;
@@ -109,12 +111,12 @@ impl ListSync {
 
     /// Whether a customer was never asked about the purpose, and has not objected to anything else either. Only an edit of `purpose`
     /// removes such a member.
-    pub fn was_never_asked(&self, person: Person<'_>) -> bool {
+    pub fn was_never_asked(&self, person: CustomerRecipient<'_>) -> bool {
         let Profile { consents, pause, .. } = person.profile;
         self.purpose.as_ref().is_some_and(|purpose| !consents.contains_key(purpose))
             && pause.is_none()
             && consents.values().all(|stated| stated.value == Consent::Granted)
-            && self.permits(None, Some(person), Listed::default())
+            && self.permits(None, Some(person), RecipientSuppressions::default())
     }
 
     /// Changes with this sync, its segment, and the segments which that reads.
@@ -141,17 +143,22 @@ impl ListSync {
     }
 
     /// Whether a recipient permits the marketing that the list is for. A bounce does not matter, because no message is sent.
-    pub fn may_share(&self, person: Option<Person<'_>>, listed: Listed) -> bool {
+    pub fn may_share(&self, person: Option<CustomerRecipient<'_>>, listed: RecipientSuppressions) -> bool {
         self.permits(self.purpose.clone(), person, listed)
     }
 
-    fn permits(&self, purpose: Option<PurposeId>, person: Option<Person<'_>>, mut listed: Listed) -> bool {
+    fn permits(
+        &self,
+        purpose: Option<PurposeId>,
+        person: Option<CustomerRecipient<'_>>,
+        mut listed: RecipientSuppressions,
+    ) -> bool {
         for record in &mut listed.own {
-            record.entries.retain(|entry| entry.cause != Cause::Bounce);
+            record.entries.retain(|entry| entry.cause != SuppressionCause::Bounce);
         }
-        let contact = Contact { category: Category::Marketing, purpose, topic: None };
-        let channel = Channel::of_kind(address_kind(&self.target.key).unwrap_or(ChannelKind::Email));
-        let recipient = Recipient { channel: &channel, person, listed: &listed };
+        let contact = ContactIntent { category: Category::Marketing, purpose, topic: None };
+        let channel = Channel::placeholder(address_kind(&self.target.key).unwrap_or(ChannelKind::Email));
+        let recipient = ContactTarget { channel: &channel, person, suppressions: &listed };
         may_contact(&contact, recipient, &Taxonomy::default(), &mut Vec::new()).is_ok()
     }
 }

@@ -1,7 +1,8 @@
-//! Who may do what: keys have roles, each method and route needs one, and one function decides.
+//! Access control. API keys have roles, each gRPC method and HTTP route requires a role, and [`Keyring::admit`] checks
+//! a call.
 //!
-//! A cluster is *open* or *closed*. An open one also serves callers without a key, and in plain text. A key is judged alike in both, so
-//! that closing surprises nobody who has one.
+//! A cluster is *open* or *secured*. An open cluster also accepts calls without a key and without TLS. A key is checked
+//! in the same way in both, so securing a cluster does not change what an existing key may do.
 
 mod admission;
 mod browser;
@@ -9,8 +10,8 @@ mod keyring;
 mod method;
 mod role;
 
-pub use admission::{Attempt, Person, Principal, Refusal, Transport};
-pub use browser::{Browser, NoOrigin, SigningSecret, WebOrigin};
-pub use keyring::{KEY_PREFIX, Key, KeyError, KeyHash, Keyring};
-pub use method::{Method, Need};
-pub use role::{Role, UnknownRole};
+pub use admission::{AccessError, AccessRequest, CallerTransport, Principal, SsoUser};
+pub use browser::{BrowserKeySettings, ParseOriginError, SigningSecret, WebOrigin};
+pub use keyring::{ApiKey, KEY_PREFIX, KeyHash, Keyring, KeyringError};
+pub use method::{AccessRequirement, MethodAccess};
+pub use role::{ParseRoleError, Role};

@@ -1,4 +1,5 @@
-//! Addresses: in the one spelling by which customers are found, and as four bytes that tell one from the others of its customer.
+//! Normalised email addresses and phone numbers, by which customers are looked up, and short hashes that distinguish
+//! the addresses of one customer.
 
 use std::fmt;
 
@@ -7,10 +8,10 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::redaction::Masked;
 use crate::value::{Fields, Value};
 
-/// The longest address that is indexed. A mail address has at most 254 bytes (RFC 5321 §4.5.3.1.3).
+/// The longest address that is indexed. An email address has at most 254 bytes (RFC 5321 §4.5.3.1.3).
 const BYTES_MAX: usize = 254;
 
-/// Whether a string is one plain email address at a domain with a dot. Wildcards and quoted names are not.
+/// Returns whether a string is one plain email address at a domain with a dot. Wildcards and quoted names are not.
 pub fn is_email(text: &str) -> bool {
     let Some((mailbox, domain)) = text.split_once('@') else { return false };
     let is_word = |word: &str, signs: &str| {
@@ -38,7 +39,7 @@ impl AddressKind {
     /// Every kind.
     pub const ALL: [Self; 2] = [Self::Email, Self::Phone];
 
-    /// The name of the trait.
+    /// Returns the name of the trait.
     pub fn name(self) -> &'static str {
         match self {
             Self::Email => "email",
@@ -47,21 +48,22 @@ impl AddressKind {
     }
 }
 
-/// A mail address or a phone number, however it was written. Keys of rows hold it, so its spelling never changes.
+/// A normalised email address or phone number. It is part of storage keys, so the normalisation must never change.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Address {
+pub struct LookupAddress {
     kind: AddressKind,
     text: String,
 }
 
-impl Address {
-    /// A mail address in lower case, or the digits of a phone number without a leading `00`. `None` if nothing is left.
-    pub fn new(kind: AddressKind, written: &str) -> Option<Self> {
+impl LookupAddress {
+    /// Normalises an email address to lower case, and a phone number to its digits without a leading `00`. Returns
+    /// `None` if the result is empty, is too long or contains a control character.
+    pub fn new(kind: AddressKind, raw: &str) -> Option<Self> {
         let text = match kind {
-            AddressKind::Email => written.trim().to_lowercase(),
+            AddressKind::Email => raw.trim().to_lowercase(),
             AddressKind::Phone => {
                 // `+49 (0)30` is dialled without the 0.
-                let digits: String = written.replace("(0)", "").chars().filter(char::is_ascii_digit).collect();
+                let digits: String = raw.replace("(0)", "").chars().filter(char::is_ascii_digit).collect();
                 digits.strip_prefix("00").unwrap_or(&digits).to_owned()
             }
         };
@@ -69,8 +71,8 @@ impl Address {
         fits.then_some(Self { kind, text })
     }
 
-    /// The same of a value: a phone number may have come as a number.
-    pub fn of_value(kind: AddressKind, value: &Value) -> Option<Self> {
+    /// Like [`Self::new`], for a JSON value. A phone number may also be an integer.
+    pub fn from_value(kind: AddressKind, value: &Value) -> Option<Self> {
         match value {
             Value::String(text) => Self::new(kind, text),
             Value::Int(number) if kind == AddressKind::Phone => Self::new(kind, &number.to_string()),
@@ -78,40 +80,41 @@ impl Address {
         }
     }
 
-    /// The address of that kind among traits.
-    pub fn in_traits(kind: AddressKind, traits: &Fields) -> Option<Self> {
-        Self::of_value(kind, traits.get(kind.name())?)
+    /// Reads the address of this kind from a customer's traits.
+    pub fn from_traits(kind: AddressKind, traits: &Fields) -> Option<Self> {
+        Self::from_value(kind, traits.get(kind.name())?)
     }
 
-    /// All addresses among traits.
-    pub fn all_in(traits: &Fields) -> impl Iterator<Item = Self> {
-        AddressKind::ALL.into_iter().filter_map(|kind| Self::in_traits(kind, traits))
+    /// Reads the addresses of all kinds from a customer's traits.
+    pub fn all_from_traits(traits: &Fields) -> impl Iterator<Item = Self> {
+        AddressKind::ALL.into_iter().filter_map(|kind| Self::from_traits(kind, traits))
     }
 
-    /// Which trait it is.
+    /// Returns whether this is an email address or a phone number.
     pub fn kind(&self) -> AddressKind {
         self.kind
     }
 
-    /// Its one spelling.
+    /// Returns the normalised address.
     pub fn as_str(&self) -> &str {
         &self.text
     }
 }
 
-impl fmt::Debug for Address {
+impl fmt::Debug for LookupAddress {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Address").field(&self.kind).field(&Masked(&self.text)).finish()
     }
 }
 
-/// The hash of an e-mail address, a phone number or a device's token. Rows hold it, so it never changes.
+/// The hash of an email address, a phone number or a device token. It is stored, so the hash function must never
+/// change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AddressHash(pub u32);
 
 impl AddressHash {
-    /// That of an address. Capitals and blanks around it make no other address.
-    pub fn of(address: &str) -> Self {
+    /// Hashes an address, ignoring ASCII case and surrounding whitespace.
+    pub fn new(address: &str) -> Self {
         let hash = xxh3_64(address.trim().to_ascii_lowercase().as_bytes());
         let [a, b, c, d, ..] = hash.to_be_bytes();
         Self(u32::from_be_bytes([a, b, c, d]))
@@ -123,9 +126,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_address_has_one_spelling() {
+    fn addresses_are_normalised() {
         use AddressKind::{Email, Phone};
-        for (kind, written, spelt) in [
+        for (kind, raw, expected) in [
             (Email, " Zoë@Example.ORG ", Some("zoë@example.org")),
             (Email, " ", None),
             (Email, "a\0b", None),
@@ -135,15 +138,15 @@ mod tests {
             (Phone, "030 12345", Some("03012345")),
             (Phone, "n/a", None),
         ] {
-            assert_eq!(Address::new(kind, written).as_ref().map(Address::as_str), spelt, "{written}");
+            assert_eq!(LookupAddress::new(kind, raw).as_ref().map(LookupAddress::as_str), expected, "{raw}");
         }
     }
 
     #[test]
-    fn an_address_is_known_however_it_is_written() {
-        let hash = AddressHash::of("ana@example.org");
+    fn hash_is_stable_and_ignores_case_and_whitespace() {
+        let hash = AddressHash::new("ana@example.org");
         assert_eq!(hash, AddressHash(2_992_491_188));
-        assert_eq!(hash, AddressHash::of(" Ana@Example.org "));
-        assert_ne!(hash, AddressHash::of("ana@example.com"));
+        assert_eq!(hash, AddressHash::new(" Ana@Example.org "));
+        assert_ne!(hash, AddressHash::new("ana@example.com"));
     }
 }

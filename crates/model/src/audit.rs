@@ -1,36 +1,37 @@
-//! What operators asked for, and what it changed.
+//! The audit log, which records the actions that operators requested and their effects.
 
 use jiff::Timestamp;
 
-/// One thing that was asked for.
+/// One requested action in the audit log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AuditRecord {
-    /// Counted from 1.
+    /// The sequence number, starting at 1.
     pub number: u64,
-    /// When.
+    /// When the action was requested.
     pub at: Timestamp,
-    /// Who asked: a person, a service, or the balancer.
+    /// The requester: a person, a service, or the shard balancer.
     pub by: String,
-    /// For what: a verb of `baton cluster`, or of the balancer.
+    /// The name of the action, such as `apply` or `suppression lift`.
     pub action: String,
-    /// What it changed.
-    pub changes: Vec<Change>,
-    /// Why it changed nothing, if it was refused.
+    /// The changes that the action made.
+    pub changes: Vec<AuditChange>,
+    /// The reason, if the action was refused and so changed nothing.
     pub refused: Option<String>,
 }
 
-/// One thing that became another.
+/// A value before and after an action.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Change {
-    /// What.
+pub struct AuditChange {
+    /// The name of the changed setting or object.
     pub what: String,
-    /// What it was; empty if it was not there.
+    /// The old value; empty if the object was created.
     pub before: String,
-    /// What it is now; empty if it is gone.
+    /// The new value; empty if the object was deleted.
     pub after: String,
 }
 
-/// The entries of each class are retained separately, so that frequent ones cannot push out the others.
+/// The retention class of an audit record. Each class is retained separately, so that frequent actions cannot evict
+/// rare ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AuditClass {
     /// Changes to keys, nodes, shards and settings, and every action that is not classified.
@@ -41,14 +42,14 @@ pub enum AuditClass {
     Support,
     /// Exports of many customers.
     Exports,
-    /// Lifts of opt-outs by operators and services.
+    /// Removals of opt-outs by operators and services.
     Lifts,
     /// New opt-outs, recipients who subscribe again, exports of one customer, and refused calls.
     Routine,
 }
 
 impl AuditRecord {
-    /// Its class, which follows from the action so that entries of every release have one.
+    /// Returns the retention class. It is derived from the action, so that records of every release have one.
     pub fn class(&self) -> AuditClass {
         let words: Vec<&str> = self.action.split(' ').take(2).collect();
         match words[..] {

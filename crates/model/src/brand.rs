@@ -1,4 +1,4 @@
-//! How the emails and pages that recipients see look and read.
+//! Branding: the appearance and wording of the emails and web pages that recipients see.
 
 mod palette;
 mod texts;
@@ -27,13 +27,13 @@ pub struct Brand {
     pub typeface: Typeface,
     /// The mailbox that emails come from, unless their template has one.
     pub sender: Option<String>,
-    /// A line of the footer.
+    /// The company's address, shown in the footer.
     pub address: Option<String>,
     /// The labels and URLs of the footer's links.
     pub links: Vec<(Text, String)>,
-    /// The language for recipients who want none of the available ones.
+    /// The fallback for recipients whose language is not available.
     pub language: Option<Language>,
-    /// Its own texts, by language and name.
+    /// The brand's overrides of the built-in texts, by language and name.
     pub texts: BTreeMap<Language, BTreeMap<String, String>>,
 }
 
@@ -60,16 +60,16 @@ pub struct TopicTranslation {
 }
 
 impl Brand {
-    /// Whether there are texts in a language, or in one that it is a variant of.
-    pub fn speaks(&self, language: &Language) -> bool {
-        language.nearest(|it| self.texts.contains_key(it) || built_in(it).is_some()).is_some()
+    /// Returns whether there are texts in `language` or in a more general form of it, such as `de` for `de-AT`.
+    pub fn supports_language(&self, language: &Language) -> bool {
+        language.nearest(|it| self.texts.contains_key(it) || built_in_index(it).is_some()).is_some()
     }
 
-    /// A text in a language: the brand's own, or the built-in one, or else the English one.
+    /// Returns a text in a language: the brand's own, or the built-in one, or else the English one.
     pub fn text(&self, text: Text, language: &Language) -> &str {
         let find = |language: &Language| {
             let own = self.texts.get(language).and_then(|texts| texts.get(text.name()));
-            own.map(String::as_str).or_else(|| Some(text.built_in()[built_in(language)?]))
+            own.map(String::as_str).or_else(|| Some(text.built_in()[built_in_index(language)?]))
         };
         language
             .nearest(|it| find(it).is_some())
@@ -80,8 +80,8 @@ impl Brand {
     }
 }
 
-/// The position of a language among the built-in ones.
-fn built_in(language: &Language) -> Option<usize> {
+/// Returns the position of a language among the built-in ones.
+fn built_in_index(language: &Language) -> Option<usize> {
     let tag = language.to_string();
     LANGUAGES.iter().position(|known| *known == tag)
 }

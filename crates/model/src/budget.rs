@@ -1,4 +1,4 @@
-//! The most that a journey's messages may cost.
+//! Budgets, which limit the cost of a journey's messages.
 
 use std::ops::Range;
 
@@ -36,36 +36,36 @@ pub enum BudgetPeriod {
 
 /// One period of one journey's budget.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Account {
+pub struct BudgetAccount {
     /// The journey.
     pub journey: JourneyId,
-    /// Such as `2024-03`.
+    /// The name of the period, such as `2024-03`, or `total` for a budget without periods.
     pub period: String,
 }
 
-/// What one attempt at a message takes from a budget.
+/// The cost that one delivery attempt charges to a budget.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Charge {
-    /// Where it is taken from.
-    pub account: Account,
+pub struct BudgetCharge {
+    /// The account that is charged.
+    pub account: BudgetAccount,
     /// The budget.
     pub budget: Budget,
-    /// How much; more than nothing.
+    /// The amount, which is greater than zero.
     pub cost: Money,
 }
 
 impl Budget {
-    /// The account that a journey's message is charged to at that instant.
-    pub fn account(self, journey: &JourneyId, at: Timestamp, zone: &TimeZone) -> Account {
+    /// Returns the account that a journey's message is charged to at that instant.
+    pub fn account(self, journey: &JourneyId, at: Timestamp, zone: &TimeZone) -> BudgetAccount {
         let pattern = self.per.map_or("total", |per| match per {
             BudgetPeriod::Day => "%Y-%m-%d",
             BudgetPeriod::Week => "%G-W%V",
             BudgetPeriod::Month => "%Y-%m",
         });
-        Account { journey: journey.clone(), period: zone.to_datetime(at).strftime(pattern).to_string() }
+        BudgetAccount { journey: journey.clone(), period: zone.to_datetime(at).strftime(pattern).to_string() }
     }
 
-    /// The period that contains an instant; `None` if the budget has no periods.
+    /// Returns the period that contains an instant; `None` if the budget has no periods.
     pub fn period(self, at: Timestamp, zone: &TimeZone) -> Option<Range<Timestamp>> {
         let day = zone.to_datetime(at).date();
         let (first, length) = match self.per? {
@@ -77,8 +77,8 @@ impl Budget {
         Some(midnight(first)?..midnight(first.saturating_add(length))?)
     }
 
-    /// Why a message waits for it. The text changes whenever the budget does.
-    pub fn used_up(self) -> String {
+    /// Returns the explanation for a message that this budget defers. The text changes whenever the budget does.
+    pub fn exhausted_message(self) -> String {
         let per = self.per.map_or("", |per| match per {
             BudgetPeriod::Day => " per calendar day",
             BudgetPeriod::Week => " per calendar week",

@@ -1,4 +1,4 @@
-//! What decisions need to know about the providers that the nodes are configured with.
+//! The capabilities of the configured delivery providers, as far as they affect decisions about messages.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,8 +9,8 @@ use crate::text_id::ChannelId;
 /// The limits of the providers, which are listed by name.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Capabilities {
-    /// For how long a provider recognises a repeated attempt by its idempotency key: zero if it takes no key. Providers that always
-    /// recognise it are not listed.
+    /// For how long a provider recognises a repeated attempt by its idempotency key: zero if it takes no key. Providers
+    /// that always recognise it are not listed.
     pub key_lifetimes: BTreeMap<String, Duration>,
     /// The device types that a provider reaches. Providers that reach all are not listed.
     pub platforms: BTreeMap<String, Vec<String>>,
@@ -19,19 +19,20 @@ pub struct Capabilities {
 }
 
 impl Capabilities {
-    /// The providers of a message: those that its step names, else those of the channel's document, else those of the configuration.
-    pub fn providers_of<'a>(&'a self, of_step: &'a [String], channel: &'a Channel) -> &'a [String] {
+    /// Returns the providers of a message: those that its step names, else those of the channel's document, else those
+    /// of the configuration.
+    pub fn providers_of<'a>(&'a self, step_providers: &'a [String], channel: &'a Channel) -> &'a [String] {
         let configured = || self.channels.get(&channel.id).map_or(&[][..], Vec::as_slice);
-        [of_step, &channel.providers].into_iter().find(|names| !names.is_empty()).unwrap_or_else(configured)
+        [step_providers, &channel.providers].into_iter().find(|names| !names.is_empty()).unwrap_or_else(configured)
     }
 
-    /// Whether the provider reaches devices of that type.
+    /// Returns whether the provider reaches devices of that type.
     pub fn reaches(&self, provider: &str, platform: &str) -> bool {
         self.platforms.get(provider).is_none_or(|platforms| includes_platform(platforms, platform))
     }
 }
 
-/// Whether a provider's `platforms` cover a device type as an app has spelled it. An empty list covers all.
+/// Returns whether a provider's `platforms` cover a device type as an app has spelled it. An empty list covers all.
 pub fn includes_platform(platforms: &[String], platform: &str) -> bool {
     platforms.is_empty() || platforms.iter().any(|served| served.eq_ignore_ascii_case(platform.trim()))
 }

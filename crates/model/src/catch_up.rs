@@ -1,4 +1,5 @@
-//! What a restored cluster knows about its restore: whose send ids it continues, and whether it is catching up.
+//! The state of a cluster that was restored from a backup: the original cluster's id, and the optional *catch-up*
+//! phase, in which events are only stored until an operator lets processing resume.
 
 use std::collections::BTreeMap;
 
@@ -9,28 +10,29 @@ use crate::text_id::{ChannelId, CustomerId, JourneyId, StepId};
 
 /// The restore of a cluster. Backups include it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Restoration {
-    /// The first cluster in the chain of backups and restores. Send ids are derived from it, so they survive any number of restores.
+pub struct RestoreState {
+    /// The first cluster in the chain of backups and restores. Send ids are derived from it, so they survive any number
+    /// of restores.
     pub lineage: ClusterId,
-    /// `None` after a plain restore.
-    pub catch_up: Option<CatchUp>,
+    /// `None` if the cluster was restored without a catch-up phase.
+    pub catch_up: Option<CatchUpPhase>,
 }
 
 /// The phase after a restore in which events are stored, and no timer fires and no message is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct CatchUp {
-    /// The newest customer time in the backup.
+pub struct CatchUpPhase {
+    /// The newest time in the backup, on the clock that rules and timers use.
     pub backup_at: Timestamp,
     /// When the restore ended.
     pub since: Timestamp,
     /// Set once the operator has finished the phase. Each shard then applies its stored events.
-    pub finish: Option<Finish>,
+    pub finish: Option<CatchUpFinish>,
 }
 
 /// How an operator finished a catch-up.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Finish {
-    /// When.
+pub struct CatchUpFinish {
+    /// When the operator finished the phase.
     pub at: Timestamp,
     /// Messages that were due before this time are not sent.
     pub drop_before: Option<Timestamp>,
@@ -38,40 +40,41 @@ pub struct Finish {
 
 /// What finishing a catch-up would do.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Preview {
-    /// The stored events.
+pub struct CatchUpPreview {
+    /// The number of stored events.
     pub events: u64,
-    /// Those without a timestamp, which count as having happened when they arrived.
+    /// The number of events without a timestamp, which count as having happened when they arrived.
     pub undated_events: u64,
-    /// Customers who are parked, or whose decisions fail. Their messages are not counted.
+    /// Customers whose decisions fail, or are suspended after repeated failures (parked). Their messages are not
+    /// counted.
     pub skipped_customers: u64,
     /// The messages, by journey, step and channel.
     pub messages: BTreeMap<(JourneyId, StepId, ChannelId), OverdueMessages>,
 }
 
-/// The messages of one step on one channel.
+/// Counts the overdue messages of one step on one channel.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct OverdueMessages {
-    /// Those that would be sent at once.
+    /// Messages that would be sent at once.
     pub send: u64,
-    /// Those that would be dropped.
+    /// Messages that would be dropped.
     pub drop: u64,
-    /// Those that a policy or a pause would hold until later.
+    /// Messages that a policy or a pause would defer.
     pub defer: u64,
-    /// When the oldest of all these was due.
+    /// When the oldest message was due.
     pub first_due: Option<Timestamp>,
-    /// Some recipients of those that would be sent.
+    /// Example recipients of the messages that would be sent.
     pub customers: Vec<CustomerId>,
 }
 
 impl OverdueMessages {
-    /// The most recipients that are named: enough to look a few up.
+    /// The maximum number of example recipients, which is enough for spot checks.
     pub const CUSTOMERS_MAX: usize = 5;
 }
 
-impl Restoration {
-    /// The catch-up, until the operator finishes it.
-    pub fn unfinished(self) -> Option<CatchUp> {
+impl RestoreState {
+    /// Returns the catch-up, until the operator finishes it.
+    pub fn unfinished_catch_up(self) -> Option<CatchUpPhase> {
         self.catch_up.filter(|catch_up| catch_up.finish.is_none())
     }
 }

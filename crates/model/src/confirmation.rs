@@ -3,10 +3,11 @@
 use crate::taxonomy::ChannelKind;
 use crate::text_id::{PurposeId, TopicId};
 
-/// What the message ids of a confirmation's events begin with. However late they come again, they are duplicates.
-pub const EVENT_ID: &str = "double opt-in by ";
+/// The prefix of the `message_id` of confirmation events. A repeat of such an event is a duplicate, however late it
+/// arrives.
+pub const CONFIRMATION_ID_PREFIX: &str = "double opt-in by ";
 
-/// What the id of a pending sign-up begins with. It is stored like a customer, but has no address in its profile.
+/// The prefix of the id of a pending sign-up, which is stored like a customer but has no address in its profile.
 pub const SIGN_UP_PREFIX: &str = "baton-sign-up:";
 
 /// How long a pending sign-up is kept, which is a day longer than its link works.
@@ -21,13 +22,14 @@ pub struct Confirmation {
     /// A topic that the customer also subscribes to.
     #[serde(default)]
     pub topic: Option<TopicId>,
-    /// If `true`, the topic gets a public sign-up form, which starts this journey. The message goes to the address that was
-    /// entered. Requires `topic`, an email channel and `entry: {api: true}`.
+    /// If `true`, the topic gets a public sign-up form, which starts this journey. The message goes to the address that
+    /// was entered. Requires `topic`, an email channel and `entry: {api: true}`.
     #[serde(default)]
     pub form: bool,
 }
 
-/// The trait with the address that a confirmation proves; `None` for a type of channel that cannot carry one.
+/// Returns the trait whose address a confirmation on this channel type verifies; `None` if the type does not support
+/// confirmations.
 pub fn proven_trait(kind: ChannelKind) -> Option<&'static str> {
     match kind {
         ChannelKind::Email => Some("email"),

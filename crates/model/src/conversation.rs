@@ -1,19 +1,20 @@
-//! A customer's conversation with support. This is its state. What was said is in the customer's events and messages.
+//! The state of a customer's conversation with support agents. The content is stored in the customer's events and
+//! messages.
 
 use jiff::{SignedDuration, Timestamp};
 
 use crate::event::{CLASSIFIERS, MESSAGE_RECEIVED};
 use crate::history::StoredEvent;
 use crate::ids::SendId;
-use crate::profile::Pause;
-use crate::send::{Category, Send, SendState};
+use crate::profile::SendingPause;
+use crate::send::{Category, OutboundMessage, SendState};
 use crate::text_id::{EventName, JourneyId, Owner};
-use crate::value::{Packed, Value};
+use crate::value::{EncodedFields, Value};
 
-/// What agents' replies have in place of a journey and a template.
-pub const REPLY: &str = "baton:reply";
+/// The placeholder journey id and template id of an agent's reply.
+pub const AGENT_REPLY_ID: &str = "baton:reply";
 
-/// The field of the context that marks an event as an agent's action. Baton removes it from the events that it is sent.
+/// The context field that marks an event as an agent's action. Baton removes it from incoming events.
 pub const ACTION_MARK: &str = "$agent";
 
 /// The property of a received message that only answers a survey.
@@ -30,11 +31,11 @@ pub const WHATSAPP_WINDOW: SignedDuration = SignedDuration::from_hours(24);
 pub struct Conversation {
     /// Whose turn it is.
     pub state: ConversationState,
-    /// Since when it has that state.
+    /// When the conversation entered its current state.
     pub since: Timestamp,
     /// Grows with every change that an agent must have seen before they act.
     pub revision: u64,
-    /// The agent who has taken it.
+    /// The agent who has taken the conversation.
     pub owner: Option<Owner>,
     /// The latest hand-over, until it ends.
     pub escalation: Option<Escalation>,
@@ -42,43 +43,43 @@ pub struct Conversation {
     pub latest: Option<MessageSummary>,
     /// When the customer last wrote on `WhatsApp`, and their phone number at that time.
     pub whatsapp: Option<(Timestamp, String)>,
-    /// The latest reply since it was opened.
+    /// The latest reply by an agent since the conversation was opened.
     pub last_reply: Option<SendId>,
 }
 
-/// Whose turn it is in a conversation. Keys of rows contain the numbers.
+/// Whose turn it is in a conversation. The discriminants are part of storage keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub enum ConversationState {
-    /// An agent's.
+    /// An agent has to respond.
     Open = 1,
-    /// The customer's.
+    /// Support is waiting for the customer.
     Waiting = 2,
-    /// Nobody's.
+    /// No response is expected.
     #[default]
     Closed = 3,
 }
 
-/// A hand-over by an `escalate` step.
+/// A hand-over of the customer to a support team, by a journey's `escalate` step.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Escalation {
-    /// To whom.
+    /// The team that takes over.
     pub team: String,
-    /// By which journey.
+    /// The journey that escalated.
     pub journey: JourneyId,
-    /// When.
+    /// When the journey escalated.
     pub at: Timestamp,
-    /// Holds all messages but transactional ones.
-    pub pause: Option<Pause>,
+    /// Pauses all of the customer's messages except transactional ones.
+    pub pause: Option<SendingPause>,
 }
 
-/// What the queue shows of a customer's message.
+/// The summary of a customer's message in the agents' queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MessageSummary {
     /// When it was written.
     pub at: Timestamp,
     /// One of [`CHANNEL_TYPES`].
     pub channel_type: String,
-    /// Its beginning.
+    /// The start of the text.
     pub excerpt: Excerpt,
     /// Its labels, from all classifiers.
     pub labels: Vec<String>,
@@ -91,9 +92,9 @@ pub struct Excerpt {
     pub text: String,
 }
 
-/// What the index of a shard's conversations has about one of them.
+/// A conversation's entry in the shard's index, which is the agents' queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct QueueEntry {
+pub struct ConversationQueueEntry {
     /// See [`Conversation::state`].
     pub state: ConversationState,
     /// See [`Conversation::since`].
@@ -120,14 +121,14 @@ pub enum AgentAction {
 }
 
 impl Conversation {
-    /// The pause of its hand-over, whose end may have passed.
-    pub fn pause(&self) -> Option<&Pause> {
+    /// Returns the pause of the hand-over, which may have expired.
+    pub fn pause(&self) -> Option<&SendingPause> {
         self.escalation.as_ref()?.pause.as_ref()
     }
 
-    /// Its row in the index.
-    pub fn queue_entry(&self) -> QueueEntry {
-        QueueEntry {
+    /// Returns the conversation's index entry.
+    pub fn queue_entry(&self) -> ConversationQueueEntry {
+        ConversationQueueEntry {
             state: self.state,
             since: self.since,
             owner: self.owner.clone(),
@@ -135,7 +136,7 @@ impl Conversation {
         }
     }
 
-    /// Changes the state. A wait that has begun continues.
+    /// Changes the state. Setting the current state again does not reset `since`.
     pub fn set_state(&mut self, state: ConversationState, at: Timestamp) {
         if self.state != state {
             self.last_reply.take_if(|_| self.state == ConversationState::Closed);
@@ -176,7 +177,7 @@ impl ConversationState {
     /// Every state, in the order of the queue.
     pub const ALL: [Self; 3] = [Self::Open, Self::Waiting, Self::Closed];
 
-    /// Its name in the API.
+    /// Returns the state's name in the API.
     pub fn name(self) -> &'static str {
         match self {
             Self::Open => "open",
@@ -186,7 +187,7 @@ impl ConversationState {
     }
 }
 
-impl QueueEntry {
+impl ConversationQueueEntry {
     /// Sorts by state, then hand-overs first, then by the longest wait. Closed conversations begin with the newest.
     pub fn rank(&self) -> u64 {
         const MILLIS_MAX: i64 = (1 << 48) - 1;
@@ -200,7 +201,7 @@ impl AgentAction {
     /// Every action.
     pub const ALL: [Self; 5] = [Self::Take, Self::Release, Self::Reply, Self::Note, Self::Close];
 
-    /// The name of its event.
+    /// Returns the name of the event that records this action.
     pub fn event_name(self) -> &'static str {
         match self {
             Self::Take => "Conversation Taken",
@@ -211,8 +212,8 @@ impl AgentAction {
         }
     }
 
-    /// The action that an event with this name and context is.
-    pub fn of(name: &EventName, context: &Packed) -> Option<Self> {
+    /// Returns the action that an event represents, if the event is marked as an agent's action.
+    pub fn from_event(name: &EventName, context: &EncodedFields) -> Option<Self> {
         Self::ALL
             .into_iter()
             .find(|action| action.event_name() == name.as_str())
@@ -226,12 +227,13 @@ impl std::fmt::Debug for Excerpt {
     }
 }
 
-/// Whether a program has written the received message with these properties.
-pub fn is_automatic(properties: &Packed) -> bool {
+/// Returns whether a program has written the received message with these properties.
+pub fn is_automatic(properties: &EncodedFields) -> bool {
     properties.get("automatic") == Some(Value::Bool(true))
 }
 
-/// The type of the channel on which a customer has written this event, if it is a message that belongs in their conversation.
+/// Returns the type of the channel on which a customer has written this event, if it is a message that belongs in their
+/// conversation.
 pub fn channel_type_of(event: &StoredEvent) -> Option<&str> {
     if event.name.as_str() != MESSAGE_RECEIVED {
         return None;
@@ -239,7 +241,7 @@ pub fn channel_type_of(event: &StoredEvent) -> Option<&str> {
     Some(event.properties.text("type").unwrap_or("chat")).filter(|kind| CHANNEL_TYPES.contains(kind))
 }
 
-/// The labels that all classifiers have given an event.
+/// Returns the labels that all classifiers have given an event.
 pub fn labels_of(event: &StoredEvent) -> Vec<String> {
     let Some(Value::Map(classifiers)) = event.context.get(CLASSIFIERS) else { return Vec::new() };
     let lists = classifiers
@@ -248,8 +250,8 @@ pub fn labels_of(event: &StoredEvent) -> Vec<String> {
     lists.flatten().filter_map(Value::as_str).map(str::to_owned).collect()
 }
 
-/// Whether an agent who closes the conversation can cancel this message: it waits, and is not transactional.
-pub fn is_cancellable(send: &Send) -> bool {
+/// Returns whether an agent who closes the conversation can cancel this message: it waits, and is not transactional.
+pub fn is_cancellable(send: &OutboundMessage) -> bool {
     send.kind.category != Category::Transactional
         && matches!(send.state, SendState::Deferred { .. } | SendState::Attempting { hold: Some(_), .. })
 }

@@ -1,11 +1,12 @@
-//! Decision records: each entry, exit, step left, send and "no", with every check that led to it.
+//! Decision records: a customer's log of journey entries, exits, steps, messages and refusals, each with the checks
+//! that led to it. An *enrolment* is one run through a journey, and a *send* is one message on one channel.
 //!
-//! A record is written when something was decided; an event that only updates the profile writes none. `Explain` and the
-//! timeline read nothing else, so what people are told is what was decided.
+//! An event that only updates the profile writes no record. Explanations and the timeline are built from these records,
+//! so they show what was actually decided.
 
 use jiff::Timestamp;
 
-use crate::explain::Explain;
+use crate::explain::RuleExplanation;
 use crate::history::InputNumber;
 use crate::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
 use crate::reason::Reason;
@@ -15,38 +16,38 @@ use crate::value::Value;
 /// One decision about one customer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct DecisionRecord {
-    /// Its place among the customer's records, dense from 1.
+    /// The sequence number among the customer's records, from 1 and without gaps.
     pub number: u64,
-    /// Customer time of the decision.
+    /// When the decision was made, on the clock that rules and timers use.
     pub at: Timestamp,
-    /// The input that caused it.
+    /// The number of the input that triggered the decision.
     pub input: InputNumber,
-    /// What the input was.
-    pub cause: Cause,
+    /// The kind and origin of that input.
+    pub cause: DecisionCause,
     /// The documents under which it was decided.
     pub definitions_version: DefinitionsVersion,
     /// The time zone database it was decided with.
     pub tzdb_version: String,
     /// What was decided.
-    pub verdict: Verdict,
+    pub verdict: DecisionOutcome,
     /// Each check in the order in which it was made.
-    pub checks: Vec<Check>,
-    /// When something happens next by itself, if nothing else happens first.
+    pub checks: Vec<CheckRecord>,
+    /// When the next automatic action is due, unless another input arrives first.
     pub next: Option<Timestamp>,
 }
 
-/// What made a customer decide.
+/// The input that triggered a decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Cause {
+pub enum DecisionCause {
     /// An event.
     Event(MessageId),
     /// A timer became due at that instant.
     Timer(Timestamp),
-    /// A provider answered about a send.
+    /// The outcome of a delivery attempt arrived.
     Outcome(SendId),
-    /// A sender asked whether it may attempt a send.
+    /// Delivery requested permission for an attempt.
     Permit(SendId),
-    /// A person, by name.
+    /// The operator with this name acted.
     Operator(String),
     /// The documents changed.
     Publish(DefinitionsVersion),
@@ -54,104 +55,104 @@ pub enum Cause {
 
 /// What was decided.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Verdict {
+pub enum DecisionOutcome {
     /// The customer entered a journey.
-    Entered(Enrolled),
+    Entered(EnrolmentRef),
     /// An entry was refused.
     EntryRefused {
         /// The journey.
         journey: JourneyId,
-        /// Why.
+        /// Why the customer did not enter.
         reason: Reason,
     },
     /// An enrolment left a step for another, or for its end.
     StepLeft {
-        /// Whose.
-        enrolled: Enrolled,
+        /// The enrolment.
+        enrolled: EnrolmentRef,
         /// The step it left.
         step: StepId,
-        /// Which visit to it.
+        /// The number of the enrolment's visit to that step.
         visit: Visit,
-        /// Where it went; `None` to the end.
+        /// The next step; `None` at the end of the journey.
         to: Option<StepId>,
-        /// By which way: `elapsed`, `timeout`, `branch 2`, `else`, …
+        /// The edge that was taken, such as `elapsed`, `timeout`, `branch 2` or `else`.
         by: String,
     },
     /// A publish moved an enrolment to newer documents.
     Followed {
-        /// Whose.
-        enrolled: Enrolled,
-        /// The documents it was on.
+        /// The enrolment.
+        enrolled: EnrolmentRef,
+        /// The previous version of the documents.
         from: DefinitionsVersion,
-        /// The step it stood on.
+        /// The enrolment's step in the previous version.
         step: StepId,
-        /// The step it stands on.
+        /// The enrolment's step in the new version.
         to: StepId,
     },
     /// An enrolment ended.
     Exited {
-        /// Whose.
-        enrolled: Enrolled,
-        /// The step it stood on.
+        /// The enrolment.
+        enrolled: EnrolmentRef,
+        /// The step at which the enrolment ended.
         step: Option<StepId>,
-        /// Why.
+        /// Why the enrolment ended.
         reason: String,
-        /// It reached the journey's goal.
+        /// Whether the enrolment reached the journey's goal.
         goal: bool,
     },
-    /// The event a journey is for happened, the first time for this enrolment, which may have ended before.
+    /// The journey's goal event occurred for the first time for this enrolment, which may already have ended.
     GoalReached {
-        /// Whose.
-        enrolled: Enrolled,
-        /// What it is worth, if the journey says.
+        /// The enrolment.
+        enrolled: EnrolmentRef,
+        /// The value of the conversion, if the journey defines one.
         value: Option<Value>,
     },
-    /// Something about a send.
+    /// A decision was made about a send.
     Send {
         /// The send.
         send: SendId,
-        /// Whose.
-        enrolled: Enrolled,
+        /// The enrolment that created the send.
+        enrolled: EnrolmentRef,
         /// The message step.
         step: StepId,
         /// The channel.
         channel: ChannelId,
-        /// What became of it.
-        fate: SendFate,
+        /// The outcome for the send.
+        fate: SendStatusChange,
     },
-    /// A message step found no send to make (no channel reachable).
+    /// A message step created no send, because the customer is not reachable on any channel.
     NoSend {
-        /// Whose.
-        enrolled: Enrolled,
+        /// The enrolment.
+        enrolled: EnrolmentRef,
         /// The message step.
         step: StepId,
-        /// Why.
+        /// Why no send was created.
         reason: Reason,
     },
     /// The customer entered or left a segment.
     Segment {
         /// The segment.
         segment: SegmentId,
-        /// In or out.
+        /// `true` if the customer entered, `false` if they left.
         entered: bool,
     },
-    /// A person held or released the customer.
+    /// An operator paused or resumed the customer.
     Paused {
-        /// Held or released.
+        /// `true` for a pause, `false` for a resume.
         held: bool,
-        /// Who and why.
+        /// The operator and their reason.
         reason: String,
     },
-    /// A bound of the customer refused something.
+    /// An action was refused because it would exceed a per-customer limit.
     BoundReached {
-        /// Which, by the name of its constant.
+        /// Names the limit.
         reason: Reason,
     },
 }
 
-impl Verdict {
-    /// The enrolment that it is about, if it is about one.
-    pub fn enrolled(&self) -> Option<&Enrolled> {
+impl DecisionOutcome {
+    /// Returns the enrolment that the decision concerns, if any.
+    pub fn enrolled(&self) -> Option<&EnrolmentRef> {
         match self {
             Self::Entered(enrolled)
             | Self::StepLeft { enrolled, .. }
@@ -165,9 +166,9 @@ impl Verdict {
     }
 }
 
-/// An enrolment, named for people.
+/// Identifies an enrolment in a decision record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Enrolled {
+pub struct EnrolmentRef {
     /// Its id.
     pub enrolment: EnrolmentId,
     /// Its journey.
@@ -176,38 +177,38 @@ pub struct Enrolled {
     pub version: DefinitionsVersion,
 }
 
-/// What has become of the enrolments of a journey.
+/// Counters over the enrolments of a journey.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Tally {
-    /// So many began.
+pub struct JourneyCounts {
+    /// Enrolments that started.
     pub entered: u64,
-    /// So many messages of theirs were accepted.
+    /// Messages that a provider accepted.
     pub sent: u64,
-    /// So many reached the goal.
+    /// Enrolments that reached the goal.
     pub goals: u64,
-    /// So many ended.
+    /// Enrolments that ended.
     pub exited: u64,
 }
 
-impl Tally {
-    /// What a decision adds; `None` if nothing.
-    pub fn of(verdict: &Verdict) -> Option<Self> {
-        let one = Self::default();
+impl JourneyCounts {
+    /// Returns the increments for one decision, or `None` if it affects no counter.
+    pub fn from_outcome(verdict: &DecisionOutcome) -> Option<Self> {
+        let zero = Self::default();
         match verdict {
-            Verdict::Entered(_) => Some(Self { entered: 1, ..one }),
-            Verdict::Send { fate: SendFate::Accepted | SendFate::AcceptedAfterExit, .. } => {
-                Some(Self { sent: 1, ..one })
-            }
-            Verdict::GoalReached { .. } => Some(Self { goals: 1, ..one }),
-            Verdict::Exited { .. } => Some(Self { exited: 1, ..one }),
+            DecisionOutcome::Entered(_) => Some(Self { entered: 1, ..zero }),
+            DecisionOutcome::Send {
+                fate: SendStatusChange::Accepted | SendStatusChange::AcceptedAfterExit, ..
+            } => Some(Self { sent: 1, ..zero }),
+            DecisionOutcome::GoalReached { .. } => Some(Self { goals: 1, ..zero }),
+            DecisionOutcome::Exited { .. } => Some(Self { exited: 1, ..zero }),
             _ => None,
         }
     }
 }
 
-impl std::ops::AddAssign for Tally {
-    fn add_assign(&mut self, more: Self) {
-        let Self { entered, sent, goals, exited } = more;
+impl std::ops::AddAssign for JourneyCounts {
+    fn add_assign(&mut self, other: Self) {
+        let Self { entered, sent, goals, exited } = other;
         self.entered += entered;
         self.sent += sent;
         self.goals += goals;
@@ -215,48 +216,48 @@ impl std::ops::AddAssign for Tally {
     }
 }
 
-/// What a decision made of a send.
+/// The outcome of a decision about a send.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SendFate {
-    /// Every check passed; it is in the outbox.
+pub enum SendStatusChange {
+    /// Every check passed, and the send is queued for delivery.
     Released,
-    /// A check refused for the moment.
+    /// A check refused the send temporarily.
     Deferred(Reason),
-    /// A check refused for good.
+    /// A check refused the send permanently.
     Dropped(Reason),
-    /// Its enrolment ended or the customer withdrew.
+    /// The enrolment ended, or the customer opted out.
     Cancelled(Reason),
     /// It waited longer than `max_defer`.
     Expired,
-    /// A sender may attempt it.
+    /// One delivery attempt is allowed.
     Permitted,
-    /// No further attempt for now.
+    /// Further attempts are suspended.
     Held(Reason),
-    /// A provider took it.
+    /// A provider accepted the send.
     Accepted,
-    /// A provider took it after its enrolment had ended.
+    /// A provider accepted the send after its enrolment had ended.
     AcceptedAfterExit,
-    /// A provider refused it for good.
+    /// A provider rejected the send permanently.
     Failed(Reason),
     /// An attempt may have been delivered.
     Unknown,
     /// Retries are exhausted.
     Dead(Reason),
-    /// Its guard was false.
+    /// The step's `guard` condition was false.
     GuardFalse,
     /// Its template could not be rendered.
     RenderError(Reason),
 }
 
-/// One check that was made.
+/// The result of one check that contributed to a decision.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Check {
+pub struct CheckRecord {
     /// What was checked, such as `consent`, `quiet_hours`, `frequency_cap default-caps`, `entry.where`.
     pub name: String,
-    /// Whether it let the subject pass.
+    /// Whether the check passed.
     pub passed: bool,
-    /// Why not, or what was seen.
+    /// Why the check failed, or the values that it saw.
     pub detail: String,
-    /// The rule behind it, evaluated.
-    pub explain: Option<Explain>,
+    /// The evaluation of the check's rule, if it has one.
+    pub explain: Option<RuleExplanation>,
 }

@@ -2,7 +2,7 @@
 
 /// What an error or a warning is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Code {
+pub enum DiagnosticCode {
     /// The file is not valid YAML or JSON, or is too large.
     Syntax,
     /// A field is unknown, missing or of the wrong type.
@@ -11,7 +11,7 @@ pub enum Code {
     InvalidValue,
     /// The Liquid or MJML cannot be rendered for any customer.
     InvalidTemplate,
-    /// It refers to a document that does not exist.
+    /// The document refers to another that does not exist.
     UnknownDocument,
     /// A rule looks back further than events and messages are kept.
     WindowTooLong,
@@ -21,11 +21,11 @@ pub enum Code {
     Internal,
     /// A field or document has no effect.
     Ignored,
-    /// It is valid, but probably not what you meant.
+    /// The document is valid, but probably not what its author meant.
     LikelyMistake,
     /// No event, property or trait of this name has arrived.
     UnseenName,
-    /// The configuration of the node lacks something that it needs.
+    /// The node's configuration lacks something that the document needs.
     NotConfigured,
     /// A link or image still has a placeholder address.
     PlaceholderLink,
@@ -37,7 +37,7 @@ pub enum Code {
     Unmeasurable,
     /// The change makes an experiment start again.
     VerdictRestarts,
-    /// A score has no fit that applies.
+    /// A score has no applicable fit (learned weights).
     UnfittedScore,
     /// The change affects journeys that are not changed themselves.
     AffectsOthers,
@@ -57,8 +57,8 @@ pub enum Code {
     BroadcastPaused,
 }
 
-impl Code {
-    /// Its spelling in the API.
+impl DiagnosticCode {
+    /// Returns the code's name in the API.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Syntax => "syntax",
@@ -90,7 +90,7 @@ impl Code {
         }
     }
 
-    /// The command that helps with a warning. Messages name no commands, because the console shows them too.
+    /// Returns the command that helps with a warning. Messages name no commands, because the console shows them too.
     pub fn command(self) -> Option<&'static str> {
         match self {
             Self::UnseenName => Some("baton event names"),

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use crate::format::Format;
+use crate::format::DataFormat;
 
-/// What a document is about.
+/// The value of a document's `kind` field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub enum Kind {
+pub enum DocumentKind {
     /// A journey.
     Journey,
     /// A segment.
@@ -29,7 +29,7 @@ pub enum Kind {
     Measure,
     /// Points for what a customer does.
     Score,
-    /// Labels for texts.
+    /// Assigns labels to the text in events.
     Classifier,
     /// Recommendations of items.
     Recommender,
@@ -39,11 +39,11 @@ pub enum Kind {
     Sync,
     /// What counts as revenue.
     Revenue,
-    /// What Baton has learned.
+    /// The parameters that Baton has learned for a model.
     Fit,
 }
 
-impl Kind {
+impl DocumentKind {
     /// Every kind.
     pub const ALL: [Self; 17] = [
         Self::Journey,
@@ -65,7 +65,7 @@ impl Kind {
         Self::Fit,
     ];
 
-    /// What stands behind `kind:`.
+    /// Returns the name as it is written after `kind:`.
     pub fn name(self) -> &'static str {
         match self {
             Self::Journey => "Journey",
@@ -88,8 +88,8 @@ impl Kind {
         }
     }
 
-    /// The first data format whose nodes can read documents of this kind.
-    pub fn required_format(self) -> Format {
+    /// Returns the first data format whose nodes can read documents of this kind.
+    pub fn required_format(self) -> DataFormat {
         match self {
             Self::Journey
             | Self::Segment
@@ -97,24 +97,24 @@ impl Kind {
             | Self::Template
             | Self::Topic
             | Self::Purpose
-            | Self::Channel => Format::OLDEST,
-            Self::Source => Format::SOURCES,
-            Self::Catalog => Format::CATALOGS,
-            Self::Measure => Format::ANALYTICS,
-            Self::Score | Self::Classifier | Self::Recommender | Self::Fit => Format::LEARNING,
-            Self::Brand => Format::RECIPIENT_PAGES,
-            Self::Sync => Format::SYNCS,
-            Self::Revenue => Format::REVENUE,
+            | Self::Channel => DataFormat::OLDEST,
+            Self::Source => DataFormat::SOURCES,
+            Self::Catalog => DataFormat::CATALOGS,
+            Self::Measure => DataFormat::ANALYTICS,
+            Self::Score | Self::Classifier | Self::Recommender | Self::Fit => DataFormat::LEARNING,
+            Self::Brand => DataFormat::RECIPIENT_PAGES,
+            Self::Sync => DataFormat::SYNCS,
+            Self::Revenue => DataFormat::REVENUE,
         }
     }
 
-    /// The kind of that name.
-    pub fn named(name: &str) -> Option<Self> {
+    /// Parses the value of a `kind` field.
+    pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.name() == name)
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for DocumentKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }

@@ -1,9 +1,9 @@
-//! What an email that replies to another consists of: the writer's own text, the quoted text, and the headers of its thread.
+//! Parses email replies: separates the writer's own text from quoted text, and handles the headers of the thread.
 
-/// How mail programs mark the subject of a reply, in lower case.
+/// The prefixes with which email clients mark the subject of a reply, in lower case.
 const REPLY_PREFIXES: [&str; 12] = ["re", "aw", "sv", "vs", "antw", "odp", "r", "rif", "res", "ynt", "回复", "答复"];
 
-/// What the line above a quotation says about its author.
+/// Translations of "wrote", as in the attribution line above a quotation.
 const WROTE: [&str; 12] = [
     "wrote",
     "schrieb",
@@ -19,15 +19,15 @@ const WROTE: [&str; 12] = [
     "写道",
 ];
 
-/// The first header of a quoted email.
+/// Translations of `From`, the first header of a quoted email.
 const FROM: [&str; 12] = ["from", "von", "de", "da", "van", "från", "fra", "od", "от", "发件人", "差出人", "kimden"];
 
 /// The most bytes of `References`. Some providers refuse longer headers.
 const REFERENCES_BYTES_MAX: usize = 800;
 const ID_BYTES_MAX: usize = 300;
 
-/// A text without its quotations and its signature. Answers between and below quoted lines stay.
-pub fn own_text(text: &str) -> String {
+/// Removes quotations and the signature. Text between and below quoted lines is kept.
+pub fn strip_quotations(text: &str) -> String {
     let lines: Vec<_> = text.lines().collect();
     // A text such as `>:(` quotes nothing.
     if lines.len() == 1 {
@@ -52,20 +52,21 @@ pub fn own_text(text: &str) -> String {
     own.join("\n").trim_end_matches(|letter: char| letter.is_whitespace() || letter == '_').trim_start().to_owned()
 }
 
-/// Whether a subject is that of the email which is being answered.
+/// Returns whether a subject starts with a reply prefix such as `Re:`.
 pub fn is_reply_subject(subject: &str) -> bool {
-    // Mail gateways add tags such as `[EXT]`.
+    // Email gateways add tags such as `[EXT]`.
     let untagged = subject.strip_prefix('[').and_then(|rest| Some(rest.split_once(']')?.1));
     header_name(untagged.unwrap_or(subject)).is_some_and(|name| REPLY_PREFIXES.contains(&name.as_str()))
 }
 
-/// The subject of a reply, on one line.
+/// Returns the subject of a reply, on one line.
 pub fn reply_subject(subject: &str) -> String {
     let subject = subject.replace(char::is_control, " ");
     if is_reply_subject(&subject) { subject } else { format!("Re: {subject}").trim_end().to_owned() }
 }
 
-/// The valid message ids in a header, separated by spaces. Of too many, the first and the latest stay.
+/// Returns the valid message ids in a header, separated by spaces. If there are too many, it keeps the first and the
+/// latest ones.
 pub fn message_ids(header: &str) -> String {
     let is_valid = |id: &&str| (1..=ID_BYTES_MAX).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_graphic());
     let mut ids = header
@@ -92,7 +93,7 @@ fn next_is_quoted(lines: &[&str]) -> bool {
     lines.iter().find(|line| !line.trim().is_empty()).is_some_and(|line| is_quoted(line))
 }
 
-/// The number of lines of an "On DATE, NAME wrote:" at the start. Mail programs wrap a long one.
+/// Returns how many lines a leading "On DATE, NAME wrote:" takes, if there is one. Email clients wrap a long one.
 fn attribution_length(lines: &[&str]) -> Option<usize> {
     let has_date = |line: &str| {
         line.split(|letter: char| !letter.is_ascii_digit()).filter(|number| !number.is_empty()).count() >= 3
@@ -102,7 +103,7 @@ fn attribution_length(lines: &[&str]) -> Option<usize> {
         let text = own.join(" ").to_lowercase();
         let says_wrote = WROTE.iter().any(|word| text.contains(word));
         let has_time = text.as_bytes().windows(3).any(|three| matches!(three, [b'0'..=b'9', b':', b'0'..=b'9']));
-        // Without marked lines below it, everything that follows is dropped, so it must be beyond doubt.
+        // If no `>` lines follow, the caller drops all remaining text, so stronger evidence is required.
         let is_certain = if next_is_quoted(following) {
             says_wrote || has_date(lines[0])
         } else {
@@ -114,7 +115,8 @@ fn attribution_length(lines: &[&str]) -> Option<usize> {
     (1..=lines.len().min(2)).find(is_attribution)
 }
 
-/// Whether a line begins the headers above a quoted email, or is a rule such as `-----Original Message-----` above them.
+/// Returns whether a line begins the headers above a quoted email, or is a rule such as `-----Original Message-----`
+/// above them.
 fn begins_quoted_email(line: &str, following: &[&str]) -> bool {
     let is_from = |line: &str| header_name(line).is_some_and(|name| FROM.contains(&name.as_str()));
     if line.trim_start().starts_with("-----") {
@@ -147,13 +149,17 @@ mod tests {
             "-----Original Message-----\nFrom: Shop\nSent: Monday\n\nBuy now",
             "-- \nAda, urgent care",
         ] {
-            assert_eq!(own_text(&format!("Thanks for 123456!\n{quotation}")), "Thanks for 123456!", "{quotation}");
+            assert_eq!(
+                strip_quotations(&format!("Thanks for 123456!\n{quotation}")),
+                "Thanks for 123456!",
+                "{quotation}"
+            );
         }
     }
 
     #[test]
-    fn the_writers_own_lines_stay() {
-        assert_eq!(own_text("Shop wrote:\n> Happy?\nNo.\n> Why?\nIt is late."), "No.\nIt is late.");
+    fn unquoted_lines_are_kept() {
+        assert_eq!(strip_quotations("Shop wrote:\n> Happy?\nNo.\n> Why?\nIt is late."), "No.\nIt is late.");
         for text in [
             "On 12.03.2026 I wrote to you:\nit is broken",
             "Change my flight\nFrom: Berlin\nTo: Paris\nDate: 5 May",
@@ -162,7 +168,7 @@ mod tests {
             "About order 123456:\nit is late",
             "From: Ada\nIt is late",
         ] {
-            assert_eq!(own_text(text), text);
+            assert_eq!(strip_quotations(text), text);
         }
     }
 

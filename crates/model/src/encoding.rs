@@ -1,9 +1,8 @@
-//! Numbers and text as bytes, for what is kept in great numbers: the rows of the record store, and fields that are
-//! [packed](crate::value::Packed).
+//! The compact binary encoding of stored rows and of [encoded fields](crate::value::EncodedFields).
 //!
-//! Whole numbers are LEB128, signed ones zigzagged; floating-point numbers are their eight bytes, hashes their sixteen; text
-//! is its length in bytes, then UTF-8. The bytes say nothing about themselves, so reading checks everything: bytes that do not
-//! follow what was expected are an error and never a guess.
+//! Integers are LEB128, with zigzag encoding if signed. Floats take eight bytes, and hashes sixteen. A string is its
+//! length in bytes followed by UTF-8. The encoding is not self-describing, so the reader validates everything and
+//! returns an error for unexpected bytes.
 
 use std::ops::Range;
 
@@ -12,66 +11,66 @@ use jiff::Timestamp;
 use crate::plural::counted;
 use crate::time::from_millis;
 
-/// Bytes that do not follow their layout.
+/// The bytes do not match the expected layout.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Malformed {
+pub enum MalformedDataError {
     /// The bytes end before the value does.
     #[error("unexpected end of data")]
     EndsTooSoon,
-    /// There is more than the value.
+    /// Bytes remain after the end of the value.
     #[error("{} after the end of the value", counted(.bytes, "unexpected byte"))]
     TooMany {
-        /// How many.
+        /// The number of trailing bytes.
         bytes: usize,
     },
-    /// A number is longer than it can be.
+    /// An integer overflows its type.
     #[error("an encoded number is too long")]
     NumberTooLong,
     /// A tag that no variant has.
     #[error("unknown tag {tag} for {kind}")]
     UnknownTag {
-        /// The type.
+        /// The name of the type being decoded.
         kind: &'static str,
         /// The tag.
         tag: u8,
     },
-    /// A text that is not valid for its type.
+    /// A string or other value is not valid for its type.
     #[error("{reason}")]
     InvalidText {
         /// What is wrong.
         reason: String,
     },
-    /// An instant that no calendar has.
+    /// A timestamp is outside the supported range.
     #[error("timestamp out of range: {millis} ms since the Unix epoch")]
     InstantOutOfRange {
         /// The milliseconds read.
         millis: i64,
     },
-    /// Values nested deeper than any that is written.
-    #[error("values are nested deeper than {} levels", Input::NESTING_MAX)]
+    /// Values are nested more deeply than Baton ever writes them.
+    #[error("values are nested deeper than {} levels", ByteReader::NESTING_MAX)]
     NestedTooDeep,
     /// A delta was not computed from the base that it is applied to.
     #[error("a delta does not match its base")]
     WrongDelta,
-    /// A layout this version does not know.
+    /// The layout version is unknown to this release.
     #[error("unknown layout version {version}: this node supports versions up to {newest}")]
     UnknownVersion {
         /// The version found.
         version: u8,
-        /// The newest known.
+        /// The newest supported version.
         newest: u8,
     },
 }
 
-/// Bytes being read.
+/// A cursor that decodes values from a byte slice.
 #[derive(Debug)]
-pub struct Input<'a> {
+pub struct ByteReader<'a> {
     rest: &'a [u8],
     nesting: usize,
 }
 
-impl<'a> Input<'a> {
-    /// Deeper values are refused: a JSON value comes in with at most 100 levels.
+impl<'a> ByteReader<'a> {
+    /// The maximum nesting depth. Incoming JSON values have at most 100 levels.
     pub const NESTING_MAX: usize = 128;
 
     /// Reads from the front of `bytes`.
@@ -79,98 +78,102 @@ impl<'a> Input<'a> {
         Self { rest: bytes, nesting: 0 }
     }
 
-    /// What is left.
+    /// Returns the unread bytes.
     pub fn rest(&self) -> &'a [u8] {
         self.rest
     }
 
-    /// Takes the next `count` bytes.
+    /// Reads the next `count` bytes.
     #[inline]
-    pub fn bytes(&mut self, count: usize) -> Result<&'a [u8], Malformed> {
-        let (taken, rest) = self.rest.split_at_checked(count).ok_or(Malformed::EndsTooSoon)?;
+    pub fn bytes(&mut self, count: usize) -> Result<&'a [u8], MalformedDataError> {
+        let (taken, rest) = self.rest.split_at_checked(count).ok_or(MalformedDataError::EndsTooSoon)?;
         self.rest = rest;
         Ok(taken)
     }
 
-    /// Takes as many bytes as an array has.
-    pub fn array<const COUNT: usize>(&mut self) -> Result<[u8; COUNT], Malformed> {
-        let (taken, rest) = self.rest.split_first_chunk().ok_or(Malformed::EndsTooSoon)?;
+    /// Reads a fixed number of bytes.
+    pub fn array<const COUNT: usize>(&mut self) -> Result<[u8; COUNT], MalformedDataError> {
+        let (taken, rest) = self.rest.split_first_chunk().ok_or(MalformedDataError::EndsTooSoon)?;
         self.rest = rest;
         Ok(*taken)
     }
 
-    /// Takes a byte.
+    /// Reads one byte.
     #[inline]
-    pub fn byte(&mut self) -> Result<u8, Malformed> {
+    pub fn byte(&mut self) -> Result<u8, MalformedDataError> {
         self.array().map(|[byte]| byte)
     }
 
-    /// Takes a byte that says yes or no.
-    pub fn bool(&mut self) -> Result<bool, Malformed> {
+    /// Reads a boolean, encoded as 0 or 1.
+    pub fn bool(&mut self) -> Result<bool, MalformedDataError> {
         match self.byte()? {
             0 => Ok(false),
             1 => Ok(true),
-            tag => Err(Malformed::UnknownTag { kind: "bool", tag }),
+            tag => Err(MalformedDataError::UnknownTag { kind: "bool", tag }),
         }
     }
 
-    /// Takes a whole number.
+    /// Reads an unsigned integer.
     #[inline]
-    pub fn u64(&mut self) -> Result<u64, Malformed> {
-        // Most are short.
+    pub fn u64(&mut self) -> Result<u64, MalformedDataError> {
+        // Most integers fit in one byte.
         match self.byte()? {
             byte @ 0..0x80 => Ok(byte.into()),
             byte => self.long_u64(byte),
         }
     }
 
-    /// The number that begins with that byte and goes on. Within [`Input::u64`] it would make that too long to be inlined.
+    /// Reads the rest of a multi-byte integer. It is separate so that [`Self::u64`] stays small enough to be inlined.
     #[inline(never)]
-    fn long_u64(&mut self, first: u8) -> Result<u64, Malformed> {
+    fn long_u64(&mut self, first: u8) -> Result<u64, MalformedDataError> {
         let mut value = u64::from(first & 0x7f);
         for shift in (7..64).step_by(7) {
             let byte = self.byte()?;
             let bits = u64::from(byte & 0x7f);
             if shift == 63 && bits > 1 {
-                return Err(Malformed::NumberTooLong);
+                return Err(MalformedDataError::NumberTooLong);
             }
             value |= bits << shift;
             if byte < 0x80 {
                 return Ok(value);
             }
         }
-        Err(Malformed::NumberTooLong)
+        Err(MalformedDataError::NumberTooLong)
     }
 
-    /// Takes a signed whole number.
-    pub fn i64(&mut self) -> Result<i64, Malformed> {
+    /// Reads a signed integer.
+    pub fn i64(&mut self) -> Result<i64, MalformedDataError> {
         let zigzag = self.u64()?;
         Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())
     }
 
-    /// Takes a floating-point number.
-    pub fn f64(&mut self) -> Result<f64, Malformed> {
+    /// Reads a floating-point number.
+    pub fn f64(&mut self) -> Result<f64, MalformedDataError> {
         self.array().map(f64::from_be_bytes)
     }
 
-    /// Takes the number of items that follow. Each takes at least one byte, so a larger number is malformed before anything is
-    /// made for it.
+    /// Reads the number of items that follow. Each item takes at least one byte, so a count above the remaining length
+    /// is rejected before the caller allocates for it.
     #[inline]
-    pub fn count(&mut self) -> Result<usize, Malformed> {
-        let len = usize::try_from(self.u64()?).map_err(|_| Malformed::EndsTooSoon)?;
-        if len > self.rest.len() { Err(Malformed::EndsTooSoon) } else { Ok(len) }
+    pub fn count(&mut self) -> Result<usize, MalformedDataError> {
+        let len = usize::try_from(self.u64()?).map_err(|_| MalformedDataError::EndsTooSoon)?;
+        if len > self.rest.len() { Err(MalformedDataError::EndsTooSoon) } else { Ok(len) }
     }
 
-    /// Takes a text, where it lies.
-    pub fn text(&mut self) -> Result<&'a str, Malformed> {
+    /// Reads a string without copying it.
+    pub fn text(&mut self) -> Result<&'a str, MalformedDataError> {
         let len = self.count()?;
-        std::str::from_utf8(self.bytes(len)?).map_err(|error| Malformed::InvalidText { reason: error.to_string() })
+        std::str::from_utf8(self.bytes(len)?)
+            .map_err(|error| MalformedDataError::InvalidText { reason: error.to_string() })
     }
 
-    /// Reads a value that may hold values of its own kind.
-    pub fn nested<T>(&mut self, take: impl FnOnce(&mut Self) -> Result<T, Malformed>) -> Result<T, Malformed> {
+    /// Runs `take` one nesting level deeper, and fails beyond [`Self::NESTING_MAX`].
+    pub fn nested<T>(
+        &mut self,
+        take: impl FnOnce(&mut Self) -> Result<T, MalformedDataError>,
+    ) -> Result<T, MalformedDataError> {
         if self.nesting == Self::NESTING_MAX {
-            return Err(Malformed::NestedTooDeep);
+            return Err(MalformedDataError::NestedTooDeep);
         }
         self.nesting += 1;
         let taken = take(self);
@@ -179,13 +182,17 @@ impl<'a> Input<'a> {
     }
 }
 
-/// The instant that is so many milliseconds from 1970, if a calendar has it.
-pub fn instant(millis: i64) -> Result<Timestamp, Malformed> {
+/// Converts milliseconds since the Unix epoch to a timestamp, and fails if they are out of range.
+pub fn timestamp_from_millis(millis: i64) -> Result<Timestamp, MalformedDataError> {
     let range = Timestamp::MIN.as_millisecond()..=Timestamp::MAX.as_millisecond();
-    if range.contains(&millis) { Ok(from_millis(millis)) } else { Err(Malformed::InstantOutOfRange { millis }) }
+    if range.contains(&millis) {
+        Ok(from_millis(millis))
+    } else {
+        Err(MalformedDataError::InstantOutOfRange { millis })
+    }
 }
 
-/// Appends a whole number.
+/// Appends an unsigned integer.
 pub fn put_u64(number: u64, out: &mut Vec<u8>) {
     let mut rest = number;
     while rest >= 0x80 {
@@ -199,23 +206,23 @@ fn low_bits(number: u64) -> u8 {
     number.to_le_bytes()[0] & 0x7f
 }
 
-/// Appends a signed whole number.
+/// Appends a signed integer.
 pub fn put_i64(number: i64, out: &mut Vec<u8>) {
     put_u64(((number << 1) ^ (number >> 63)).cast_unsigned(), out);
 }
 
-/// Appends a text.
+/// Appends a string with its length.
 pub fn put_text(text: &str, out: &mut Vec<u8>) {
     put_u64(text.len() as u64, out);
     out.extend_from_slice(text.as_bytes());
 }
 
-/// Puts bytes in the place of others of a value that is packed in memory. A value without room for them gets an eighth more than it
-/// takes: twice that, as is usual, would be most of what some customers take.
-pub fn splice(packed: &mut Vec<u8>, place: Range<usize>, bytes: &[u8]) {
-    let more = bytes.len().saturating_sub(place.len());
-    if packed.capacity() - packed.len() < more {
-        packed.reserve_exact(more.max(packed.len() / 8));
+/// Replaces `range` of a buffer with `bytes`. A full buffer grows by an eighth, or by as much as needed. The usual
+/// doubling would dominate the memory use of some customers.
+pub fn splice(packed: &mut Vec<u8>, range: Range<usize>, bytes: &[u8]) {
+    let growth = bytes.len().saturating_sub(range.len());
+    if packed.capacity() - packed.len() < growth {
+        packed.reserve_exact(growth.max(packed.len() / 8));
     }
-    packed.splice(place, bytes.iter().copied());
+    packed.splice(range, bytes.iter().copied());
 }

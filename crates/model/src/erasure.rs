@@ -1,9 +1,9 @@
-//! What remains of an erased customer: a tombstone, which has no readable id, address or trait.
+//! Tombstones: the records that remain of erased customers, without any readable id, address or trait.
 //!
-//! It makes Baton reject events for the id until an operator allows them again. It also preserves the customer's opt-outs, and has enough
-//! to repeat the erasure in a restored backup. It is never deleted.
+//! A tombstone makes Baton reject events for the id until an operator allows them again. It also preserves the
+//! customer's opt-outs, and has enough data to repeat the erasure in a restored backup. It is never deleted.
 //!
-//! [`Retention`] erases silent customers in the same way. Their ids are allowed at once.
+//! [`CustomerRetention`] erases inactive customers in the same way, but events for their ids are allowed at once.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -12,15 +12,15 @@ use std::str::FromStr;
 use jiff::Timestamp;
 
 use crate::ids::{Run, Slot};
-use crate::permission::{Preference, Statement};
+use crate::permission::{Preference, PreferenceStatement};
 use crate::profile::{Consent, Subscription};
-use crate::suppression::{Cause, Scope};
+use crate::suppression::{SuppressionCause, SuppressionScope};
 use crate::text_id::{CustomerId, Owner, PurposeId, TopicId};
 
 /// The id of a customer's tombstone, printed as 35 hexadecimal digits. Ids sort by shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ErasureId {
-    /// The customer's slot, so that a restore can find the shard without the customer id.
+    /// The customer's slot (hash bucket), so that a restore can find the shard without the customer id.
     pub slot: Slot,
     /// A keyed hash of the customer id.
     pub hash: u128,
@@ -31,7 +31,7 @@ pub struct ErasureId {
 pub struct Tombstone {
     /// Stands in for the customer id.
     pub id: ErasureId,
-    /// Each erasure of an id has a later time than the one before it.
+    /// When the customer was erased. Each erasure of an id has a later time than the one before it.
     pub erased_at: Timestamp,
     /// Who requested it.
     pub by: Owner,
@@ -42,19 +42,19 @@ pub struct Tombstone {
     /// When the customer's current addresses were suppressed, if that was requested.
     pub suppressed_at: Option<Timestamp>,
     /// What the customer starts with if they return.
-    pub kept: Kept,
+    pub kept: RetainedState,
     /// The customer's current and former addresses.
     pub addresses: Vec<HashedAddress>,
     /// The keys that the customer's push tokens have in the suppression list.
     pub tokens: Vec<u128>,
     /// Set if retention erases the customer.
-    pub expiry: Option<Expiry>,
+    pub expiry: Option<RetentionExpiry>,
 }
 
-/// An erasure that nobody requested.
+/// The details of an automatic erasure after inactivity.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Expiry {
-    /// It does not happen if the customer was active at or after this time.
+pub struct RetentionExpiry {
+    /// The erasure is skipped if the customer was active at or after this time.
     pub cutoff: Timestamp,
     /// The id has no earlier tombstone.
     pub is_first: bool,
@@ -62,8 +62,8 @@ pub struct Expiry {
 
 /// After how many days without activity customers are erased. Zero means never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Retention {
-    /// For visitors.
+pub struct CustomerRetention {
+    /// For anonymous visitors.
     pub visitor_days: u32,
     /// For all customers, including visitors.
     pub silent_days: u32,
@@ -71,8 +71,9 @@ pub struct Retention {
 
 /// The state that survives an erasure.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Kept {
-    /// The highest run number so far. Send ids are derived from it, and a provider could discard a message whose id it has seen.
+pub struct RetainedState {
+    /// The highest number of any of the customer's journey runs. Numbering continues from here, because send ids are
+    /// derived from it, and a provider could discard a message whose id it has seen.
     pub runs_floor: Run,
     /// When each consent was denied.
     pub denied: BTreeMap<PurposeId, Timestamp>,
@@ -89,42 +90,46 @@ pub struct HashedAddress {
     pub national: Option<u128>,
     /// Whether the customer still had it. A former address may now be another person's, so it is never suppressed.
     pub is_current: bool,
-    /// Its active entries at the time of the erasure. An older backup may lack them, and an export of the list omits them.
-    pub opt_outs: Vec<OptOut>,
+    /// The address's active suppressions at the time of the erasure. An older backup may lack them, and an export of
+    /// the list omits them.
+    pub opt_outs: Vec<RetainedOptOut>,
 }
 
 /// An entry of the suppression list, without its readable parts.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OptOut {
+pub struct RetainedOptOut {
     /// Why the address is suppressed.
-    pub cause: Cause,
-    /// For which messages.
-    pub scope: Scope,
-    /// Since when.
+    pub cause: SuppressionCause,
+    /// The messages that are suppressed.
+    pub scope: SuppressionScope,
+    /// When the suppression began.
     pub at: Timestamp,
 }
 
-/// A string is not an [`ErasureId`].
+/// A string is not a valid [`ErasureId`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("invalid erasure id: expected 35 hexadecimal digits")]
-pub struct InvalidErasureId;
+pub struct ParseErasureIdError;
 
 impl Tombstone {
     /// The most addresses, and the most tokens, that a tombstone names. The oldest are left out.
     pub const HASHES_MAX: usize = 1_000;
 
-    /// Whether it has to be stored. Most visitors who expire leave nothing that a return or a restore would need.
+    /// Returns whether the tombstone has to be stored. Most expired visitors leave nothing that is needed if they
+    /// return or a backup is restored.
     pub fn is_needed(&self) -> bool {
         let has_opt_outs = self.addresses.iter().any(|address| !address.opt_outs.is_empty());
-        self.expiry.is_none_or(|expiry| !expiry.is_first) || self.kept != Kept::default() || has_opt_outs
+        self.expiry.is_none_or(|expiry| !expiry.is_first) || self.kept != RetainedState::default() || has_opt_outs
     }
 
     /// Adds an entry that stops all messages to each current address.
     pub fn suppress(&mut self, at: Timestamp) {
         self.suppressed_at = Some(at);
         for HashedAddress { opt_outs, .. } in self.addresses.iter_mut().filter(|address| address.is_current) {
-            opt_outs.retain(|known| (known.cause, &known.scope) != (Cause::Manual, &Scope::Everything));
-            opt_outs.push(OptOut { cause: Cause::Manual, scope: Scope::Everything, at });
+            opt_outs.retain(|known| {
+                (known.cause, &known.scope) != (SuppressionCause::Manual, &SuppressionScope::Everything)
+            });
+            opt_outs.push(RetainedOptOut { cause: SuppressionCause::Manual, scope: SuppressionScope::Everything, at });
         }
     }
 
@@ -144,9 +149,9 @@ impl Tombstone {
     }
 }
 
-impl Retention {
-    /// The days that apply to a customer, if any do.
-    pub fn days_of(self, customer: &CustomerId) -> Option<u32> {
+impl CustomerRetention {
+    /// Returns the days of inactivity after which this customer is erased; `None` means never.
+    pub fn days_for(self, customer: &CustomerId) -> Option<u32> {
         if customer.is_sign_up() {
             return Some(crate::confirmation::SIGN_UP_DAYS);
         }
@@ -155,15 +160,16 @@ impl Retention {
     }
 }
 
-impl Kept {
-    /// The opt-outs as statements. They keep their times, so only a newer act reverses them.
-    pub fn statements(&self, source: &str) -> impl Iterator<Item = Statement> {
+impl RetainedState {
+    /// Returns the opt-outs as statements for a new profile. They keep their times, so only a newer opt-in reverses
+    /// them.
+    pub fn statements(&self, source: &str) -> impl Iterator<Item = PreferenceStatement> {
         let denied = self.denied.iter().map(|(id, at)| (Preference::Consent(id.clone(), Consent::Denied), *at));
         let unsubscribed = self
             .unsubscribed
             .iter()
             .map(|(id, at)| (Preference::Subscription(id.clone(), Subscription::Unsubscribed), *at));
-        denied.chain(unsubscribed).map(move |(preference, at)| Statement::new(preference, at, source))
+        denied.chain(unsubscribed).map(move |(preference, at)| PreferenceStatement::new(preference, at, source))
     }
 
     /// Adds the opt-outs and runs of `other`.
@@ -187,14 +193,14 @@ impl fmt::Display for ErasureId {
 }
 
 impl FromStr for ErasureId {
-    type Err = InvalidErasureId;
+    type Err = ParseErasureIdError;
 
-    fn from_str(text: &str) -> Result<Self, InvalidErasureId> {
+    fn from_str(text: &str) -> Result<Self, ParseErasureIdError> {
         let parse = || {
             let (slot, hash) = text.split_at_checked(3).filter(|(_, hash)| hash.len() == 32)?;
             Some(Self { slot: Slot(u16::from_str_radix(slot, 16).ok()?), hash: u128::from_str_radix(hash, 16).ok()? })
         };
-        parse().ok_or(InvalidErasureId)
+        parse().ok_or(ParseErasureIdError)
     }
 }
 
@@ -211,7 +217,7 @@ mod tests {
             reason: String::new(),
             allowed: None,
             suppressed_at: None,
-            kept: Kept::default(),
+            kept: RetainedState::default(),
             addresses: Vec::new(),
             tokens: Vec::new(),
             expiry: None,
@@ -219,15 +225,15 @@ mod tests {
     }
 
     #[test]
-    fn an_id_is_read_as_it_is_printed() {
+    fn id_round_trips_through_its_string_form() {
         let id = tombstone(0).id;
         assert_eq!(id.to_string(), "fff00000000000000000000000000000007");
         assert_eq!(id.to_string().parse(), Ok(id));
-        assert_eq!("fff7".parse::<ErasureId>(), Err(InvalidErasureId));
+        assert_eq!("fff7".parse::<ErasureId>(), Err(ParseErasureIdError));
     }
 
     #[test]
-    fn an_allowance_applies_to_its_own_erasure_and_not_to_a_later_one() {
+    fn allowing_events_does_not_carry_over_to_a_later_erasure() {
         let allowed = Tombstone { allowed: Some((from_millis(9), Owner::new("dpo").unwrap())), ..tombstone(1) };
         for (other, expected) in [(tombstone(1), allowed.clone()), (tombstone(2), tombstone(2))] {
             assert_eq!(allowed.clone().merged(other.clone()), expected);

@@ -5,12 +5,13 @@ use std::borrow::Cow;
 use jiff::Timestamp;
 
 use crate::text_id::{EventName, MessageId};
-use crate::value::{Fields, Packed, weight};
+use crate::value::{EncodedFields, Fields, weight};
 
 /// The event that Baton adds when a provider reports a customer's reply.
 pub const MESSAGE_RECEIVED: &str = "Message Received";
 
-/// The field of the context that marks an event as imported. Without a timestamp, neither it nor its journeys reverse an opt-out.
+/// The context field that marks an event as imported. If such an event has no timestamp, neither it nor the journeys
+/// that it starts can reverse an opt-out.
 pub const IMPORTED: &str = "imported";
 
 /// The field of the context that marks a change by a support agent.
@@ -19,12 +20,12 @@ pub const SUPPORT: &str = "support";
 /// The field of an event's context that has, for each classifier, its `labels` and why it gave them.
 pub const CLASSIFIERS: &str = "classifiers";
 
-/// What kind of call an event came by.
+/// The type of call in the Segment specification.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum EventKind {
     /// Something the customer did.
     Track,
-    /// What is known of the customer; `traits` update the profile.
+    /// Facts about the customer; `traits` update the profile.
     Identify,
     /// A page was seen.
     Page,
@@ -40,7 +41,7 @@ impl EventKind {
     /// Every kind, in the order of the specification.
     pub const ALL: [Self; 6] = [Self::Track, Self::Identify, Self::Page, Self::Screen, Self::Group, Self::Alias];
 
-    /// The lower-case name that the specification uses.
+    /// Returns the lower-case name that the specification uses.
     pub fn name(self) -> &'static str {
         match self {
             Self::Track => "track",
@@ -53,41 +54,41 @@ impl EventKind {
     }
 }
 
-/// One event of one customer, valid in itself. Its place in time is decided when its customer takes it.
+/// A validated incoming event. Its effective time is determined later, when it is applied to the customer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
-    /// The client's name for it; sent again with the same one, nothing happens twice.
+    /// The client's id for the event, by which duplicates are recognised.
     pub message_id: MessageId,
-    /// Another name that it had when it may have been sent before.
+    /// Another id under which the same event may have been sent before.
     pub former_message_id: Option<MessageId>,
-    /// How it came.
+    /// The type of call.
     pub kind: EventKind,
-    /// What rules and journeys call it: the name of a track, page or screen call, else the kind's name.
+    /// The name that rules and journeys match: that of a track, page or screen call, or else the name of the kind.
     pub name: EventName,
-    /// `timestamp`, exactly as the client wrote it; part of the identity of a repeat.
+    /// `timestamp` exactly as the client wrote it. It helps to recognise duplicates.
     pub client_timestamp: Option<String>,
-    /// `timestamp` as an instant.
+    /// The parsed `timestamp`.
     pub timestamp: Option<Timestamp>,
     /// The client's clock when it sent the event; corrects `timestamp` by the difference to the time of receipt.
     pub sent_at: Option<Timestamp>,
-    /// Updates what is known and triggers nothing.
+    /// Whether the event only updates the customer's data, without triggering anything.
     pub historical: bool,
-    /// What happened, in detail.
-    pub properties: Packed,
-    /// Where and how: device, locale, zone, campaign.
-    pub context: Packed,
-    /// What is known of the customer.
+    /// The details of the event, such as an order's total.
+    pub properties: EncodedFields,
+    /// The circumstances, such as device, locale, time zone and campaign.
+    pub context: EncodedFields,
+    /// The traits to set, such as `email`.
     pub traits: Fields,
 }
 
-/// What is odd about an event that was taken all the same.
+/// A problem with an event that was nevertheless accepted.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EventWarning {
-    /// A stable word, such as `not_published`.
+    /// A stable code, such as `not_published`.
     pub reason: Cow<'static, str>,
     /// The field that it is about, such as `properties.purpose`.
     pub field: String,
-    /// What is odd, and what to write instead.
+    /// Describes the problem and how to fix it.
     pub message: String,
 }
 
@@ -95,35 +96,35 @@ impl EventWarning {
     /// The reason of [`Self::opt_out_kept`].
     pub const OPT_OUT_KEPT: &str = "opt_out_kept";
 
-    /// The warning about an opt-in that did not reverse an opt-out.
+    /// Returns the warning about an opt-in that did not reverse an opt-out.
     pub fn opt_out_kept() -> Self {
         let message =
             "the recipient has opted out, and this opt-in is not known to be a newer act of theirs: the opt-out stays";
         Self::new(Self::OPT_OUT_KEPT, "properties.status", message.to_owned())
     }
 
-    /// A warning about a field.
+    /// Returns a warning about a field.
     pub fn new(reason: &'static str, field: &str, message: String) -> Self {
         Self { reason: Cow::Borrowed(reason), field: field.to_owned(), message }
     }
 }
 
 impl Event {
-    /// The most bytes ([`Event::weight`]) of one event, so that one batch of them fits one proposal.
+    /// The maximum size ([`Event::weight`]) of an event, chosen so that a batch of events fits in one Raft proposal.
     pub const WEIGHT_MAX: usize = 32 * 1024;
 
-    /// How deep objects and lists may be nested in its fields. Deeper values cost stack in whatever walks them; no event of the Segment
-    /// specification is deeper than 5.
+    /// The maximum nesting of objects and lists in an event. It bounds the stack use of recursive traversals. No event
+    /// in the Segment specification is deeper than 5.
     pub const NESTING_MAX: usize = 32;
 
-    /// The event with the time at which it was received, unless it has its own.
+    /// Sets `timestamp` to `received_at` and clears `sent_at`, unless the event has its own timestamp.
     #[must_use]
     pub fn stamped(self, received_at: Timestamp) -> Self {
         let sent_at = self.timestamp.and(self.sent_at);
         Self { timestamp: self.timestamp.or(Some(received_at)), sent_at, ..self }
     }
 
-    /// The bytes its fields take, roughly.
+    /// Returns the approximate size in bytes.
     pub fn weight(&self) -> usize {
         let fields = self.properties.weight() + self.context.weight() + weight(&self.traits);
         fields + self.message_id.as_str().len() + self.name.as_str().len()

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::value::{Kind, Packed};
+use crate::value::{EncodedFields, ValueKind};
 
-/// The most names of all three sorts together.
+/// The maximum number of event, property and trait names together.
 pub const NAMES_MAX: usize = 5_000;
 
 /// Longer names of properties and traits are not counted.
@@ -16,20 +16,20 @@ pub const NAME_BYTES_MAX: usize = 128;
 /// A name that has recurred counts as a week more recent, so that a flood of ids used as names does not displace it.
 const RECURRING_BONUS_SECONDS: i64 = 7 * 86_400;
 
-/// The JSON types, in the order of their bits in [`Usage::types`].
-const TYPES: [(Kind, &str); 6] = [
-    (Kind::Text, "string"),
-    (Kind::Number, "number"),
-    (Kind::Bool, "boolean"),
-    (Kind::List, "array"),
-    (Kind::Map, "object"),
-    (Kind::Null, "null"),
+/// The JSON types, in the order of their bits in [`NameUsage::types`].
+const TYPES: [(ValueKind, &str); 6] = [
+    (ValueKind::Text, "string"),
+    (ValueKind::Number, "number"),
+    (ValueKind::Bool, "boolean"),
+    (ValueKind::List, "array"),
+    (ValueKind::Map, "object"),
+    (ValueKind::Null, "null"),
 ];
 
 /// How a name has been used.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Usage {
-    /// In how many events.
+pub struct NameUsage {
+    /// The number of events that had the name.
     pub count: u64,
     /// When the last of them arrived.
     pub last_at: Timestamp,
@@ -37,14 +37,14 @@ pub struct Usage {
     pub types: u8,
 }
 
-impl Usage {
-    /// The names of its types.
+impl NameUsage {
+    /// Returns the JSON types of the values that the name has had.
     pub fn type_names(self) -> impl Iterator<Item = &'static str> {
         TYPES.iter().enumerate().filter(move |(bit, _)| self.types >> bit & 1 == 1).map(|(_, (_, name))| *name)
     }
 
-    /// The bit of the type with that name.
-    pub fn type_named(name: &str) -> u8 {
+    /// Returns the bit of the type with that name.
+    pub fn type_bit(name: &str) -> u8 {
         TYPES.iter().position(|(_, known)| *known == name).map_or(0, |bit| 1 << bit)
     }
 
@@ -58,8 +58,9 @@ impl Usage {
 /// A set of counted names.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct EventNames {
-    /// By event and property. The empty property is the event itself, and the properties of the empty event are the traits.
-    pub usage: BTreeMap<String, BTreeMap<String, Usage>>,
+    /// Keyed by event name, then by property name. The property name `""` counts the event itself, and the event name
+    /// `""` contains the traits.
+    pub usage: BTreeMap<String, BTreeMap<String, NameUsage>>,
     /// When counting began.
     pub started_at: Option<Timestamp>,
     /// The last arrival of any name that was dropped.
@@ -68,7 +69,7 @@ pub struct EventNames {
 
 impl EventNames {
     /// Counts one event, and returns how many of its names are new.
-    pub fn count(&mut self, event: &str, properties: &Packed, traits: &Packed, at: Timestamp) -> usize {
+    pub fn count(&mut self, event: &str, properties: &EncodedFields, traits: &EncodedFields, at: Timestamp) -> usize {
         self.started_at.get_or_insert(at);
         let mut new = 0;
         for (event, fields) in [(event, properties), ("", traits)] {
@@ -84,7 +85,7 @@ impl EventNames {
             for (name, types) in
                 fields.map(|(name, kind)| (name, bit(kind))).chain((!event.is_empty()).then_some(("", 0)))
             {
-                let usage = Usage { count: 1, last_at: at, types };
+                let usage = NameUsage { count: 1, last_at: at, types };
                 if let Some(known) = known.get_mut(name) {
                     known.add(usage);
                 } else {
@@ -114,7 +115,7 @@ impl EventNames {
             self.usage.iter().flat_map(|(event, fields)| fields.iter().map(move |(name, usage)| (event, name, usage)));
         let mut all: Vec<_> = all.collect();
         let recency =
-            |usage: &Usage| usage.last_at.as_second() + if usage.count > 1 { RECURRING_BONUS_SECONDS } else { 0 };
+            |usage: &NameUsage| usage.last_at.as_second() + if usage.count > 1 { RECURRING_BONUS_SECONDS } else { 0 };
         all.sort_by_key(|(.., usage)| Reverse((usage.last_at >= oldest, recency(usage))));
         let kept = all.partition_point(|(.., usage)| usage.last_at >= oldest).min(NAMES_MAX);
         let dropped: Vec<_> = all.drain(kept..).map(|(event, name, _)| (event.clone(), name.clone())).collect();
@@ -141,10 +142,15 @@ mod tests {
         let mut names = EventNames::default();
         let at = |second| Timestamp::from_second(second).unwrap();
         for total in [Value::Int(7), Value::from("7")] {
-            names.count("Paid", &Packed::from_iter([("total".to_owned(), total)]), &Packed::default(), at(1));
+            names.count(
+                "Paid",
+                &EncodedFields::from_iter([("total".to_owned(), total)]),
+                &EncodedFields::default(),
+                at(1),
+            );
         }
         for number in 0..2 * NAMES_MAX {
-            names.count(&format!("Viewed {number}"), &Packed::default(), &Packed::default(), at(2));
+            names.count(&format!("Viewed {number}"), &EncodedFields::default(), &EncodedFields::default(), at(2));
         }
         names.trim(at(0));
         assert_eq!(names.usage.values().map(BTreeMap::len).sum::<usize>(), NAMES_MAX);

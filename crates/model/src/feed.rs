@@ -1,7 +1,8 @@
-//! Positions in the change feed.
+//! Positions in the change feed, from which external consumers read changes to customers.
 //!
-//! Each shard and the suppression list write their own feed. A cursor refers to ranges of slots instead of shards. The children of a
-//! split copy their parent's feed and continue with higher epochs, so a position in the parent is also one in each child.
+//! Each shard and the suppression list write their own *partition* of the feed. A cursor refers to ranges of slots
+//! (hash buckets of customer ids) instead of shards. The children of a split copy their parent's feed and continue with
+//! higher epochs (periods of leadership), so a position in the parent is also valid in each child.
 
 use std::ops::Range;
 
@@ -30,7 +31,7 @@ pub const CHANGE_TYPES: [&str; 15] = [
 /// How far a consumer has read the whole feed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FeedCursor {
-    /// What the positions are valid for.
+    /// The history in which the positions are valid.
     pub origin: FeedOrigin,
     /// One for each shard, and one for the suppression list.
     pub partitions: Vec<PartitionCursor>,
@@ -39,7 +40,7 @@ pub struct FeedCursor {
 /// Identifies the history that a cursor belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct FeedOrigin {
-    /// A random number of the cluster, which no backup has.
+    /// A random number that identifies the cluster, and is not included in backups.
     pub incarnation: u64,
     /// Changes with each restore and rebuild.
     pub recovery: u64,
@@ -58,32 +59,32 @@ pub struct PartitionCursor {
     pub snapshot_after: Option<String>,
 }
 
-/// The place of an entry in one partition.
+/// The position of an entry in one partition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FeedPosition {
     /// The epoch of its batch.
     pub epoch: Epoch,
     /// The number of that batch.
     pub seq: Seq,
-    /// Its place in the batch.
+    /// The entry's index in the batch.
     pub index: u32,
 }
 
 /// Why a cursor cannot be continued.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Interruption {
+pub enum FeedCursorError {
     /// Unread entries were deleted.
-    #[error("the consumer has fallen behind the retention, and has missed changes: {RESTART}")]
+    #[error("the consumer has fallen behind the retention, and has missed changes: {RESTART_ADVICE}")]
     Expired,
     /// The cluster has lost changes that the consumer may have seen.
-    #[error("the cluster was restored or a shard was rebuilt, so the consumer's copy may be wrong: {RESTART}")]
+    #[error("the cluster was restored or a shard was rebuilt, so the consumer's copy may be wrong: {RESTART_ADVICE}")]
     Restored,
     /// The cursor is from before a reset, or another consumer's.
     #[error("the cursor is from before a reset, or belongs to another consumer: read without a cursor")]
     Reset,
 }
 
-const RESTART: &str = "run `baton feed reset` with its name, and rebuild the copy from the new snapshot";
+const RESTART_ADVICE: &str = "run `baton feed reset` with its name, and rebuild the copy from the new snapshot";
 
 impl FeedCursor {
     /// Divides the partitions whose shards have been split.
@@ -104,21 +105,21 @@ impl FeedCursor {
 }
 
 impl FeedPosition {
-    /// The first entry of a batch.
-    pub fn of_batch(epoch: Epoch, seq: Seq) -> Self {
+    /// Returns the first entry of a batch.
+    pub fn batch_start(epoch: Epoch, seq: Seq) -> Self {
         Self { epoch, seq, index: 0 }
     }
 
-    /// The position after all entries of its batch.
+    /// Returns the position after all entries of its batch.
     #[must_use]
     pub fn next_batch(self) -> Self {
-        Self::of_batch(self.epoch, Seq(self.seq.0.saturating_add(1)))
+        Self::batch_start(self.epoch, Seq(self.seq.0.saturating_add(1)))
     }
 }
 
 impl Default for FeedPosition {
     fn default() -> Self {
-        Self::of_batch(Epoch(0), Seq(0))
+        Self::batch_start(Epoch(0), Seq(0))
     }
 }
 
@@ -131,7 +132,7 @@ mod tests {
     fn both_children_continue_at_the_position_of_their_parent() {
         let partition = |slots| PartitionCursor {
             slots,
-            position: FeedPosition::of_batch(Epoch(3), Seq(7)),
+            position: FeedPosition::batch_start(Epoch(3), Seq(7)),
             snapshot_after: Some("ada".to_owned()),
         };
         let origin = FeedOrigin { incarnation: 1, recovery: 2, generation: 3 };

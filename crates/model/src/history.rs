@@ -1,7 +1,7 @@
-//! The events a customer had, ordered by when they happened.
+//! A customer's past events, ordered by when they happened.
 //!
-//! Rules look back over it: windows are half-open `(t - w, t]` in event time. Events of one instant keep the order in which
-//! they arrived.
+//! Rules query the history in half-open windows `(t - w, t]` of event time. Events with the same time keep their order
+//! of arrival.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -12,82 +12,84 @@ use jiff::Timestamp;
 use crate::event::EventKind;
 use crate::small_map::SmallMap;
 use crate::text_id::{EventName, MessageId};
-use crate::value::Packed;
+use crate::value::EncodedFields;
 
-/// The place of an input in its customer's life, dense from 1. A row of the history is keyed by it.
+/// The sequence number of an input, such as an event, among all inputs of one customer. It starts at 1, has no gaps,
+/// and is the key of a history row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct InputNumber(pub u64);
 
-/// An event as its customer took it.
+/// An event that was applied to a customer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct StoredEvent {
-    /// Its place in the customer's order of inputs.
+    /// The event's position among the customer's inputs.
     pub number: InputNumber,
-    /// The client's name for it.
+    /// The client's id for the event.
     pub message_id: MessageId,
-    /// `timestamp` as the client wrote it; with the message id, what a late repeat is known by.
+    /// `timestamp` as the client wrote it. Together with `message_id`, it identifies a late duplicate.
     pub client_timestamp: Option<String>,
-    /// How it came.
+    /// The type of call, such as track or identify.
     pub kind: EventKind,
-    /// What rules call it.
+    /// The name that rules match.
     pub name: EventName,
-    /// When it happened: places it in windows and aggregates.
+    /// When the event happened. Windows and aggregates use this time.
     pub occurred_at: Timestamp,
-    /// When it was taken.
+    /// When Baton accepted the event.
     pub received_at: Timestamp,
-    /// It triggered nothing: marked historical, or older than `trigger.max_age`.
+    /// Whether the event triggered nothing, because it was marked historical or was older than `trigger.max_age`.
     pub historical: bool,
-    /// What happened, in detail.
-    pub properties: Packed,
-    /// Where and how.
-    pub context: Packed,
+    /// The details of the event, such as an order's total.
+    pub properties: EncodedFields,
+    /// The circumstances, such as device and locale.
+    pub context: EncodedFields,
 }
 
-/// What rules look back over. Whoever holds events as rows puts them together when a rule first asks, which few do.
-pub trait Past: fmt::Debug {
-    /// The events.
-    fn events(&self) -> &History;
+/// Gives rules access to a customer's events. An implementation can build the history from stored rows on first use,
+/// because few rules need it.
+pub trait HistorySource: fmt::Debug {
+    /// Returns the customer's events.
+    fn events(&self) -> &EventHistory;
 }
 
-impl Past for History {
-    fn events(&self) -> &History {
+impl HistorySource for EventHistory {
+    fn events(&self) -> &EventHistory {
         self
     }
 }
 
 /// The events of one customer by name and time.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct History {
-    /// Of each name, in the order of [`place`]. Nearly every event is newer than all others, so it goes to the end.
+pub struct EventHistory {
+    /// The events of each name, ordered by [`sort_key`]. Nearly every new event is the newest, and is appended.
     by_name: SmallMap<EventName, VecDeque<Arc<StoredEvent>>>,
     len: usize,
 }
 
-/// Where an event stands among those of its name: by when it happened, then by when it arrived.
-fn place(event: &StoredEvent) -> (Timestamp, InputNumber) {
+/// Orders events by when they happened, then by arrival.
+fn sort_key(event: &StoredEvent) -> (Timestamp, InputNumber) {
     (event.occurred_at, event.number)
 }
 
-impl History {
-    /// The most events kept of a customer; the oldest leave first.
+impl EventHistory {
+    /// The maximum number of events per customer. The oldest are evicted first.
     pub const LEN_MAX: usize = 10_000;
 
-    /// Adds an event, or replaces the one in its place.
+    /// Adds an event, or replaces the one with the same name, time and number.
     pub fn insert(&mut self, event: Arc<StoredEvent>) {
         let Some(events) = self.by_name.get_mut(&event.name) else {
             self.by_name.insert(event.name.clone(), VecDeque::from([event]));
             self.len += 1;
             return;
         };
-        if events.back().is_some_and(|newest| place(newest) < place(&event)) {
+        if events.back().is_some_and(|newest| sort_key(newest) < sort_key(&event)) {
             events.push_back(event);
             self.len += 1;
             return;
         }
-        match events.binary_search_by_key(&place(&event), |known| place(known)) {
-            Ok(at) => events[at] = event,
-            Err(at) => {
-                events.insert(at, event);
+        match events.binary_search_by_key(&sort_key(&event), |known| sort_key(known)) {
+            Ok(index) => events[index] = event,
+            Err(index) => {
+                events.insert(index, event);
                 self.len += 1;
             }
         }
@@ -98,8 +100,8 @@ impl History {
         let Some(events) = self.by_name.get_mut(&event.name) else {
             return;
         };
-        if let Ok(at) = events.binary_search_by_key(&place(event), |known| place(known)) {
-            events.remove(at);
+        if let Ok(index) = events.binary_search_by_key(&sort_key(event), |known| sort_key(known)) {
+            events.remove(index);
             self.len -= 1;
         }
         if events.is_empty() {
@@ -107,14 +109,15 @@ impl History {
         }
     }
 
-    /// Makes `name` the one that the events of that name have, so that all of them hold one text.
-    pub fn share_name(&self, name: &mut EventName) {
+    /// Makes `name` share its allocation with the stored events of that name.
+    pub fn intern_name(&self, name: &mut EventName) {
         if let Some(known) = self.by_name.get(name).and_then(VecDeque::front) {
             name.clone_from(&known.name);
         }
     }
 
-    /// The events of that name that happened in `(after, until]`, oldest first; `after = None` is the beginning of time.
+    /// Returns the events of that name that happened in `(after, until]`, oldest first; `after = None` is the beginning
+    /// of time.
     pub fn named_within(
         &self,
         name: &EventName,
@@ -130,22 +133,22 @@ impl History {
         })
     }
 
-    /// The same of all names, by name and then oldest first.
+    /// Like [`Self::named_within`] for all names, ordered by name and then oldest first.
     pub fn within(&self, after: Option<Timestamp>, until: Timestamp) -> impl Iterator<Item = &Arc<StoredEvent>> {
         self.by_name.keys().flat_map(move |name| self.named_within(name, after, until))
     }
 
-    /// All events, by name and then oldest first.
+    /// Returns all events, by name and then oldest first.
     pub fn all(&self) -> impl Iterator<Item = &Arc<StoredEvent>> {
         self.by_name.values().flatten()
     }
 
-    /// How many events there are.
+    /// Returns the number of events.
     pub fn len(&self) -> usize {
         self.len
     }
 
-    /// Whether there is none.
+    /// Returns whether there are no events.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }

@@ -1,4 +1,4 @@
-//! Which ids belong to one person: the ids of visitors, and the settings that allow merging them into known customers.
+//! Identity resolution: the ids of anonymous visitors, and the settings for merging visitors into known customers.
 
 use std::fmt;
 use std::str::FromStr;
@@ -6,9 +6,10 @@ use std::str::FromStr;
 use serde::{Deserialize, Serialize};
 
 use crate::text_id::{CustomerId, TextIdError};
-use crate::value::{Packed, Value};
+use crate::value::{EncodedFields, Value};
 
-/// Begins the id of every visitor. Without it, a signed-in user could take over any customer by calling their id anonymous.
+/// Begins the id of every visitor. Without it, a signed-in user could take over any customer by calling their id
+/// anonymous.
 pub const VISITOR_PREFIX: &str = "anonymous:";
 
 /// The field of the context in which an `identify` or `alias` event names the visitor to merge.
@@ -48,7 +49,7 @@ pub struct MergeSettings {
 }
 
 impl MergeSettings {
-    /// Whether the id is probably shared by many people. Case and quotes do not matter.
+    /// Returns whether the id is probably shared by many people. Case and quotes do not matter.
     pub fn is_blocked(&self, id: &CustomerId) -> bool {
         let plain = |id: &str| {
             let id = id.strip_prefix(VISITOR_PREFIX).unwrap_or(id);
@@ -62,35 +63,36 @@ impl MergeSettings {
 }
 
 impl CustomerId {
-    /// The customer id of the visitor with that anonymous id.
+    /// Returns the customer id of the visitor with that anonymous id.
     pub fn of_visitor(anonymous_id: &str) -> Result<Self, TextIdError> {
         Self::new(&format!("{VISITOR_PREFIX}{}", anonymous_id.strip_prefix(VISITOR_PREFIX).unwrap_or(anonymous_id)))
     }
 
-    /// Whether it names a browser or an app rather than a person.
+    /// Returns whether the id is that of an anonymous browser or app, and not of a known person.
     pub fn is_visitor(&self) -> bool {
         self.as_str().starts_with(VISITOR_PREFIX)
     }
 
-    /// Whether it is the id of a pending sign-up.
+    /// Returns whether the id is that of a pending sign-up.
     pub fn is_sign_up(&self) -> bool {
         self.as_str().starts_with(crate::confirmation::SIGN_UP_PREFIX)
     }
 }
 
-/// The context of an event that was sent under an id which has been merged into another.
-pub fn with_origin(context: &Packed, origin: &CustomerId) -> Packed {
+/// Returns a copy of an event's context that records `origin`, the since merged id under which the event was sent.
+pub fn with_merged_from(context: &EncodedFields, origin: &CustomerId) -> EncodedFields {
     context.with(MERGED_FROM, Value::from(origin.as_str()))
 }
 
-/// The id that [`with_origin`] has added.
-pub fn origin(context: &Packed) -> Option<&str> {
+/// Returns the id that [`with_merged_from`] recorded.
+pub fn merged_from(context: &EncodedFields) -> Option<&str> {
     context.text(MERGED_FROM)
 }
 
-/// Whether the event was sent under the id of a merged visitor. Somebody else may be using that browser by now.
-pub fn is_from_visitor(context: &Packed) -> bool {
-    origin(context).is_some_and(|id| id.starts_with(VISITOR_PREFIX))
+/// Returns whether the event was sent under the id of a merged visitor. Another person may be using that browser by
+/// now.
+pub fn is_from_visitor(context: &EncodedFields) -> bool {
+    merged_from(context).is_some_and(|id| id.starts_with(VISITOR_PREFIX))
 }
 
 impl fmt::Display for MergeMode {

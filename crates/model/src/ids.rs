@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::{Xxh3, xxh3_64};
 
 use crate::text_id::{ChannelId, CorrelationKey, CustomerId, JourneyId, StepId};
 
-/// Declares a number with a meaning.
+/// Declares a numeric id as a newtype.
 macro_rules! number_id {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
         $(#[$doc])*
@@ -29,11 +29,11 @@ number_id!(
     WorkspaceId(u16)
 );
 number_id!(
-    /// One of the [`Slot::COUNT`] buckets that customers hash to, fixed for ever.
+    /// One of the [`Slot::COUNT`] buckets that customer ids hash to. A customer's slot never changes.
     Slot(u16)
 );
 number_id!(
-    /// A range of slots, held by one Raft group.
+    /// Identifies a shard: a range of slots that one Raft group stores.
     ShardId(u32)
 );
 number_id!(
@@ -41,19 +41,19 @@ number_id!(
     NodeId(u64)
 );
 number_id!(
-    /// A member of a Raft group; given out once by the system group and never again.
+    /// Identifies a member of a Raft group. The cluster assigns each id once, and never reuses it.
     ReplicaId(u64)
 );
 number_id!(
-    /// One activation of a shard: the log index of the applied `Activate` entry that opened it.
+    /// One period in which a leader runs a shard, identified by the log index of the `Activate` entry that began it.
     Epoch(u64)
 );
 number_id!(
-    /// The place of a batch within its epoch, dense from 1.
+    /// The sequence number of a write batch within its epoch, from 1 and without gaps.
     Seq(u64)
 );
 number_id!(
-    /// A published set of documents; dense, each publish makes the next one. 0 is the empty set.
+    /// The version of the published documents. Each publish adds 1, and version 0 is the empty set.
     DefinitionsVersion(u64)
 );
 number_id!(
@@ -61,17 +61,17 @@ number_id!(
     Visit(u32)
 );
 number_id!(
-    /// How many times a customer entered a journey under one key, from 1.
+    /// How many times a customer has entered a journey with one correlation key (such as a cart id), from 1.
     Run(u32)
 );
 
 impl Slot {
-    /// The number of slots. Fixed for ever: every placement is a statement about slots.
+    /// The number of slots. It must never change, because all data is placed by slot.
     pub const COUNT: u16 = 4096;
 
-    /// The slot of a customer: `xxh3_64(workspace, big endian ‖ customer id) % 4096` for a workspace other than 0, and
-    /// `xxh3_64(customer id) % 4096` for workspace 0.
-    pub fn of(workspace: WorkspaceId, customer: &CustomerId) -> Self {
+    /// Returns the slot of a customer: `xxh3_64(workspace, big endian ‖ customer id) % 4096` for a workspace other than
+    /// 0, and `xxh3_64(customer id) % 4096` for workspace 0.
+    pub fn for_customer(workspace: WorkspaceId, customer: &CustomerId) -> Self {
         let hash = if workspace == WorkspaceId(0) {
             xxh3_64(customer.as_str().as_bytes())
         } else {
@@ -83,8 +83,9 @@ impl Slot {
         Self(u16::try_from(hash % u64::from(Self::COUNT)).expect("the remainder of 4096 fits 16 bits"))
     }
 
-    /// The shard that owns this slot in a new cluster. After a split, only the [slot table](crate::slots::SlotTable) knows.
-    pub fn shard(self, shard_count: u32) -> ShardId {
+    /// Returns the shard that owns this slot in a new cluster. After a split, use the [slot
+    /// table](crate::slots::SlotTable).
+    pub fn initial_shard(self, shard_count: u32) -> ShardId {
         debug_assert!(shard_count >= 1 && shard_count <= u32::from(Self::COUNT));
         ShardId(u32::from(self.0) * shard_count / u32::from(Self::COUNT))
     }
@@ -123,16 +124,16 @@ macro_rules! hash_id {
     };
 }
 
-/// A text that should be a derived id and is not.
+/// A string is not a valid 128-bit id.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid id `{text}`: expected 32 hexadecimal digits")]
 pub struct HashIdError {
-    /// The text as it was given.
+    /// The invalid input.
     pub text: String,
 }
 
 hash_id!(
-    /// One cluster, named at its birth.
+    /// Identifies a cluster. It is assigned when the cluster is initialised.
     ClusterId
 );
 hash_id!(
@@ -145,7 +146,7 @@ hash_id!(
 );
 
 impl EnrolmentId {
-    /// The id of a run: `H(customer at entry, journey, key, run)`.
+    /// Returns the id of a run: `H(customer at entry, journey, key, run)`.
     pub fn derive(customer: &CustomerId, journey: &JourneyId, key: Option<&CorrelationKey>, run: Run) -> Self {
         let key_text = key.map_or("", CorrelationKey::as_str);
         let has_key = [u8::from(key.is_some())];
@@ -161,8 +162,8 @@ impl EnrolmentId {
 }
 
 impl SendId {
-    /// The id of a send: `H(cluster id, enrolment id, step, visit, channel)`. Retries, deferrals and provider fail-over
-    /// keep it; an alternate channel is another send.
+    /// Returns the id of a send: `H(cluster id, enrolment id, step, visit, channel)`. Retries, deferrals and provider
+    /// fail-over keep it; an alternate channel is another send.
     pub fn derive(
         cluster: ClusterId,
         enrolment: EnrolmentId,
@@ -180,19 +181,19 @@ impl SendId {
         Self(hash("baton/send/1", &parts))
     }
 
-    /// The id of a message that is sent again: `H(first message, request)`. The same request again is the same message.
+    /// Derives the id of a resend: `H(original id, request)`. Repeating a request gives the same id.
     #[must_use]
-    pub fn again(self, request: &str) -> Self {
+    pub fn for_resend(self, request: &str) -> Self {
         Self(hash("baton/send-again/1", &[&self.0.to_be_bytes(), request.as_bytes()]))
     }
 
-    /// The id of this message's retry. No resend has it, because the request of a resend is never empty.
+    /// Returns the id of this message's retry. No resend has it, because the request of a resend is never empty.
     #[must_use]
     pub fn retry(self) -> Self {
-        self.again("")
+        self.for_resend("")
     }
 
-    /// The id of the same push message to a further device.
+    /// Returns the id of the same push message to a further device.
     #[must_use]
     pub fn for_device(self, token: &str) -> Self {
         Self(hash("baton/send-to-device/1", &[&self.0.to_be_bytes(), token.as_bytes()]))

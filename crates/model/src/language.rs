@@ -1,18 +1,18 @@
-//! The language of a customer, and which of several texts is in it: tags as in BCP 47, looked up as RFC 4647 §3.4 says.
+//! Language tags (BCP 47), and the lookup of the best available language for a customer (RFC 4647 §3.4).
 
 use std::fmt;
 
 use crate::profile::Profile;
 
-/// The most bytes of a tag. Those that people use have at most 12 (`zh-Hant-TW`).
+/// The maximum length of a tag. Common tags, such as `zh-Hant-TW`, have at most 12 bytes.
 const BYTES_MAX: usize = 35;
 
-/// A language, such as `de`, `fr-CA` or `zh-Hant-TW`. It is written in one way, so equal ones are the same.
+/// A language tag such as `de`, `fr-CA` or `zh-Hant-TW`, normalised so that tags can be compared as strings.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Language(String);
 
 impl Language {
-    /// The language of that tag, in any letter case and also with `_`.
+    /// Parses a tag in any letter case, with `-` or `_` as the separator.
     pub fn new(tag: &str) -> Option<Self> {
         let parts: Vec<&str> = tag.split(['-', '_']).collect();
         let is_part = |part: &&str| (1..=8).contains(&part.len()) && part.bytes().all(|b| b.is_ascii_alphanumeric());
@@ -20,30 +20,31 @@ impl Language {
         if tag.len() > BYTES_MAX || !is_language(parts[0]) || !parts.iter().all(is_part) {
             return None;
         }
-        let written = parts.iter().enumerate().map(|(place, part)| in_its_case(place, part));
-        Some(Self(written.collect::<Vec<_>>().join("-")))
+        let subtags = parts.iter().enumerate().map(|(index, part)| normalise_subtag(index, part));
+        Some(Self(subtags.collect::<Vec<_>>().join("-")))
     }
 
-    /// The language of a customer: the trait `language`, else `locale`, else the last `context.locale`. The first that can be read counts
-    /// alone: who asks for English gets what is there for everybody, and not the language of their browser.
-    pub fn of(profile: &Profile) -> Option<Self> {
+    /// Returns the first valid language among the trait `language`, the trait `locale` and the last `context.locale`.
+    /// The later ones are not fallbacks: if the preferred language has no translation, the customer gets the default
+    /// text, not their browser's language.
+    pub fn from_profile(profile: &Profile) -> Option<Self> {
         let seen = profile.last_seen.locale.as_deref();
-        let stated = [profile.text_trait("language"), profile.text_trait("locale"), seen];
-        stated.into_iter().flatten().find_map(Self::stated)
+        let candidates = [profile.text_trait("language"), profile.text_trait("locale"), seen];
+        candidates.into_iter().flatten().find_map(Self::from_locale)
     }
 
-    /// A language as systems keep it: also `de_DE.UTF-8`, and the list of a browser, `fr-CH, fr;q=0.9`.
-    pub fn stated(text: &str) -> Option<Self> {
+    /// Parses the leading tag of a locale such as `de_DE.UTF-8`, or of a browser's list such as `fr-CH, fr;q=0.9`.
+    pub fn from_locale(text: &str) -> Option<Self> {
         let ends = |c: char| !c.is_ascii_alphanumeric() && !['-', '_'].contains(&c);
         Self::new(text.trim().split(ends).next()?)
     }
 
-    /// The nearest language that `is_there`: itself, then without its last part, and so on. `None` is the default.
-    pub fn nearest(&self, is_there: impl Fn(&Self) -> bool) -> Option<Self> {
+    /// Drops trailing subtags until the language is available. Returns `None` if the caller has to use its default.
+    pub fn nearest(&self, is_available: impl Fn(&Self) -> bool) -> Option<Self> {
         let mut range = self.clone();
-        while !is_there(&range) {
+        while !is_available(&range) {
             let (shorter, _) = range.0.rsplit_once('-')?;
-            // A single letter means nothing without what follows it.
+            // A single-letter subtag only introduces the next subtag, so drop it too.
             let shorter =
                 shorter.rsplit_once('-').filter(|(_, last)| last.len() == 1).map_or(shorter, |(rest, _)| rest);
             range = Self(shorter.to_owned());
@@ -58,11 +59,11 @@ impl fmt::Display for Language {
     }
 }
 
-/// A part as RFC 5646 §2.1.1 writes it: regions in capitals, scripts with one.
-fn in_its_case(place: usize, part: &str) -> String {
+/// Applies the letter case of RFC 5646 §2.1.1: upper case for regions, title case for scripts, otherwise lower case.
+fn normalise_subtag(index: usize, part: &str) -> String {
     match part.len() {
-        2 if place > 0 => part.to_ascii_uppercase(),
-        4 if place > 0 => part[..1].to_ascii_uppercase() + &part[1..].to_ascii_lowercase(),
+        2 if index > 0 => part.to_ascii_uppercase(),
+        4 if index > 0 => part[..1].to_ascii_uppercase() + &part[1..].to_ascii_lowercase(),
         _ => part.to_ascii_lowercase(),
     }
 }
@@ -73,7 +74,7 @@ mod tests {
     use crate::value::Value;
 
     #[test]
-    fn a_language_is_written_in_one_way() {
+    fn tags_are_validated_and_normalised() {
         let check = |tag: &str, expected: Option<&str>| {
             assert_eq!(Language::new(tag).map(|language| language.to_string()).as_deref(), expected, "{tag}");
         };
@@ -89,11 +90,11 @@ mod tests {
     }
 
     #[test]
-    fn the_nearest_language_is_found_by_leaving_parts_out() {
-        let check = |wanted: &str, there: &[&str], expected: Option<&str>| {
-            let is_there = |language: &Language| there.contains(&language.to_string().as_str());
-            let found = Language::new(wanted).unwrap().nearest(is_there).map(|language| language.to_string());
-            assert_eq!(found.as_deref(), expected, "{wanted} among {there:?}");
+    fn lookup_falls_back_by_dropping_subtags() {
+        let check = |wanted: &str, available: &[&str], expected: Option<&str>| {
+            let is_available = |language: &Language| available.contains(&language.to_string().as_str());
+            let found = Language::new(wanted).unwrap().nearest(is_available).map(|language| language.to_string());
+            assert_eq!(found.as_deref(), expected, "{wanted} among {available:?}");
         };
         check("de-AT", &["de", "de-AT"], Some("de-AT"));
         check("de_at", &["de", "de-DE"], Some("de"));
@@ -104,12 +105,12 @@ mod tests {
     }
 
     #[test]
-    fn a_customer_has_the_first_language_that_can_be_read() {
+    fn profile_uses_the_first_valid_language() {
         let check = |traits: &[(&str, &str)], seen: Option<&str>, expected: Option<&str>| {
-            let traits_of_them = traits.iter().map(|(name, text)| ((*name).to_owned(), Value::from(*text))).collect();
-            let mut profile = Profile { traits: traits_of_them, ..Profile::default() };
+            let fields = traits.iter().map(|(name, text)| ((*name).to_owned(), Value::from(*text))).collect();
+            let mut profile = Profile { traits: fields, ..Profile::default() };
             profile.last_seen.locale = seen.map(Into::into);
-            let found = Language::of(&profile).map(|language| language.to_string());
+            let found = Language::from_profile(&profile).map(|language| language.to_string());
             assert_eq!(found.as_deref(), expected, "{traits:?} {seen:?}");
         };
         check(&[("language", "de"), ("locale", "fr-FR")], Some("it"), Some("de"));

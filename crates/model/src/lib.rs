@@ -9,12 +9,12 @@
 
 pub mod access;
 pub mod address;
-pub mod attempted;
+pub mod attempt_summary;
 pub mod audit;
 pub mod brand;
 pub mod bucket;
 pub mod budget;
-pub mod cap_use;
+pub mod cap_usage;
 pub mod capabilities;
 pub mod catch_up;
 pub mod clock_time;

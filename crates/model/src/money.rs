@@ -15,34 +15,35 @@ const MILLIONTHS: f64 = 1e6;
 const AMOUNT_MAX: f64 = 1e9;
 
 impl Money {
-    /// Nothing.
+    /// An amount of zero.
     pub const ZERO: Self = Self(0);
 
-    /// The amount in the currency's unit, rounded to millionths. `None` if it is negative or too large.
+    /// Converts an amount in the currency's unit, rounding to millionths. Returns `None` if it is negative or too
+    /// large.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the range is checked")]
-    pub fn of(amount: f64) -> Option<Self> {
+    pub fn from_amount(amount: f64) -> Option<Self> {
         (0.0..=AMOUNT_MAX).contains(&amount).then(|| Self((amount * MILLIONTHS).round() as u64))
     }
 
-    /// The amount in the currency's unit.
+    /// Returns the amount in the currency's unit.
     #[expect(clippy::cast_precision_loss, reason = "amounts are far below 2^53 millionths")]
     pub fn amount(self) -> f64 {
         self.0 as f64 / MILLIONTHS
     }
 
-    /// The sum.
+    /// Adds `other`, saturating on overflow.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self(self.0.saturating_add(other.0))
     }
 
-    /// The price of so many.
+    /// Multiplies by `count`, saturating on overflow.
     #[must_use]
     pub fn times(self, count: u32) -> Self {
         Self(self.0.saturating_mul(count.into()))
     }
 
-    /// The difference, or nothing if `other` is larger.
+    /// Subtracts `other`, saturating at zero.
     #[must_use]
     pub fn minus(self, other: Self) -> Self {
         Self(self.0.saturating_sub(other.0))
@@ -59,7 +60,7 @@ impl<'de> Deserialize<'de> for Money {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let amount = f64::deserialize(deserializer)?;
         let invalid = || format!("invalid amount `{amount}`: expected a number from 0 to {AMOUNT_MAX}, such as 0.07");
-        Self::of(amount).ok_or_else(|| serde::de::Error::custom(invalid()))
+        Self::from_amount(amount).ok_or_else(|| serde::de::Error::custom(invalid()))
     }
 }
 

@@ -1,42 +1,42 @@
-//! What holds for a phone number, whoever has it: it said stop, or start.
+//! Opt-outs by the replies STOP and START. They belong to a phone number, whichever customer has it.
 
 use jiff::Timestamp;
 
-use crate::address::{Address, AddressKind};
+use crate::address::{AddressKind, LookupAddress};
 use crate::taxonomy::ChannelKind;
 
 /// A phone number on one type of channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Number {
+pub struct OptOutNumber {
     kind: ChannelKind,
-    address: Address,
+    address: LookupAddress,
 }
 
-impl Number {
-    /// `None` if such channels do not reach numbers, or this is none.
-    pub fn new(kind: ChannelKind, written: &str) -> Option<Self> {
+impl OptOutNumber {
+    /// Returns `None` unless the channel type is `sms` or `whatsapp` and `raw` contains a phone number.
+    pub fn new(kind: ChannelKind, raw: &str) -> Option<Self> {
         let has_numbers = matches!(kind, ChannelKind::Sms | ChannelKind::Whatsapp);
-        has_numbers.then(|| Address::new(AddressKind::Phone, written))?.map(|address| Self { kind, address })
+        has_numbers.then(|| LookupAddress::new(AddressKind::Phone, raw))?.map(|address| Self { kind, address })
     }
 
-    /// `sms` or `whatsapp`.
+    /// Returns the channel type, `sms` or `whatsapp`.
     pub fn kind(&self) -> ChannelKind {
         self.kind
     }
 
-    /// Its one spelling.
+    /// Returns the normalised digits.
     pub fn digits(&self) -> &str {
         self.address.as_str()
     }
 }
 
-/// The newest that was said for a number.
+/// The latest STOP or START of a phone number.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OptOut {
-    /// Nothing goes to it. Else it has started again.
+pub struct NumberOptOut {
+    /// `true` after STOP, which blocks all messages; `false` after START.
     pub is_stopped: bool,
-    /// When it was said.
+    /// The time of the STOP or START.
     pub at: Timestamp,
-    /// Who told: a provider, or a person.
+    /// The provider or person who reported it.
     pub by: String,
 }

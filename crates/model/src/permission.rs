@@ -1,26 +1,27 @@
-//! May we contact this person? [`may_contact`] is the only answer, for channel choice, the last check before an attempt, pages,
-//! previews and syncs.
+//! Decides whether a person may be contacted. Channel selection, the last check before a delivery attempt, recipient
+//! pages, previews and syncs all use [`may_contact`].
 //!
-//! It reads two stores. A profile has the [statements](Statement) about a person, and the [suppression list](crate::suppression) has
-//! those about an address. The profile names its former addresses, so their opt-outs follow the person without being copied.
+//! It reads two stores. The profile has a person's opt-ins and opt-outs ([statements](PreferenceStatement)), and the
+//! [suppression list](crate::suppression) has those of an address. The profile lists its former addresses, so their
+//! opt-outs follow the person without being copied.
 
-mod listed;
 mod statement;
+mod suppressions;
 
 use jiff::Timestamp;
 
-pub use self::listed::Listed;
-pub use self::statement::{Authority, Preference, Statement};
-use crate::decision::Check;
+pub use self::statement::{Preference, PreferenceStatement, StatementBasis};
+pub use self::suppressions::RecipientSuppressions;
+use crate::decision::CheckRecord;
 use crate::profile::{Consent, Profile, Subscription};
 use crate::reason::{Reason, ReasonCode};
 use crate::send::Category;
 use crate::taxonomy::{Channel, Taxonomy};
 use crate::text_id::{CustomerId, PurposeId, TopicId};
 
-/// What a message needs permission for.
+/// The properties of a message that determine which permissions it needs.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Contact {
+pub struct ContactIntent {
     /// Its category.
     pub category: Category,
     /// Its purpose, which only marketing needs consent for.
@@ -29,66 +30,66 @@ pub struct Contact {
     pub topic: Option<TopicId>,
 }
 
-/// Whom a message would reach.
+/// The recipient of a message.
 #[derive(Debug, Clone, Copy)]
-pub struct Recipient<'a> {
-    /// On which channel.
+pub struct ContactTarget<'a> {
+    /// The channel on which the message is sent.
     pub channel: &'a Channel,
     /// `None` unless the message goes to the address in a customer's profile.
-    pub person: Option<Person<'a>>,
-    /// What the suppression list has about them.
-    pub listed: &'a Listed,
+    pub person: Option<CustomerRecipient<'a>>,
+    /// The recipient's records in the suppression list.
+    pub suppressions: &'a RecipientSuppressions,
 }
 
 /// A customer as a recipient.
 #[derive(Debug, Clone, Copy)]
-pub struct Person<'a> {
+pub struct CustomerRecipient<'a> {
     /// The customer's id.
     pub id: &'a CustomerId,
     /// The customer's profile.
     pub profile: &'a Profile,
 }
 
-/// Whether the message is permitted. The checks of the profile are added to `checks`, for a decision record.
+/// Returns whether the message is permitted. The checks of the profile are added to `checks`, for a decision record.
 ///
 /// # Errors
 ///
 /// The reason of the first statement that forbids it.
 pub fn may_contact(
-    contact: &Contact,
-    recipient: Recipient<'_>,
+    contact: &ContactIntent,
+    recipient: ContactTarget<'_>,
     taxonomy: &Taxonomy,
-    checks: &mut Vec<Check>,
+    checks: &mut Vec<CheckRecord>,
 ) -> Result<(), Reason> {
-    let Recipient { channel, person, listed } = recipient;
-    if let Some(Person { profile, .. }) = person {
-        let mut note = |name: &str, code, finding: Finding| {
-            let refusal = finding.as_ref().err().map(|detail| Reason::new(code, detail));
-            let (Ok(detail) | Err(detail)) = finding;
-            checks.push(Check { name: name.to_owned(), passed: refusal.is_none(), detail, explain: None });
+    let ContactTarget { channel, person, suppressions } = recipient;
+    if let Some(CustomerRecipient { profile, .. }) = person {
+        let mut record_check = |name: &str, code, result: CheckResult| {
+            let refusal = result.as_ref().err().map(|detail| Reason::new(code, detail));
+            let (Ok(detail) | Err(detail)) = result;
+            checks.push(CheckRecord { name: name.to_owned(), passed: refusal.is_none(), detail, explain: None });
             refusal.map_or(Ok(()), Err)
         };
-        note("suppression_list", ReasonCode::SuppressionList, reported(profile, channel))?;
+        record_check("suppression_list", ReasonCode::SuppressionList, check_bounces(profile, channel))?;
         if let Some(purpose) = contact.purpose.as_ref().filter(|_| contact.category == Category::Marketing) {
-            note("consent", ReasonCode::Consent, consent(profile, purpose))?;
+            record_check("consent", ReasonCode::Consent, check_consent(profile, purpose))?;
         }
-        if let Some(finding) = subscription(contact, profile, recipient, taxonomy) {
-            note("subscription", ReasonCode::Unsubscribed, finding)?;
+        if let Some(result) = check_subscription(contact, profile, recipient, taxonomy) {
+            record_check("subscription", ReasonCode::Unsubscribed, result)?;
         }
     }
-    listed.refusal(contact, channel, person, taxonomy).map_or(Ok(()), Err)
+    suppressions.refusal(contact, channel, person, taxonomy).map_or(Ok(()), Err)
 }
 
-impl Contact {
+impl ContactIntent {
     /// A message that only a ban on the address can stop.
     pub const TRANSACTIONAL: Self = Self { category: Category::Transactional, purpose: None, topic: None };
 
     /// Marketing about a topic, regardless of consent.
-    pub fn about(topic: TopicId) -> Self {
+    pub fn marketing_for(topic: TopicId) -> Self {
         Self { category: Category::Marketing, purpose: None, topic: Some(topic) }
     }
 
-    /// Whether an opt-out from all marketing applies to it.
+    /// Returns whether an opt-out from all marketing applies to it.
     pub fn is_optional(&self) -> bool {
         match self.category {
             Category::Marketing => true,
@@ -98,29 +99,29 @@ impl Contact {
     }
 }
 
-impl Person<'_> {
-    /// When the person subscribed to a topic, or else to all topics, if that can reverse an entry of the suppression list. Anyone can
-    /// type an address into a browser, so a visitor must have confirmed theirs.
+impl CustomerRecipient<'_> {
+    /// Returns when the person subscribed to a topic, or else to all topics, if that can reverse an entry of the
+    /// suppression list. Anyone can type an address into a browser, so a visitor must have confirmed theirs.
     pub fn subscribed_at(self, topic: Option<&TopicId>) -> Option<Timestamp> {
         let stated = self.profile.opt_in(topic)?;
         let is_identified = !self.id.is_visitor() || stated.confirmed_on().is_some();
-        (is_identified && stated.authority.proves_act()).then_some(stated.at)
+        (is_identified && stated.authority.proves_recipient_action()).then_some(stated.at)
     }
 }
 
-/// What a check saw, and whether that permits the message.
-type Finding = Result<String, String>;
+/// `Ok` if a check permits the message, `Err` if not. Both contain the detail for the decision record.
+type CheckResult = Result<String, String>;
 
-/// A bounce or complaint that was reported for one of this customer's messages.
-fn reported(profile: &Profile, channel: &Channel) -> Finding {
+/// Fails if a bounce or complaint was reported for one of the customer's messages on this channel.
+fn check_bounces(profile: &Profile, channel: &Channel) -> CheckResult {
     match profile.suppressed.get(&channel.id) {
         Some(stated) => Err(format!("`{}`: {} ({})", channel.id, stated.value, stated.source)),
         None => Ok(String::new()),
     }
 }
 
-/// Consent is opt-in.
-fn consent(profile: &Profile, purpose: &PurposeId) -> Finding {
+/// Fails unless the customer has explicitly granted the purpose.
+fn check_consent(profile: &Profile, purpose: &PurposeId) -> CheckResult {
     match profile.consents.get(purpose) {
         Some(stated) if stated.value == Consent::Granted => Ok(format!("`{purpose}` granted ({})", stated.source)),
         Some(stated) => Err(format!("`{purpose}` denied ({})", stated.source)),
@@ -128,14 +129,15 @@ fn consent(profile: &Profile, purpose: &PurposeId) -> Finding {
     }
 }
 
-/// Without a statement, the topic's default applies. A topic that is no longer published has none.
-fn subscription(
-    contact: &Contact,
+/// Checks the subscription to the message's topic; `None` if there is nothing to check. Without a statement, the
+/// topic's default applies. A topic that is no longer published counts as not subscribed.
+fn check_subscription(
+    contact: &ContactIntent,
     profile: &Profile,
-    recipient: Recipient<'_>,
+    recipient: ContactTarget<'_>,
     taxonomy: &Taxonomy,
-) -> Option<Finding> {
-    let Recipient { channel, listed, .. } = recipient;
+) -> Option<CheckResult> {
+    let ContactTarget { channel, suppressions, .. } = recipient;
     if !contact.is_optional() {
         return None;
     }
@@ -145,9 +147,9 @@ fn subscription(
         if let Some(topic) = topic.filter(|topic| taxonomy.topic_on(topic, channel.kind).as_ref() == Some(id)) {
             return Some(Err(format!("`{topic}` unsubscribed on `{}`", channel.id)));
         }
-        // An erasure has kept this for an entry of the list.
+        // An erasure preserved this opt-out from an entry of the suppression list, so lifting that entry also ends it.
         if *id == channel.kind.all_topics()
-            && !listed.may_be_lifted_since(opt_out.at)
+            && !suppressions.may_be_lifted_since(opt_out.at)
             && !profile.opt_in(topic).is_some_and(|opt_in| opt_in.reverses(opt_out))
         {
             return Some(Err(format!("unsubscribed from all topics on `{}`", channel.id)));

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-/// The count followed by a regular noun in the matching number: `1 node`, `3 nodes`, `2 entries`, `0 batches`.
+/// Returns the count followed by a regular noun in the matching number: `1 node`, `3 nodes`, `2 entries`, `0 batches`.
 pub fn counted(count: impl Display, noun: &str) -> String {
     let count = count.to_string();
     if count == "1" {
@@ -15,7 +15,7 @@ pub fn counted(count: impl Display, noun: &str) -> String {
     }
 }
 
-/// The form of a word that agrees with the count, such as `has` or `have`.
+/// Returns the form of a word that agrees with the count, such as `has` or `have`.
 pub fn agreeing<'w>(count: impl Display, singular: &'w str, plural: &'w str) -> &'w str {
     if count.to_string() == "1" { singular } else { plural }
 }

@@ -1,6 +1,7 @@
-//! Text of strangers, such as what a mail server answers, made fit to be printed.
+//! Sanitises untrusted text, such as an SMTP server's response, for printing.
 
-/// The text as one line of at most `chars_max` characters. What a terminal would obey, and what hides or turns other text, is left out.
+/// Returns the text as one line of at most `chars_max` characters. Each run of whitespace, control characters and
+/// invisible characters between words becomes one space.
 pub fn one_line(text: &str, chars_max: usize) -> String {
     let mut line = String::new();
     let mut chars = 0;
@@ -19,7 +20,7 @@ pub fn one_line(text: &str, chars_max: usize) -> String {
     line
 }
 
-/// Characters without a shape: marks of direction, joiners, tags.
+/// Returns whether `c` has no glyph, such as a direction mark, a joiner or a tag.
 fn is_invisible(c: char) -> bool {
     matches!(c,
         '\u{ad}' | '\u{61c}' | '\u{180e}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{206f}'
@@ -31,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strangers_write_on_one_line_and_nowhere_else() {
+    fn untrusted_text_becomes_one_bounded_printable_line() {
         for (text, line) in [
             ("550 5.1.1 no such user", "550 5.1.1 no such user"),
             ("  two\r\nlines\t ", "two lines"),

@@ -1,12 +1,12 @@
-//! What is known of a customer and holds until something says otherwise.
+//! A customer's profile: traits, devices, consents, subscriptions and support tickets.
 //!
-//! An absent fact has a meaning: no consent is *denied*, no subscription is the topic's default, no address is
-//! *unreachable*, no ticket is none open.
+//! Missing data has a meaning: without a consent the purpose is *denied*, without a subscription the topic's default
+//! applies, and without an address the customer is *unreachable*.
 //!
-//! The newest statement wins: whatever can be stated again keeps the instant at which it was stated, so that an older statement which
-//! comes later fills what is unknown and replaces nothing.
+//! The newest update wins. Each fact keeps the time at which it was *stated* (set), so an older update that arrives
+//! late fills gaps but overwrites nothing.
 
-mod former;
+mod former_address;
 mod times;
 mod unsigned;
 
@@ -16,53 +16,55 @@ use jiff::Timestamp;
 use smol_str::SmolStr;
 
 use crate::address::AddressHash;
-use crate::permission::Authority;
+use crate::permission::StatementBasis;
 use crate::redaction::Masked;
 use crate::small_map::SmallMap;
 use crate::text_id::{ChannelId, CustomerId, Owner, PurposeId, TicketId, TopicId};
 use crate::value::{Fields, Value, weight};
 
-pub use former::FormerAddress;
-pub use times::{Times, TraitTimes};
-pub use unsigned::Unsigned;
+pub use former_address::FormerAddress;
+pub use times::{TimestampMap, TraitTimes};
+pub use unsigned::UnsignedValues;
 
 /// The topic of a subscription statement that is about all topics, including those that are published later.
 pub const ALL_TOPICS: &str = "*";
 
-/// The profile section of a customer.
+/// The current facts about a customer.
 #[derive(Clone, PartialEq, Default)]
 pub struct Profile {
-    /// What `identify` events and `update_profile` steps set.
+    /// The named values that `identify` events and `update_profile` steps set.
     pub traits: Fields,
-    /// When each was stated.
+    /// When each trait was last set or removed.
     pub trait_times: TraitTimes,
-    /// [Since when the customer has had an address](Self::address_since) that was stated again after a subscription, by trait.
+    /// [Since when the customer has had an address](Self::address_since), by trait name. Only for addresses that were
+    /// set again, unchanged, after a subscription.
     pub restated_addresses: SmallMap<String, Timestamp>,
     /// The addresses that the customer has given up, oldest first.
     pub former_addresses: Vec<FormerAddress>,
-    /// The last guest in one of the customer's browsers.
+    /// The last other person who used one of the customer's browsers.
     pub guest: Option<Box<Guest>>,
-    /// Which values come from unsigned browser events.
-    pub unsigned: Unsigned,
+    /// Which values come from unsigned, and so untrusted, browser events.
+    pub unsigned: UnsignedValues,
     /// Push devices by token.
     pub devices: SmallMap<String, Device>,
     /// `context.timezone`, `context.locale` of the last event that had them.
     pub last_seen: LastSeen,
-    /// Stated consents.
-    pub consents: SmallMap<PurposeId, Stated<Consent>>,
-    /// Stated subscriptions.
-    pub subscriptions: SmallMap<TopicId, Stated<Subscription>>,
+    /// The consent to each purpose for which one was recorded.
+    pub consents: SmallMap<PurposeId, StatedFact<Consent>>,
+    /// The subscription to each topic for which one was recorded.
+    pub subscriptions: SmallMap<TopicId, StatedFact<Subscription>>,
     /// Open tickets.
-    pub tickets: SmallMap<TicketId, Ticket>,
-    /// When others were closed.
-    pub closed_tickets: Times,
-    /// Channels on which the customer must not be reached at the address they have: hard bounces, complaints.
-    pub suppressed: SmallMap<ChannelId, Stated<String>>,
-    /// The same of addresses that the customer had, in case one comes back.
-    pub barred: Vec<Barred>,
-    /// A person has paused this customer.
-    pub pause: Option<Pause>,
-    /// When the zone changed last; a send of the 24 hours before counts as today's too.
+    pub tickets: SmallMap<TicketId, SupportTicket>,
+    /// When each closed ticket was closed.
+    pub closed_tickets: TimestampMap,
+    /// The channels on which the customer's current address is blocked, with the reason: a hard bounce or a complaint.
+    pub suppressed: SmallMap<ChannelId, StatedFact<String>>,
+    /// Blocked former addresses, kept in case the customer returns to one.
+    pub barred: Vec<BlockedAddress>,
+    /// Set if an operator has paused the customer's messages.
+    pub pause: Option<SendingPause>,
+    /// When the time zone last changed. For frequency caps, a message from the 24 hours before also counts towards the
+    /// new local day.
     pub zone_changed_at: Option<Timestamp>,
 }
 
@@ -90,43 +92,43 @@ impl fmt::Debug for Profile {
     }
 }
 
-/// A fact with its source.
+/// A value with the time and the source of the update that set it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stated<T> {
-    /// What was stated.
+pub struct StatedFact<T> {
+    /// The value.
     pub value: T,
-    /// When it was stated.
+    /// When the value was set.
     pub at: Timestamp,
-    /// Where it comes from, as the event or step said.
+    /// The source, as given by the event or journey step.
     pub source: String,
-    /// What it rests on.
-    pub authority: Authority,
+    /// How the value was obtained, which determines whether an opt-in can reverse an opt-out.
+    pub authority: StatementBasis,
 }
 
-impl<T> Stated<T> {
-    /// A [live](Authority::Live) statement.
+impl<T> StatedFact<T> {
+    /// Creates a fact with the basis [`StatementBasis::Live`].
     pub fn new(value: T, at: Timestamp, source: impl Into<String>) -> Self {
-        Self { value, at, source: source.into(), authority: Authority::Live }
+        Self { value, at, source: source.into(), authority: StatementBasis::Live }
     }
 }
 
 /// An address at which the customer must not be reached.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Barred {
-    /// On this channel.
+pub struct BlockedAddress {
+    /// The channel on which the address is blocked.
     pub channel: ChannelId,
     /// The address.
     pub address: AddressHash,
-    /// Why.
-    pub stated: Stated<String>,
+    /// The reason, with its time and source.
+    pub stated: StatedFact<String>,
 }
 
 /// Whether a purpose is allowed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Consent {
-    /// The customer said yes.
+    /// The customer has consented.
     Granted,
-    /// The customer said no.
+    /// The customer has refused or withdrawn consent.
     Denied,
 }
 
@@ -139,10 +141,10 @@ pub enum Subscription {
     Unsubscribed,
 }
 
-/// A person who has given their own address under one of the customer's anonymous ids.
+/// Another person who has given their own address under one of the customer's anonymous ids, as on a shared computer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Guest {
-    /// That id.
+    /// The anonymous id that the guest used.
     pub visitor: CustomerId,
     /// Their traits.
     pub traits: Fields,
@@ -159,7 +161,7 @@ pub struct Device {
     pub seen_at: Timestamp,
 }
 
-/// Facts of the last event that stated them.
+/// The latest values from the contexts of the customer's events.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LastSeen {
     /// IANA zone name.
@@ -170,28 +172,29 @@ pub struct LastSeen {
 
 /// An open support ticket.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ticket {
-    /// As the ticket system said; empty if it did not.
+pub struct SupportTicket {
+    /// The severity from the ticket system; empty if it gave none.
     pub severity: String,
     /// When it was opened, or opened again.
     pub opened_at: Timestamp,
 }
 
-/// Somebody holds what would be sent.
+/// A pause of outgoing messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Pause {
-    /// Who.
+pub struct SendingPause {
+    /// Who requested the pause.
     pub by: Owner,
-    /// Why.
+    /// The reason that they gave.
     pub reason: String,
-    /// Since when.
+    /// When the pause began.
     pub since: Timestamp,
-    /// Until when; `None` until somebody resumes.
+    /// When the pause ends; `None` if it lasts until it is resumed explicitly.
     pub until: Option<Timestamp>,
 }
 
 impl Profile {
-    /// What people call the customer; empty if no trait says. Segment's specification writes `firstName`.
+    /// Returns the customer's display name, or an empty string. It also reads the camel-case traits of Segment's
+    /// specification.
     pub fn name(&self) -> String {
         let part = |names: &[&str]| {
             names.iter().filter_map(|name| self.text_trait(name)).map(str::trim).find(|it| !it.is_empty())
@@ -200,25 +203,26 @@ impl Profile {
         part(&["name"]).map_or_else(|| parts.into_iter().flatten().collect::<Vec<_>>().join(" "), str::to_owned)
     }
 
-    /// The most bytes ([`Profile::weight`]) of a profile; an event that would exceed it is rejected: `customer_too_large`.
+    /// The most bytes ([`Profile::weight`]) of a profile; an event that would exceed it is rejected:
+    /// `customer_too_large`.
     pub const WEIGHT_MAX: usize = 64 * 1024;
 
-    /// A trait's text.
+    /// Returns a trait if it is a string.
     pub fn text_trait(&self, name: &str) -> Option<&str> {
         self.traits.get(name).and_then(Value::as_str)
     }
 
-    /// The device that was seen last, behind its token.
+    /// Returns the push token and the details of the most recently seen device.
     pub fn newest_device(&self) -> Option<(&str, &Device)> {
         self.devices.iter().max_by_key(|(_, device)| device.seen_at).map(|(token, device)| (token.as_str(), device))
     }
 
-    /// The zone name the customer states: the trait `timezone`, else the zone of the last known device.
+    /// Returns the customer's time zone: the trait `timezone`, or else the last `context.timezone`.
     pub fn zone_name(&self) -> Option<&str> {
         self.text_trait("timezone").or(self.last_seen.timezone.as_deref())
     }
 
-    /// The bytes it takes, roughly.
+    /// Returns the approximate size in bytes.
     pub fn weight(&self) -> usize {
         let facts = self.consents.len() + self.subscriptions.len() + self.suppressed.len();
         let devices: usize = self.devices.keys().map(|token| token.len() + 24).sum();

@@ -1,38 +1,40 @@
-//! The queues in which released sends wait for an attempt: one for each channel and category, so that none waits for another.
+//! The queues of a shard's outbox, in which sends (outgoing messages) wait for a delivery attempt. Each channel and
+//! category has its own queue, so that they do not delay each other.
 
 use std::collections::BTreeSet;
 
 use crate::send::Category;
 use crate::text_id::ChannelId;
 
-/// A queue of a shard's outbox. The more urgent category is the greater one.
+/// Identifies a queue. A more urgent category compares as greater.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum QueueId {
-    /// That of all sends whose rows name none: see [`Format::OUTBOX_QUEUES`](crate::format::Format::OUTBOX_QUEUES).
+    /// The sends whose rows name no queue, because they predate
+    /// [`OUTBOX_QUEUES`](crate::format::DataFormat::OUTBOX_QUEUES).
     Unnamed,
-    /// That of the emails with attachments, so that no other message waits for their downloads.
+    /// Emails with attachments, which are separate so that their downloads delay no other message.
     Attachments(Category, ChannelId),
-    /// That of the sends of one category on one channel.
+    /// The sends of one category on one channel.
     Named(Category, ChannelId),
 }
 
-/// Some of the queues; by default none.
+/// A set of queues, empty by default.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Queues {
-    /// Every one, also those of which nobody knows yet.
+pub enum QueueSet {
+    /// Every queue, including those that are not known yet.
     All,
-    /// These.
+    /// Only the listed queues.
     Only(BTreeSet<QueueId>),
 }
 
-impl Default for Queues {
+impl Default for QueueSet {
     fn default() -> Self {
         Self::Only(BTreeSet::new())
     }
 }
 
-impl Queues {
-    /// Whether the queue is among them.
+impl QueueSet {
+    /// Returns whether the set contains `queue`.
     pub fn contains(&self, queue: &QueueId) -> bool {
         match self {
             Self::All => true,
@@ -40,7 +42,7 @@ impl Queues {
         }
     }
 
-    /// Whether there is none.
+    /// Returns whether the set is empty.
     pub fn is_empty(&self) -> bool {
         matches!(self, Self::Only(queues) if queues.is_empty())
     }
@@ -52,7 +54,7 @@ impl Queues {
         }
     }
 
-    /// These and the others.
+    /// Returns the union of both sets.
     #[must_use]
     pub fn union(&self, others: &Self) -> Self {
         match (self, others) {
@@ -62,9 +64,9 @@ impl Queues {
     }
 }
 
-/// What decides which providers can deliver a send, and how urgently.
+/// The properties of a send that determine which providers can deliver it, and how urgently.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Route {
+pub struct DeliveryRoute {
     /// Transactional sends are admitted first.
     pub category: Category,
     /// The channel.
@@ -73,13 +75,14 @@ pub struct Route {
     pub providers: Vec<String>,
     /// The platform of the device, for a push message.
     pub platform: Option<String>,
-    /// A provider has turned this send away before. A paused provider is probed with such a send if there is one, so that the pause adds
-    /// nothing to the history of other customers.
+    /// A provider has turned this send away before. A paused provider is probed with such a send if there is one, so
+    /// that the pause adds nothing to the history of other customers.
     pub was_turned_away: bool,
 }
 
-impl Route {
-    /// That of a message which goes out at once: a test, a reply to a keyword, a request for an item.
+impl DeliveryRoute {
+    /// Creates the route of a message that is sent at once: a test, a reply to a keyword, or a request for a catalog
+    /// item.
     pub fn urgent(channel: ChannelId, providers: Vec<String>) -> Self {
         Self { category: Category::Transactional, channel, providers, platform: None, was_turned_away: false }
     }

@@ -1,38 +1,39 @@
-//! Why something was refused, held or ended: a stable word that people search for and dashboards group by, and a detail.
+//! The reasons why a message, an event, a merge or an enrolment (a run through a journey) was refused, deferred or
+//! ended. Each has a stable code for searches and dashboards, and a free-text detail.
 
 use std::fmt;
 
-/// A reason with what exactly it was.
+/// A reason code with a detail.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reason {
-    /// The stable word.
+    /// The stable code.
     pub code: ReasonCode,
-    /// The policy, the purpose, the provider's answer: for reading.
+    /// Text for people, such as the policy, the purpose or the provider's response.
     pub detail: String,
 }
 
 impl Reason {
-    /// A reason with a detail; an empty one says nothing more than the word.
+    /// Creates a reason. The detail may be empty.
     pub fn new(code: ReasonCode, detail: impl Into<String>) -> Self {
         Self { code, detail: detail.into() }
     }
 
-    /// The refusal of a policy's check of that name. Programs compare codes, and some checks have that of a relative: there the detail
-    /// begins with the name.
-    pub fn of_check(code: ReasonCode, name: &str, detail: impl fmt::Display) -> Self {
+    /// Creates the reason for a refusal by the policy check `name`. Programs compare codes, and some checks share the
+    /// code of a related check. Their detail starts with `name`.
+    pub fn for_check(code: ReasonCode, name: &str, detail: impl fmt::Display) -> Self {
         let detail = if name == code.as_str() { detail.to_string() } else { format!("{name}: {detail}") };
         Self { code, detail }
     }
 
-    /// What refused, as people know it: the check by the name that it has in its policy, else the code.
+    /// Returns the name that users know: the check's name in its policy, or else the code.
     pub fn name(&self) -> &str {
         let name = self.detail.split_once(": ").map(|(name, _)| name);
-        name.filter(|name| RELATIVES.contains(&(self.code, name))).unwrap_or(self.code.as_str())
+        name.filter(|name| SHARED_CODE_CHECKS.contains(&(self.code, name))).unwrap_or(self.code.as_str())
     }
 }
 
-/// The checks of policies that have the code of another. Like codes, these names are stored and never change.
-const RELATIVES: [(ReasonCode, &str); 3] = [
+/// The policy checks that share the code of another check. Like codes, these names are stored and must not change.
+const SHARED_CODE_CHECKS: [(ReasonCode, &str); 3] = [
     (ReasonCode::SuppressWhile, "require_before"),
     (ReasonCode::MinGap, "spacing"),
     (ReasonCode::FrequencyCap, "charter"),
@@ -43,26 +44,26 @@ impl fmt::Display for Reason {
         match (self.name(), self.detail.as_str()) {
             (name, "") => f.write_str(name),
             (name, detail) if name == self.code.as_str() => write!(f, "{name}: {detail}"),
-            // The name is in it.
+            // The detail already starts with the name.
             (_, detail) => f.write_str(detail),
         }
     }
 }
 
-/// Declares the words, their spelling and the way back.
+/// Declares `ReasonCode` with its conversions to and from strings.
 macro_rules! reason_codes {
     ($($(#[$doc:meta])* $name:ident = $text:literal,)*) => {
-        /// The stable words. Their spelling is part of the API and of stored records.
+        /// A stable reason code. Its string form is part of the API and of stored records.
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum ReasonCode {
             $($(#[$doc])* $name,)*
         }
 
         impl ReasonCode {
-            /// Every word.
+            /// Every code.
             pub const ALL: &'static [Self] = &[$(Self::$name,)*];
 
-            /// Its spelling.
+            /// Returns the code's string form.
             pub fn as_str(self) -> &'static str {
                 match self {
                     $(Self::$name => $text,)*
@@ -71,28 +72,28 @@ macro_rules! reason_codes {
         }
 
         impl std::str::FromStr for ReasonCode {
-            type Err = UnknownReasonCode;
+            type Err = ParseReasonCodeError;
 
             fn from_str(text: &str) -> Result<Self, Self::Err> {
                 match text {
                     $($text => Ok(Self::$name),)*
-                    _ => Err(UnknownReasonCode { text: text.to_owned() }),
+                    _ => Err(ParseReasonCodeError { text: text.to_owned() }),
                 }
             }
         }
     };
 }
 
-/// A text that is none of the words.
+/// A string is not a known reason code.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("reason `{text}` is unknown to this release")]
-pub struct UnknownReasonCode {
-    /// The text as it was given.
+pub struct ParseReasonCodeError {
+    /// The invalid input.
     pub text: String,
 }
 
 reason_codes! {
-    // Governance, in the order of the pipeline.
+    // Checks of messages, in the order in which they run.
     /// A kill switch is on for the cluster, the channel or the journey.
     KillSwitch = "kill_switch",
     /// A person paused the customer, the journey or the channel.
@@ -109,7 +110,7 @@ reason_codes! {
     Consent = "consent",
     /// The topic is not subscribed.
     Unsubscribed = "unsubscribed",
-    /// A `suppress_while` policy holds, such as an open ticket, or a `require_before` does not yet.
+    /// A `suppress_while` condition, such as an open ticket, is true, or a `require_before` condition is not met yet.
     SuppressWhile = "suppress_while",
     /// Too close to another message: `min_gap` or `spacing`.
     MinGap = "min_gap",
@@ -117,9 +118,9 @@ reason_codes! {
     SendTime = "send_time",
     /// Outside the hours in which the customer may be disturbed.
     QuietHours = "quiet_hours",
-    /// No room under a frequency cap, or under that of a charter.
+    /// The limit of a `frequency_cap` or `charter` check is reached.
     FrequencyCap = "frequency_cap",
-    /// A message of higher priority took the slot.
+    /// A message of higher priority took this message's reservation under a frequency cap.
     Outranked = "outranked",
     /// The journey's budget does not cover the message.
     Budget = "budget",
@@ -137,26 +138,26 @@ reason_codes! {
     Provider = "provider",
     /// The template could not be rendered.
     Render = "render",
-    // Entries.
+    // Refused journey entries.
     /// The entry's `where` or `audience` was false.
     EntryWhere = "entry_where",
-    /// The correlation key is missing or is no text or number.
+    /// The correlation key is missing, or is neither a string nor a number.
     MissingKey = "missing_key",
     /// An enrolment with this key is live.
     AlreadyLive = "already_live",
-    /// The journey allows one run for ever.
+    /// The journey allows only one run per customer.
     ReentryNever = "reentry_never",
     /// Sooner than `reentry.min_interval`.
     MinInterval = "min_interval",
     /// `reentry.max_concurrent` enrolments of this journey are live.
     MaxConcurrent = "max_concurrent",
-    /// The customer is one of those who are kept out to compare with.
+    /// The customer is in the hold-out, the journey's control group.
     Holdout = "holdout",
     /// The customer is in another journey of an `exclusive_group`.
     ExclusiveGroup = "exclusive_group",
     /// The customer is in as many journeys as a `journey_concurrency` allows.
     JourneyConcurrency = "journey_concurrency",
-    /// An `exit.when` holds already.
+    /// An `exit.when` condition is already true.
     ExitHolds = "exit_holds",
     /// Outside the journey's `valid` time.
     NotValid = "not_valid",
@@ -165,21 +166,21 @@ reason_codes! {
     ExitRule = "exit_rule",
     /// The enrolment reached its end.
     Completed = "completed",
-    /// Its step is not in the documents that were published since.
+    /// A publish removed the enrolment's current step.
     WorkflowChanged = "workflow_changed",
     /// A new entry with the same key restarted it.
     Restarted = "restarted",
     /// A step was visited more often than `max_visits`.
     MaxVisits = "max_visits",
-    /// More steps in one decision than the budget.
+    /// One decision ran more steps than allowed.
     StepBudget = "step_budget",
-    /// More inner inputs in one decision than the budget.
+    /// One decision generated more internal inputs than allowed.
     InnerBudget = "inner_budget",
     /// Older than `limits.max_age`.
     MaxAge = "max_age",
-    /// A step failed and its `on_error` says exit.
+    /// A step failed, and its `on_error` is `exit`.
     StepError = "step_error",
-    /// Somebody ended it for this customer.
+    /// An operator or a service ended the enrolment.
     OnRequest = "on_request",
     /// After a merge, the customer was in the journey twice or against its rules.
     MergedDuplicate = "merged_duplicate",
@@ -196,53 +197,53 @@ reason_codes! {
     /// Another customer is being merged into the id.
     Busy = "busy",
 
-    // Bounds of a customer.
-    /// Profile or sections are larger than the bound.
+    // Per-customer limits.
+    /// The profile or another part of the customer's state exceeds its size limit.
     CustomerTooLarge = "customer_too_large",
-    /// What an enrolment carries is larger than the bound.
+    /// The data of an enrolment exceeds its size limit.
     ContextTooLarge = "context_too_large",
-    /// As many live enrolments as a customer may have.
+    /// The customer has the maximum number of active enrolments.
     LiveEnrolments = "live_enrolments",
-    /// As many armed timers as a customer may have.
+    /// The customer has the maximum number of timers.
     ArmedTimers = "armed_timers",
-    /// As many pending sends as a customer may have.
+    /// The customer has the maximum number of pending messages.
     PendingSends = "pending_sends",
     // Events.
     /// The client's timestamp is older than history is kept.
     TooOld = "too_old",
-    /// A field of a reserved event is missing or has no such value.
+    /// A field of a reserved event is missing or invalid.
     InvalidEvent = "invalid_event",
-    /// An internal fault; the detail names the dead letter.
+    /// An internal error. The detail names the dead letter, which is the record of the failed input.
     Internal = "internal",
 }
 
 #[cfg(test)]
 mod tests {
-    //! Codes stay, names are those of policies.
+    //! Tests how a reason shows its code and the name of its policy check.
 
     use super::*;
 
     #[test]
-    fn a_refusal_has_the_code_that_programs_know_and_the_name_of_its_check() {
+    fn reason_keeps_its_code_and_shows_the_check_name() {
         let check = |reason: Reason, code: &str, name: &str, text: &str| {
             assert_eq!((reason.code.as_str(), reason.name(), &*reason.to_string()), (code, name, text));
         };
-        let of = Reason::of_check;
+        let for_check = Reason::for_check;
         check(
-            of(ReasonCode::SuppressWhile, "suppress_while", "`a`"),
+            for_check(ReasonCode::SuppressWhile, "suppress_while", "`a`"),
             "suppress_while",
             "suppress_while",
             "suppress_while: `a`",
         );
         check(
-            of(ReasonCode::SuppressWhile, "require_before", "`a`"),
+            for_check(ReasonCode::SuppressWhile, "require_before", "`a`"),
             "suppress_while",
             "require_before",
             "require_before: `a`",
         );
-        check(of(ReasonCode::MinGap, "spacing", "`a`"), "min_gap", "spacing", "spacing: `a`");
-        check(of(ReasonCode::FrequencyCap, "charter", "`a`"), "frequency_cap", "charter", "charter: `a`");
-        // As earlier releases stored them.
+        check(for_check(ReasonCode::MinGap, "spacing", "`a`"), "min_gap", "spacing", "spacing: `a`");
+        check(for_check(ReasonCode::FrequencyCap, "charter", "`a`"), "frequency_cap", "charter", "charter: `a`");
+        // Earlier releases stored reasons without the check's name.
         check(
             Reason::new(ReasonCode::SuppressWhile, "`a` resumes"),
             "suppress_while",
@@ -250,7 +251,7 @@ mod tests {
             "suppress_while: `a` resumes",
         );
         check(Reason::new(ReasonCode::MinGap, ""), "min_gap", "min_gap", "min_gap");
-        // What a provider answers is no name.
+        // A provider's response is not mistaken for the name of a check.
         check(Reason::new(ReasonCode::Provider, "charter: full"), "provider", "provider", "provider: charter: full");
     }
 }

@@ -1,4 +1,4 @@
-//! Text made fit to be read outside of the house: without addresses of people, and without what a URL says behind its host.
+//! Removes personal addresses and URL paths from text, such as logs, that third parties may read.
 
 mod masked;
 mod pseudonym;
@@ -10,19 +10,19 @@ pub use masked::Masked;
 pub use pseudonym::Pseudonym;
 pub use signed_links::SignedLinks;
 
-/// What stands in the place of something that nobody may read.
+/// The placeholder for redacted text.
 pub const HIDDEN: &str = "(hidden)";
 
-/// Hexadecimal digits that are an id and not the bytes of somebody's name.
+/// A hexadecimal word of exactly this length is assumed to be an id, and not an encoded customer name.
 const ID_DIGITS: usize = 32;
 
-/// With fewer hexadecimal digits a word is a number.
+/// A shorter hexadecimal word is assumed to be a number, and not encoded bytes.
 const BYTES_DIGITS_MIN: usize = 16;
 
-/// With fewer digits behind a plus sign, a word is no telephone number.
+/// The minimum number of digits after `+` for a word to count as a phone number.
 const PHONE_DIGITS_MIN: usize = 7;
 
-/// The text with every word hidden that may be a mail address, a telephone number, the path of a URL or the bytes of a key.
+/// Hides every word that may be an email address, a phone number, the path of a URL or a hex-encoded storage key.
 pub fn redacted(text: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let mut rest = text;
@@ -30,17 +30,17 @@ pub fn redacted(text: &str) -> String {
         let (between, word) = rest.split_at(start);
         let (word, after) = word.split_at(end_of_word(word));
         clean.push_str(between);
-        // Punctuation behind a word is none of it.
+        // Trailing punctuation is not part of the word.
         let (word, end) = word.split_at(word.trim_end_matches(['.', ':', '!', '?']).len());
-        push_word(word, &mut clean);
+        push_redacted_word(word, &mut clean);
         clean.push_str(end);
         rest = after;
     }
     clean + rest
 }
 
-/// A text that nobody wrote for a log, such as that of a panic: [`redacted`], and only up to the first value that it quotes or lists. Where
-/// such a value ends cannot be known, as it may hold quotes itself.
+/// Redacts text that was not written for a log, such as a panic message, and cuts it at the first quoted value or list.
+/// The end of such a value cannot be found, because it may itself contain quotes.
 pub fn without_values(text: &str) -> String {
     let opens = |&(at, c): &(usize, char)| {
         matches!(c, '"' | '`' | '[') || c == '\'' && !text[..at].ends_with(char::is_alphanumeric)
@@ -51,24 +51,24 @@ pub fn without_values(text: &str) -> String {
     }
 }
 
-/// Why an attempt failed, without the words of the provider, which may repeat anything of a message. Its codes stay, as in `550 5.1.1` and
-/// `answered 503`, and so does what kept us from reaching it.
-pub fn without_provider_words(answer: &str) -> String {
+/// Removes the provider's free text from a delivery error, because it may quote the message. Status codes, as in
+/// `550 5.1.1` and `answered 503`, and connection errors are kept.
+pub fn redact_provider_response(response: &str) -> String {
     let is_status = |word: &str| word.len() == 3 && word.bytes().all(|byte| byte.is_ascii_digit());
     let is_enhanced =
         |word: &str| word.split('.').count() == 3 && word.split('.').all(|part| part.parse::<u8>().is_ok());
-    let mut words = answer.split([' ', ':']);
+    let mut words = response.split([' ', ':']);
     match (words.next(), words.next()) {
         (Some("answered"), Some(status)) if is_status(status) => format!("answered {status}"),
         (Some(status), Some(enhanced)) if is_status(status) && is_enhanced(enhanced) => format!("{status} {enhanced}"),
         (Some(status), _) if is_status(status) => status.to_owned(),
-        // The mail client repeats behind these words an answer that it cannot parse.
-        _ => without_values(answer.split(" at: ").next().unwrap_or_default()),
+        // After ` at: `, the SMTP client quotes a response that it could not parse.
+        _ => without_values(response.split(" at: ").next().unwrap_or_default()),
     }
 }
 
-/// The text with another word in the place of each `word` that stands by itself.
-pub fn renamed(text: &str, word: &str, other: &str) -> String {
+/// Replaces each whole-word occurrence of `word`.
+pub fn replace_word(text: &str, word: &str, replacement: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(start) = (!word.is_empty()).then(|| rest.find(word)).flatten() {
@@ -77,13 +77,13 @@ pub fn renamed(text: &str, word: &str, other: &str) -> String {
         let joins = |c: Option<char>| c.is_some_and(char::is_alphanumeric);
         clean.push_str(before);
         let is_part = joins(before.chars().next_back().or(clean.chars().next_back())) || joins(after.chars().next());
-        clean.push_str(if is_part { word } else { other });
+        clean.push_str(if is_part { word } else { replacement });
         rest = after;
     }
     clean + rest
 }
 
-/// Where the word ends with which a text begins. A URL may have almost anything in it.
+/// Returns the length of the first word of `text`. Fewer characters end a URL than an ordinary word.
 fn end_of_word(text: &str) -> usize {
     let end = |ends: fn(char) -> bool| text.find(ends).unwrap_or(text.len());
     let word = end(|c| !is_in_word(c));
@@ -94,10 +94,10 @@ fn is_in_word(c: char) -> bool {
     !c.is_whitespace() && !"\"'`<>()[]{},;|=\\".contains(c)
 }
 
-fn push_word(word: &str, clean: &mut String) {
+fn push_redacted_word(word: &str, clean: &mut String) {
     if let Some((scheme, rest)) = word.split_once("://") {
         let (host, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-        // What is before an `@` is a login or a name, wherever that stands.
+        // An `@` anywhere in a URL may follow a login or a person's name.
         let (host, path) = if rest.contains('@') { (HIDDEN, "") } else { (host, path) };
         let path = if path.len() > 1 { "/…" } else { path };
         write!(clean, "{scheme}://{host}{path}").expect("writing to a string cannot fail");
@@ -107,7 +107,7 @@ fn push_word(word: &str, clean: &mut String) {
         digits.bytes().filter(u8::is_ascii_digit).count() >= PHONE_DIGITS_MIN
             && digits.bytes().all(|byte| byte.is_ascii_digit() || b"-./".contains(&byte))
     });
-    // The key of a row has the name of its customer.
+    // A storage key contains the customer id.
     let is_key = clean.ends_with("key ");
     let is_long = word.len() >= BYTES_DIGITS_MIN
         && word.len() != ID_DIGITS
@@ -121,7 +121,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_names_people_is_hidden_and_the_rest_stays() {
+    fn only_personal_data_is_hidden() {
         for (text, expected) in [
             ("550 5.1.1 <ada@example.com>: no such user", "550 5.1.1 <(hidden)>: no such user"),
             ("from Shop <hello@shop.example>, 2 more", "from Shop <(hidden)>, 2 more"),
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_panic_is_told_up_to_its_first_value() {
+    fn panic_message_is_cut_at_its_first_value() {
         for (text, expected) in [
             ("the shard's index is 3", "the shard's index is 3"),
             ("byte index 3 is inside 'ë' of `Zoë`", "byte index 3 is inside (hidden)"),
@@ -159,8 +159,8 @@ mod tests {
     }
 
     #[test]
-    fn of_the_answer_of_a_provider_the_codes_stay() {
-        for (answer, expected) in [
+    fn provider_response_keeps_only_status_codes() {
+        for (response, expected) in [
             ("554 5.7.1 <ada@example.com>: not for Ada", "554 5.7.1"),
             ("451 0170.123.4567 is busy", "451"),
             ("answered 503: {\"token\": \"f00\"}", "answered 503"),
@@ -168,19 +168,19 @@ mod tests {
             ("no answer: https://crm.example/ada", "no answer: https://crm.example/…"),
             ("connection refused", "connection refused"),
         ] {
-            assert_eq!(without_provider_words(answer), expected);
+            assert_eq!(redact_provider_response(response), expected);
         }
     }
 
     #[test]
-    fn a_word_is_renamed_where_it_stands_by_itself() {
+    fn only_whole_words_are_replaced() {
         for (text, word, expected) in [
             ("ada did; of `ada`: adam", "ada", "X did; of `X`: adam"),
             ("1 of 10 at 1", "1", "X of 10 at X"),
             ("adaada", "ada", "adaada"),
             ("nothing", "", "nothing"),
         ] {
-            assert_eq!(renamed(text, word, "X"), expected);
+            assert_eq!(replace_word(text, word, "X"), expected);
         }
     }
 }

@@ -7,22 +7,22 @@ use crate::value::{Fields, Value};
 
 /// Which fields of an object are selected. A value that is not an object is selected whole or not at all.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Selection {
-    /// All of them.
+pub enum FieldSelection {
+    /// All fields.
     All,
-    /// These, each with a selection of its own fields.
-    Only(BTreeMap<Arc<str>, Selection>),
+    /// The named fields, each with a selection of its own fields.
+    Only(BTreeMap<Arc<str>, FieldSelection>),
 }
 
-static NOTHING: Selection = Selection::Only(BTreeMap::new());
+static NOTHING: FieldSelection = FieldSelection::Only(BTreeMap::new());
 
-impl Default for Selection {
+impl Default for FieldSelection {
     fn default() -> Self {
         NOTHING.clone()
     }
 }
 
-impl Selection {
+impl FieldSelection {
     /// Also selects the whole value at `path`.
     pub fn add<'p>(&mut self, path: impl IntoIterator<Item = &'p str>) {
         let mut selection = self;
@@ -45,15 +45,15 @@ impl Selection {
         }
     }
 
-    /// What is selected within one field.
-    pub fn of(&self, name: &str) -> &Self {
+    /// Returns the selection within the field `name`.
+    pub fn field(&self, name: &str) -> &Self {
         match self {
             Self::All => self,
             Self::Only(fields) => fields.get(name).unwrap_or(&NOTHING),
         }
     }
 
-    /// A copy of the selected fields.
+    /// Returns a copy of the selected fields.
     pub fn apply(&self, fields: &Fields) -> Fields {
         let Self::Only(selected) = self else { return fields.clone() };
         let copy = |(name, inner): (&Arc<str>, &Self)| {

@@ -1,14 +1,15 @@
-//! A send: one message to one customer on one channel, through its life.
+//! Outbound messages and their states. One message to one customer on one channel is also called a *send*.
 //!
-//! ```text
-//!            ┌────────► dropped | cancelled | expired
-//! deferred ⇄ released ──► attempting ──► accepted | failed | unknown
-//!                              └──► guard_false | render_error | dead (retries exhausted; an operator retries or drops)
-//! ```
+//! * A send is `deferred` while a check refuses it, and `released` into the outbox when all checks pass. It can move
+//!   between the two, or end as `dropped`, `cancelled` or `expired`.
+//! * It is `attempting` once it has a *permit*, which allows one delivery attempt.
+//! * It then becomes `accepted`, `failed`, `unknown`, `guard_false`, `render_error` or `dead`. An operator retries or
+//!   drops a dead send.
 //!
-//! A released or attempting send holds its reservation under the caps; an accepted one counts at its acceptance instant.
+//! A released or attempting send has a *reservation* under the frequency caps. An accepted send counts against them at
+//! the time of its acceptance.
 
-mod kind;
+mod attributes;
 
 use std::fmt;
 use std::sync::Arc;
@@ -20,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use crate::address::AddressHash;
 use crate::ids::{EnrolmentId, Epoch, SendId, Visit};
 use crate::reason::{Reason, ReasonCode};
-pub use kind::SendKind;
+pub use attributes::SendAttributes;
 
 /// The category of a message, which determines the checks that it must pass.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, JsonSchema)]
@@ -34,171 +35,175 @@ pub enum Category {
     Transactional,
 }
 
-/// One send of a customer, as the ledger keeps it.
+/// One message to one customer on one channel, as stored in the customer's state.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Send {
-    /// Derived; the provider's idempotency key.
+pub struct OutboundMessage {
+    /// The deterministic id, which is also the provider's idempotency key.
     pub id: SendId,
-    /// The run that decided it.
+    /// The journey run that created the message.
     pub enrolment: EnrolmentId,
-    /// Which visit to the message step.
+    /// The number of that run's visit to the message step.
     pub visit: Visit,
-    /// What it has in common with others.
-    pub kind: Arc<SendKind>,
-    /// When it was first decided; `max_defer` counts from here.
+    /// The attributes shared by all messages of the same step and channel.
+    pub kind: Arc<SendAttributes>,
+    /// When the message was created.
     pub decided_at: Timestamp,
-    /// When the limit of deferral started: the first decision, or the end of a pause.
+    /// The start of the `max_defer` limit: the first decision, or the end of a pause.
     pub defer_base: Timestamp,
-    /// Where it is in its life.
+    /// The delivery state.
     pub state: SendState,
-    /// What the customer did with it.
-    pub engagement: Rare<Engagement>,
-    /// Where the last attempt went. `None`: to the address that the customer has still, or nowhere. The sends of a message to all devices
-    /// have this from their release on.
+    /// Delivery reports and the customer's reactions.
+    pub engagement: SparseBox<MessageEngagement>,
+    /// The address of the last attempt. `None` if it is still the customer's current address, or if there was no
+    /// attempt. For a push message to all devices, it is set at release.
     pub went_to: Option<AddressHash>,
 }
 
-/// What hardly any of many have: while it is the default it takes a word.
+/// A value that is nearly always its default. It takes one pointer, and allocates only for other values.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Rare<T>(Option<Box<T>>);
+pub struct SparseBox<T>(Option<Box<T>>);
 
-impl<T: Copy + Default> Rare<T> {
-    /// What it is.
+impl<T: Copy + Default> SparseBox<T> {
+    /// Returns the value.
     pub fn get(&self) -> T {
         self.0.as_deref().copied().unwrap_or_default()
     }
 }
 
-impl<T: Default + PartialEq> From<T> for Rare<T> {
+impl<T: Default + PartialEq> From<T> for SparseBox<T> {
     fn from(value: T) -> Self {
         Self((value != T::default()).then(|| Box::new(value)))
     }
 }
 
-/// Where a send is in its life.
+/// The delivery state of a send.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SendState {
-    /// A check refused for the moment; the whole pipeline runs again at `wake` or when its input changes. Holds no slot.
+    /// A check refused the send temporarily. All checks run again at `wake`, or when their input changes. The send has
+    /// no reservation.
     Deferred {
-        /// The earliest instant at which the check can pass by itself.
+        /// The earliest time at which the check can pass without new input.
         wake: Option<Timestamp>,
         /// The check that refused.
         reason: Reason,
     },
-    /// In the outbox, slot reserved.
+    /// Waiting in the outbox, with a reservation.
     Released {
-        /// When.
+        /// When the send was released.
         at: Timestamp,
-        /// The activation that released it; under a later one it counts as attempting.
+        /// The epoch (the shard's period of leadership) of the release. In a later epoch, the send is treated as
+        /// attempting.
         epoch: Epoch,
     },
-    /// An attempt was permitted. Slot kept.
+    /// An attempt was permitted. The reservation is kept.
     Attempting {
         /// When the first permit was given.
         since: Timestamp,
-        /// The activation that gave the last permit.
+        /// The epoch of the last permit.
         epoch: Epoch,
-        /// Permits given so far, without those that came back because no provider could be asked.
+        /// The number of permits, without those that were returned because no provider could be called.
         attempts: u32,
-        /// How many of them are known to have failed; equal to `attempts`, nothing can have been delivered.
+        /// The number of attempts known to have failed. If it equals `attempts`, nothing was delivered.
         refused: u32,
-        /// Further permits are held (ticket, kill switch, pause, quiet hours). It is out of the outbox meanwhile.
-        hold: Option<Hold>,
+        /// Set while a ticket, a kill switch, a pause or quiet hours defer further attempts. The send is not in the
+        /// outbox meanwhile.
+        hold: Option<AttemptDeferral>,
     },
-    /// A provider took it.
+    /// A provider accepted the send.
     Accepted {
         /// The instant at which caps count it.
         at: Timestamp,
         /// The enrolment had already ended, or the send was already given up.
         after_exit: bool,
     },
-    /// A provider refused it for good. Slot returned.
+    /// A provider rejected the send permanently. The reservation is freed.
     Failed {
-        /// When.
+        /// When the send failed.
         at: Timestamp,
-        /// What the provider said.
+        /// The provider's response.
         reason: Reason,
     },
     /// An attempt may or may not have been delivered. Counts as accepted.
     Unknown {
         /// The instant at which caps count it.
         at: Timestamp,
-        /// It was ended by an exit, a withdrawal or expiry while an attempt was in doubt.
+        /// Whether a journey exit, an opt-out or expiry ended the send while an attempt's outcome was unknown.
         given_up: bool,
     },
-    /// Retries are exhausted; an operator decides. Keeps its slot only if an attempt may have been delivered.
+    /// Retries are exhausted, and an operator has to decide. The send counts against caps only if it may have been
+    /// delivered.
     Dead {
-        /// When.
+        /// When the retries ran out.
         at: Timestamp,
         /// Whether an attempt may have been delivered.
         maybe_delivered: bool,
     },
-    /// A check refused for good. Slot returned.
+    /// A check refused the send permanently. The reservation is freed.
     Dropped {
-        /// When.
+        /// When the send was dropped.
         at: Timestamp,
         /// The check that refused.
         reason: Reason,
     },
-    /// Its enrolment ended, or the customer was erased or withdrew. Slot returned.
+    /// The journey run ended, or the customer was erased or opted out. The reservation is freed.
     Cancelled {
-        /// When.
+        /// When the send was cancelled.
         at: Timestamp,
         /// What ended it.
         reason: Reason,
     },
-    /// Deferred for longer than `max_defer`. Slot returned.
+    /// Deferred for longer than `max_defer`. The reservation is freed.
     Expired {
-        /// When.
+        /// When the send expired.
         at: Timestamp,
     },
-    /// The `guard` was false when it would have been rendered. Slot returned.
+    /// The step's `guard` condition was false just before rendering. The reservation is freed.
     GuardFalse {
-        /// When.
+        /// When the guard was evaluated.
         at: Timestamp,
     },
-    /// Its template could not be rendered. Slot returned.
+    /// The template could not be rendered. The reservation is freed.
     RenderError {
-        /// When.
+        /// When rendering failed.
         at: Timestamp,
         /// What was wrong.
         reason: Reason,
     },
 }
 
-/// Why an attempting send gets no further permit for now. Its slot is kept.
+/// Why an attempting send gets no further permit for now. It keeps its reservation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hold {
+pub struct AttemptDeferral {
     /// The check that refused.
     pub reason: Reason,
-    /// The earliest instant at which the check can pass by itself.
+    /// The earliest time at which the check can pass without new input.
     pub wake: Option<Timestamp>,
 }
 
-/// What the customer did with a message, each the first time.
+/// When each kind of delivery report or customer reaction first occurred for a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Engagement {
-    /// The provider says it arrived.
+pub struct MessageEngagement {
+    /// The provider reported delivery.
     pub delivered: Option<Timestamp>,
     /// It was opened.
     pub opened: Option<Timestamp>,
     /// A link in it was clicked.
     pub clicked: Option<Timestamp>,
-    /// It was answered.
+    /// The customer replied.
     pub replied: Option<Timestamp>,
     /// It bounced.
     pub bounced: Option<Timestamp>,
     /// The customer complained.
     pub complained: Option<Timestamp>,
-    /// The provider gave up on it, and says nothing against the address.
+    /// The provider gave up, but did not report the address as invalid.
     pub undelivered: Option<Timestamp>,
-    /// The customer unsubscribed by it.
+    /// The customer unsubscribed through this message.
     pub unsubscribed: Option<Timestamp>,
 }
 
-impl Engagement {
-    /// When the customer first did anything with it.
-    pub fn reacted(&self) -> Option<Timestamp> {
+impl MessageEngagement {
+    /// Returns the time of the first open, click or reply.
+    pub fn first_reaction_at(&self) -> Option<Timestamp> {
         [self.opened, self.clicked, self.replied].into_iter().flatten().min()
     }
 }
@@ -241,7 +246,7 @@ impl MessageStatus {
         Self::Bounced, Self::Complained, Self::Undelivered, Self::Unsubscribed,
     ];
 
-    /// The status's name in documents and answers.
+    /// Returns the status's name in documents and API responses.
     pub fn name(self) -> &'static str {
         match self {
             Self::Decided => "decided",
@@ -261,23 +266,25 @@ impl MessageStatus {
 }
 
 impl SendState {
-    /// Whether a provider refused the send or its template could not be rendered. Such a send can be retried.
+    /// Returns whether a provider refused the send or its template could not be rendered. Such a send can be retried.
     pub fn is_failure(&self) -> bool {
         matches!(self, Self::Failed { .. } | Self::RenderError { .. })
     }
 
-    /// Whether it was not attempted, because its address had bounced or complained. It can be retried at another address.
+    /// Returns whether it was not attempted, because its address had bounced or complained. It can be retried at
+    /// another address.
     pub fn is_suppressed(&self) -> bool {
         matches!(self, Self::Dropped { reason, .. } | Self::Cancelled { reason, .. } if reason.code == ReasonCode::SuppressionList)
     }
 
-    /// Whether the outcome of an attempt may still arrive. A merge holds a send only between two attempts.
+    /// Returns whether the outcome of an attempt may still arrive. A merge of customers defers a send only between
+    /// attempts.
     pub fn may_be_in_flight(&self) -> bool {
         let is_merging = self.reason().is_some_and(|reason| reason.code == ReasonCode::Merging);
         matches!(self, Self::Attempting { attempts, refused, .. } if attempts != refused && !is_merging)
     }
 
-    /// The state's name in the API, in filters and in metrics.
+    /// Returns the state's name in the API, in filters and in metrics.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Deferred { .. } => "deferred",
@@ -295,7 +302,7 @@ impl SendState {
         }
     }
 
-    /// What refused the send or holds it, if something does.
+    /// Returns why the send was refused or deferred, if it was.
     pub fn reason(&self) -> Option<&Reason> {
         match self {
             Self::Deferred { reason, .. }
@@ -314,7 +321,7 @@ impl SendState {
     }
 }
 
-/// Its name, and why.
+/// Prints the state's name and its reason, if any.
 impl fmt::Display for SendState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.reason() {
@@ -324,9 +331,9 @@ impl fmt::Display for SendState {
     }
 }
 
-impl Send {
-    /// The instant at which the send reached that status, if it did.
-    pub fn reached(&self, status: MessageStatus) -> Option<Timestamp> {
+impl OutboundMessage {
+    /// Returns the instant at which the send reached that status, if it did.
+    pub fn reached_at(&self, status: MessageStatus) -> Option<Timestamp> {
         let engagement = self.engagement.get();
         match status {
             MessageStatus::Decided => Some(self.decided_at),
@@ -354,7 +361,7 @@ impl Send {
         }
     }
 
-    /// The instant at which caps count an accepted (or unknown) send.
+    /// Returns the instant at which caps count an accepted (or unknown) send.
     pub fn counted_at(&self) -> Option<Timestamp> {
         match self.state {
             SendState::Accepted { at, .. }
@@ -364,17 +371,17 @@ impl Send {
         }
     }
 
-    /// Whether the send was accepted, may have been, or is still pending.
+    /// Returns whether the send was accepted, may have been, or is still pending.
     pub fn may_arrive(&self) -> bool {
         !self.is_final() || self.counted_at().is_some()
     }
 
-    /// Whether the send holds a reservation under the caps without having been accepted.
-    pub fn holds_slot(&self) -> bool {
+    /// Returns whether the send holds a reservation under the caps without having been accepted.
+    pub fn has_cap_reservation(&self) -> bool {
         matches!(self.state, SendState::Released { .. } | SendState::Attempting { .. })
     }
 
-    /// Whether nothing can happen to the send any more, apart from what the customer does with it.
+    /// Returns whether delivery has ended. Engagement can still be reported afterwards.
     pub fn is_final(&self) -> bool {
         !matches!(
             self.state,

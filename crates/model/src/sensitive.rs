@@ -1,11 +1,11 @@
 //! Event properties that only the recipient may see, such as a login code.
 //!
-//! They are taken out of an event before it is stored, and placeholders take their place. History, rules, explanations and exports
-//! therefore never have them. Only an enrolment keeps the values, until it ends.
+//! They are taken out of an event before it is stored, and placeholders take their place. History, rules, explanations
+//! and exports therefore never have them. Only an enrolment keeps the values, until it ends.
 
 use std::fmt;
 
-use crate::value::{Fields, Packed, Value};
+use crate::value::{EncodedFields, Fields, Value};
 
 const PLACEHOLDER_PREFIX: &str = "[sensitive: ";
 
@@ -15,10 +15,10 @@ pub struct SensitiveValues(pub Fields);
 
 impl SensitiveValues {
     /// Replaces the named properties with placeholders, and returns their values.
-    pub fn take<'n>(properties: &mut Packed, names: impl Iterator<Item = &'n String>) -> Self {
+    pub fn take<'n>(properties: &mut EncodedFields, names: impl Iterator<Item = &'n String>) -> Self {
         let mut values = Fields::new();
         for name in names {
-            // A step has built such a value from one that was taken before.
+            // A value that contains a placeholder was built by a journey step from one that is already concealed.
             let is_concealed =
                 |value: &Value| value.as_str().is_some_and(|text| placeholders_in(text).next().is_some());
             if let Some(value) = properties.get(name).filter(|value| !is_concealed(value)) {
@@ -29,8 +29,9 @@ impl SensitiveValues {
         Self(values)
     }
 
-    /// The fields with the values in place of their placeholders. A step may have copied one to another field, or into a longer text.
-    pub fn reveal(&self, fields: &Packed) -> Packed {
+    /// Returns the fields with each placeholder replaced by its value. A step may have copied a placeholder to another
+    /// field, or into a longer string.
+    pub fn reveal(&self, fields: &EncodedFields) -> EncodedFields {
         fields.to_fields().into_iter().map(|(name, field)| (name, self.reveal_in(field))).collect()
     }
 
@@ -49,16 +50,16 @@ impl SensitiveValues {
     }
 
     /// Drops the values that have no placeholder among the fields.
-    pub fn retain_used_by(&mut self, fields: &Packed) {
+    pub fn retain_used_by(&mut self, fields: &EncodedFields) {
         self.0.retain(|name, _| placeholders(fields).any(|used| used == name));
     }
 
-    /// An error message without the values.
+    /// Hides the values in an error message.
     pub fn redact(&self, message: String) -> String {
         self.texts().iter().fold(message, |message, text| message.replace(text, "(hidden)"))
     }
 
-    /// The strings and integers in the values, which an error message may quote.
+    /// Returns the strings and integers in the values, which an error message may quote.
     pub fn texts(&self) -> Vec<String> {
         let mut texts = Vec::new();
         let mut pending: Vec<&Value> = self.0.values().collect();
@@ -79,12 +80,12 @@ impl fmt::Debug for SensitiveValues {
     }
 }
 
-/// The properties whose placeholders are among the fields.
-pub fn placeholders(fields: &Packed) -> impl Iterator<Item = &str> {
+/// Returns the properties whose placeholders are among the fields.
+pub fn placeholders(fields: &EncodedFields) -> impl Iterator<Item = &str> {
     fields.names().filter_map(|name| fields.text(name)).flat_map(placeholders_in)
 }
 
-/// The properties whose placeholders are in a text.
+/// Returns the names of the properties whose placeholders occur in `text`.
 pub fn placeholders_in(text: &str) -> impl Iterator<Item = &str> {
     text.split(PLACEHOLDER_PREFIX).skip(1).filter_map(|rest| Some(rest.split_once(']')?.0))
 }

@@ -1,12 +1,13 @@
-//! The slot table: which shard owns which slots.
+//! The slot table, which assigns each shard a contiguous range of slots. A slot is one of the 4,096 buckets that
+//! customer ids hash to.
 
 use std::ops::Range;
 
 use crate::ids::{ShardId, Slot, WorkspaceId};
 use crate::text_id::CustomerId;
 
-/// The shards in the order of their slots. A split replaces one by two with new ids, and nothing joins them again, so the number of
-/// shards is also the table's version.
+/// The shards in the order of their slots. A split replaces one by two with new ids, and nothing joins them again, so
+/// the number of shards is also the table's version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SlotTable {
     starts: Vec<(Slot, ShardId)>,
@@ -19,13 +20,13 @@ impl Default for SlotTable {
 }
 
 impl SlotTable {
-    /// The table of a cluster that was initialised with so many shards.
+    /// Creates the table of a new cluster with `shard_count` shards.
     pub fn initial(shard_count: u32) -> Self {
         let shards = (0..shard_count.max(1)).map(ShardId);
         Self { starts: shards.map(|shard| (initial_slots(shard, shard_count).start, shard)).collect() }
     }
 
-    /// The table with those first slots. `None` unless they ascend from slot 0.
+    /// Creates a table from the first slot of each shard. Returns `None` unless the slots are valid and ascend from 0.
     pub fn from_starts(starts: Vec<(Slot, ShardId)>) -> Option<Self> {
         let is_valid = starts.first()?.0 == Slot(0)
             && starts.last()?.0 < Slot(Slot::COUNT)
@@ -33,53 +34,54 @@ impl SlotTable {
         is_valid.then_some(Self { starts })
     }
 
-    /// The first slot of each shard.
+    /// Returns the first slot of each shard.
     pub fn starts(&self) -> &[(Slot, ShardId)] {
         &self.starts
     }
 
-    /// The number of shards.
+    /// Returns the number of shards.
     pub fn count(&self) -> u32 {
         u32::try_from(self.starts.len()).unwrap_or(u32::MAX)
     }
 
-    /// Whether a shard was ever split. Until then, the id of each shard is its position.
+    /// Returns whether a shard was ever split. Until then, the id of each shard is its position.
     pub fn was_split(&self) -> bool {
         self.starts.iter().any(|(_, shard)| shard.0 >= self.count())
     }
 
-    /// The shard at a position.
+    /// Returns the shard at a position.
     pub fn get(&self, position: u32) -> Option<ShardId> {
         self.starts.get(position as usize).map(|(_, shard)| *shard)
     }
 
-    /// The shard that owns a slot.
+    /// Returns the shard that owns a slot.
     pub fn owner(&self, slot: Slot) -> ShardId {
         self.starts[self.starts.partition_point(|(start, _)| *start <= slot) - 1].1
     }
 
-    /// The shard that owns a customer.
+    /// Returns the shard that owns a customer.
     pub fn shard_of(&self, customer: &CustomerId) -> ShardId {
-        self.owner(Slot::of(WorkspaceId(0), customer))
+        self.owner(Slot::for_customer(WorkspaceId(0), customer))
     }
 
-    /// Each shard with its slots.
+    /// Returns each shard with its slots.
     pub fn ranges(&self) -> impl Iterator<Item = (ShardId, Range<Slot>)> {
         let ends = self.starts.iter().skip(1).map(|(start, _)| *start).chain([Slot(Slot::COUNT)]);
         self.starts.iter().zip(ends).map(|((start, shard), end)| (*shard, *start..end))
     }
 
-    /// The slots of a shard.
+    /// Returns the slots of a shard.
     pub fn slots(&self, shard: ShardId) -> Option<Range<Slot>> {
         self.ranges().find(|(known, _)| *known == shard).map(|(_, slots)| slots)
     }
 
-    /// The shards that now own the slots of an earlier one.
+    /// Returns the shards that now own the slot range of an earlier shard.
     pub fn within(&self, earlier: Range<Slot>) -> impl Iterator<Item = (ShardId, Range<Slot>)> {
         self.ranges().filter(move |(_, slots)| earlier.contains(&slots.start))
     }
 
-    /// The slots of a shard's children. `None` if there is no such shard, or it has only one slot.
+    /// Returns the slot ranges into which a shard would be split. `None` if the shard does not exist or has only one
+    /// slot.
     pub fn halves(&self, shard: ShardId) -> Option<[Range<Slot>; 2]> {
         let Range { start, end } = self.slots(shard)?;
         let middle = Slot(start.0.midpoint(end.0));
@@ -96,7 +98,7 @@ impl SlotTable {
     }
 }
 
-/// The slots that a shard had when its cluster was initialised with `shard_count` shards.
+/// Returns the slots that a shard had when its cluster was initialised with `shard_count` shards.
 pub fn initial_slots(shard: ShardId, shard_count: u32) -> Range<Slot> {
     let start = |shard: u32| {
         let slot = shard.saturating_mul(Slot::COUNT.into()).div_ceil(shard_count.max(1));
@@ -113,7 +115,7 @@ mod tests {
     fn an_initial_table_agrees_with_the_formula_of_earlier_releases() {
         for count in [1, 3, 7, 60, 4_095, 4_096] {
             let table = SlotTable::initial(count);
-            assert!((0..Slot::COUNT).map(Slot).all(|slot| table.owner(slot) == slot.shard(count)), "{count}");
+            assert!((0..Slot::COUNT).map(Slot).all(|slot| table.owner(slot) == slot.initial_shard(count)), "{count}");
             assert!(!table.was_split());
         }
     }

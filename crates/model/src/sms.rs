@@ -6,12 +6,13 @@ const GSM_BEYOND_ASCII: &str = "£¥èéùìòÇØøÅåΔΦΓΛΩΠΨΣΘΞÆæ
 /// The characters of the GSM alphabet that need an escape code, and so count twice.
 const GSM_ESCAPED: &str = "^{}\\[]~|€";
 
-/// Whether the GSM alphabet has the character. A single other one makes the whole text UCS-2.
+/// Returns whether the GSM alphabet has the character. A single other one makes the whole text UCS-2.
 pub fn is_gsm(character: char) -> bool {
     (character.is_ascii_graphic() && character != '`') || GSM_BEYOND_ASCII.contains(character)
 }
 
-/// The number of parts. Each part of a split text loses room to a header, and no character is divided between two parts.
+/// Returns the number of parts. Each part of a split text loses room to a header, and no character is divided between
+/// two parts.
 pub fn parts(text: &str) -> u32 {
     let is_gsm = text.chars().all(is_gsm);
     let (single_max, part_max) = if is_gsm { (160, 153) } else { (70, 67) };

@@ -1,7 +1,8 @@
-//! A length of time as a person writes it: exact hours and calendar days are different things.
+//! Durations in documents, which distinguish exact hours from calendar days.
 //!
-//! `24h` and `PT24H` are exact. `1d` and `P1D` are a calendar day in the customer's zone: the wall clock is kept and month
-//! ends clamp. A local time that does not exist takes the offset before the gap; an ambiguous one is the first.
+//! `24h` and `PT24H` are exact. `1d` and `P1D` are a calendar day in the customer's time zone, which keeps the time of
+//! day. Adding months clamps to the end of the month. When clocks change, a skipped local time uses the offset before
+//! the gap, and a repeated one means its first occurrence.
 
 use std::fmt;
 use std::str::FromStr;
@@ -16,85 +17,85 @@ use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
 #[derive(Debug, Clone, Copy, schemars::JsonSchema)]
 #[schemars(rename = "Duration")]
 #[schemars(with = "String", extend("pattern" = r"^\s*[-+]?[Pp]?[Tt]?[0-9]", "examples" = ["30m", "4h", "2d"]))]
-pub struct Span {
+pub struct CalendarSpan {
     units: jiff::Span,
-    /// The hours and what is shorter.
+    /// The hours and smaller units.
     clock: SignedDuration,
     nominal_seconds: f64,
 }
 
-/// A text that is no span.
+/// A string is not a valid duration.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid duration `{text}`: expected ISO 8601 such as `PT48H` or `P1D`, or the short form such as `48h` or `1d 12h`"
 )]
 pub struct ParseSpanError {
-    /// The text as it was given.
+    /// The invalid input.
     pub text: String,
 }
 
-impl Span {
-    /// `instant + self` on the wall clock of `zone`, clamped to the last instant there is.
+impl CalendarSpan {
+    /// Returns `instant + self` on the wall clock of `zone`, saturating on overflow.
     pub fn after(&self, instant: Timestamp, zone: &TimeZone) -> Timestamp {
-        add(&self.units, self.length(zone), instant, zone)
+        add(&self.units, self.fixed_duration(zone), instant, zone)
     }
 
-    /// `instant - self` on the wall clock of `zone`, clamped to the first instant there is.
+    /// Returns `instant - self` on the wall clock of `zone`, saturating on overflow.
     pub fn before(&self, instant: Timestamp, zone: &TimeZone) -> Timestamp {
-        add(&self.units.negate(), self.length(zone).map(|length| -length), instant, zone)
+        add(&self.units.negate(), self.fixed_duration(zone).map(|duration| -duration), instant, zone)
     }
 
-    /// Whether the span is longer than nothing, counting a day as 24 hours.
+    /// Returns whether the span is greater than zero, counting a day as 24 hours.
     pub fn is_positive(&self) -> bool {
         self.nominal_seconds > 0.0
     }
 
-    /// Whether it has neither days nor weeks, months or years, and is the same length everywhere and always.
+    /// Returns whether the span has no days or larger units, so that its duration is independent of date and time zone.
     pub fn is_exact(&self) -> bool {
         self.months() == 0 && self.days() == 0
     }
 
-    /// Its months, a year counted as twelve: added first, on the calendar, where the ends of months clamp.
+    /// Returns the years and months, in months. They are added to a timestamp first.
     pub fn months(&self) -> i32 {
         i32::from(self.units.get_years()) * 12 + self.units.get_months()
     }
 
-    /// Its days, a week counted as seven: added second, on the calendar.
+    /// Returns the weeks and days, in days. They are added after the months.
     fn days(&self) -> i64 {
         i64::from(self.units.get_weeks()) * 7 + i64::from(self.units.get_days())
     }
 
-    /// Its hours and what is shorter: added last, the same length everywhere and always.
+    /// Returns the hours and smaller units, which are an exact duration. They are added last.
     pub fn clock(&self) -> SignedDuration {
         self.clock
     }
 
-    /// The span as people say it, such as `7 days` or `1 day 12 hours`.
-    pub fn words(&self) -> String {
+    /// Formats the span in words, such as `7 days` or `1 day 12 hours`.
+    pub fn in_words(&self) -> String {
         const PRINTER: SpanPrinter =
             SpanPrinter::new().designator(Designator::Verbose).spacing(Spacing::BetweenUnitsAndDesignators);
         PRINTER.span_to_string(&self.units)
     }
 
-    /// The span in the short form of documents, such as `90d`, `1d 12h` or `-7d`.
-    pub fn short(&self) -> String {
+    /// Returns the span in the short form of documents, such as `90d`, `1d 12h` or `-7d`.
+    pub fn short_form(&self) -> String {
         SpanPrinter::new().direction(Direction::Sign).span_to_string(&self.units)
     }
 
-    /// The length in seconds, a day counted as 24 hours and a month as the one after 2024-01-01. For bounds and comparisons
-    /// at publish, never for deadlines.
+    /// Returns the duration in seconds when measured from 2024-01-01 with 24-hour days. Use it for limits and
+    /// comparisons when documents are published, never for deadlines.
     pub fn nominal_seconds(&self) -> f64 {
         self.nominal_seconds
     }
 
-    /// The length in a zone, if it is always the same there.
-    fn length(&self, zone: &TimeZone) -> Option<SignedDuration> {
+    /// Returns the duration in `zone`, if it does not depend on the date.
+    fn fixed_duration(&self, zone: &TimeZone) -> Option<SignedDuration> {
         let same = self.is_exact() || (self.months() == 0 && *zone == TimeZone::UTC);
         same.then(|| SignedDuration::from_hours(24 * self.days()) + self.clock)
     }
 }
 
-impl From<jiff::Span> for Span {
+impl From<jiff::Span> for CalendarSpan {
     fn from(units: jiff::Span) -> Self {
         let clock = SignedDuration::from_hours(units.get_hours().into())
             + SignedDuration::from_mins(units.get_minutes())
@@ -107,20 +108,20 @@ impl From<jiff::Span> for Span {
     }
 }
 
-/// `instant + units` on the wall clock of `zone`. With a `length` no calendar needs to be asked.
-fn add(units: &jiff::Span, length: Option<SignedDuration>, instant: Timestamp, zone: &TimeZone) -> Timestamp {
-    let far = if units.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
-    let sum = match length {
-        Some(length) => instant.checked_add(length),
+/// Returns `instant + units` on the wall clock of `zone`. A known fixed `duration` avoids the calendar arithmetic.
+fn add(units: &jiff::Span, duration: Option<SignedDuration>, instant: Timestamp, zone: &TimeZone) -> Timestamp {
+    let limit = if units.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
+    let sum = match duration {
+        Some(duration) => instant.checked_add(duration),
         None => instant.to_zoned(zone.clone()).checked_add(*units).map(|zoned| zoned.timestamp()),
     };
-    sum.map_or(far, crate::time::to_millis)
+    sum.map_or(limit, crate::time::to_millis)
 }
 
-impl FromStr for Span {
+impl FromStr for CalendarSpan {
     type Err = ParseSpanError;
 
-    /// Takes units in any letter case, but for `M`: that is a month to some and a minute to others.
+    /// Accepts units in any letter case, except `M` in the short form, which could mean months or minutes.
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let written = text.trim();
         let units = written.parse::<jiff::Span>();
@@ -130,30 +131,30 @@ impl FromStr for Span {
     }
 }
 
-impl fmt::Display for Span {
+impl fmt::Display for CalendarSpan {
     /// Prints ISO 8601, which parses back to the same span.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.units)
     }
 }
 
-impl PartialEq for Span {
+impl PartialEq for CalendarSpan {
     /// Two spans are equal if they have the same units: `24h` is not `1d`.
     fn eq(&self, other: &Self) -> bool {
         self.units.fieldwise() == other.units.fieldwise()
     }
 }
 
-impl Eq for Span {}
+impl Eq for CalendarSpan {}
 
-impl<'de> serde::Deserialize<'de> for Span {
+impl<'de> serde::Deserialize<'de> for CalendarSpan {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
         text.parse().map_err(serde::de::Error::custom)
     }
 }
 
-impl serde::Serialize for Span {
+impl serde::Serialize for CalendarSpan {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }

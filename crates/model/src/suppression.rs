@@ -1,7 +1,8 @@
 //! The suppression list: which messages must not go to an address, whichever customer has it.
 //!
-//! An address has one [`Entry`] for each cause and scope. The newest [`Statement`] about that pair wins, and a statement that is
-//! delivered again changes nothing. A lifted entry stays, so that an older opt-out that arrives late does not bring it back.
+//! An address has one [`SuppressionEntry`] for each cause and scope. A [`SuppressionStatement`] activates or *lifts*
+//! (deactivates) entries. The newest statement wins, and a redelivered one changes nothing. A lifted entry is kept, so
+//! that an older opt-out that arrives late does not reactivate it.
 
 mod imports;
 
@@ -15,29 +16,32 @@ use crate::redaction::Masked;
 use crate::taxonomy::ChannelKind;
 use crate::text_id::TopicId;
 
-pub use self::imports::{ImportId, Imported};
+pub use self::imports::{ImportId, ImportedEntry};
 
 /// The types of channel whose addresses can be suppressed.
-pub const KINDS: [ChannelKind; 4] = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp, ChannelKind::Chat];
+pub const SUPPRESSIBLE_KINDS: [ChannelKind; 4] =
+    [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp, ChannelKind::Chat];
 
-/// The event that tells a customer that no bounce or complaint applies to their address any more, on the channels in this property.
+/// The event that a customer gets when no bounce or complaint applies to their address any more.
 pub const LIFTED: &str = "Suppression Lifted";
-/// See [`LIFTED`].
+/// The property of the [`LIFTED`] event that lists the affected channels.
 pub const LIFTED_CHANNELS: &str = "channels";
 
-/// How many statements of an address are recognised when they are delivered again. Providers retry for hours, not for dozens of replies.
+/// How many recent statements per address are remembered to detect redelivery. Providers retry for hours, in which an
+/// address does not get dozens of statements.
 const SEEN_MAX: usize = 32;
 
-/// The most entries of an address. Beyond it the oldest lifted entry is forgotten; if there is none, all marketing is suppressed in place
-/// of one more topic.
+/// The most entries of an address. Beyond it the oldest lifted entry is forgotten; if there is none, all marketing is
+/// suppressed in place of one more topic.
 const ENTRIES_MAX: usize = 256;
 
 /// An address in its canonical form, on one type of channel.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CanonicalAddress {
-    /// One of [`KINDS`].
+    /// One of [`SUPPRESSIBLE_KINDS`].
     pub kind: ChannelKind,
-    /// A lower-case email address, an id in a chat, or a phone number: E.164, or only digits if its country is not known.
+    /// A lower-case email address, an id in a chat, or a phone number: E.164, or only digits if its country is not
+    /// known.
     pub text: String,
 }
 
@@ -49,10 +53,10 @@ impl fmt::Debug for CanonicalAddress {
 
 /// Where a message goes, with all the forms under which the list may know that address.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Destination {
+pub struct DestinationAddress {
     /// The canonical form.
     pub address: CanonicalAddress,
-    /// What the provider gets, if that differs from what the customer's profile has.
+    /// The address to give to the provider, if it differs from the one in the profile.
     pub corrected: Option<String>,
     /// Other digits under which a phone number may be listed: as it is stored, and as chat providers report it.
     pub other_digits: Vec<String>,
@@ -62,29 +66,29 @@ pub struct Destination {
 
 /// Why an address is suppressed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Cause {
+pub enum SuppressionCause {
     /// The recipient replied STOP.
     Stop,
     /// The address does not exist.
     Bounce,
     /// The recipient reported a message as spam.
     Complaint,
-    /// An operator decided so.
+    /// An operator added the entry.
     Manual,
     /// The recipient unsubscribed. This is the only cause that a later subscription lifts.
     Unsubscribe,
 }
 
-impl Cause {
+impl SuppressionCause {
     /// Every cause.
     pub const ALL: [Self; 5] = [Self::Stop, Self::Bounce, Self::Complaint, Self::Manual, Self::Unsubscribe];
 
-    /// What an entry with this cause stops, unless its scope is given.
-    pub fn default_scope(self) -> Scope {
-        if self == Self::Unsubscribe { Scope::Marketing } else { Scope::Everything }
+    /// Returns the scope of an entry with this cause, if none is specified.
+    pub fn default_scope(self) -> SuppressionScope {
+        if self == Self::Unsubscribe { SuppressionScope::Marketing } else { SuppressionScope::Everything }
     }
 
-    /// Its name in the API.
+    /// Returns its name in the API.
     pub fn name(self) -> &'static str {
         match self {
             Self::Stop => "stop",
@@ -98,7 +102,7 @@ impl Cause {
 
 /// Which messages are suppressed.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Scope {
+pub enum SuppressionScope {
     /// All, including transactional ones.
     Everything,
     /// Marketing messages, and service messages that have a topic.
@@ -107,7 +111,7 @@ pub enum Scope {
     Topic(TopicId),
 }
 
-impl fmt::Display for Scope {
+impl fmt::Display for SuppressionScope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Everything => f.write_str("everything"),
@@ -119,97 +123,108 @@ impl fmt::Display for Scope {
 
 /// A change to what is suppressed for an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Statement {
+pub struct SuppressionStatement {
     /// The address. Its text is empty if it must not be stored, as after an erasure.
     pub address: CanonicalAddress,
     /// The change.
-    pub action: Action,
+    pub action: SuppressionAction,
     /// When it was made; `None` means now, so that it is the newest.
     pub at: Option<Timestamp>,
-    /// The same each time that this statement is delivered.
+    /// An id that stays the same when the statement is redelivered.
     pub id: String,
     /// Who made or reported it: a provider, a person, or a page.
     pub by: String,
-    /// The provider's answer, or the person's reason.
+    /// The provider's response, or the person's reason.
     pub detail: String,
 }
 
 /// What a statement does.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Action {
+pub enum SuppressionAction {
     /// Adds an entry.
-    Suppress(Cause, Scope),
-    /// Lifts the entries with these causes, in one scope or in all. With a scope, the first cause gets a lifted entry if it has none.
-    Lift(Vec<Cause>, Option<Scope>),
+    Suppress(SuppressionCause, SuppressionScope),
+    /// Lifts the entries with these causes, in one scope or in all. With a scope, the first cause gets a lifted entry
+    /// if it has none.
+    Lift(Vec<SuppressionCause>, Option<SuppressionScope>),
 }
 
-impl Action {
-    /// What a subscription statement means for an address.
-    pub fn of_subscription(topic: &TopicId, value: Subscription) -> Self {
-        let scope = if topic.as_str() == ALL_TOPICS { Scope::Marketing } else { Scope::Topic(topic.clone()) };
+impl SuppressionAction {
+    /// Returns the action for subscribing to or unsubscribing from a topic.
+    pub fn from_subscription(topic: &TopicId, value: Subscription) -> Self {
+        let scope = if topic.as_str() == ALL_TOPICS {
+            SuppressionScope::Marketing
+        } else {
+            SuppressionScope::Topic(topic.clone())
+        };
         match value {
-            Subscription::Subscribed => Self::Lift(vec![Cause::Unsubscribe], Some(scope)),
-            Subscription::Unsubscribed => Self::Suppress(Cause::Unsubscribe, scope),
+            Subscription::Subscribed => Self::Lift(vec![SuppressionCause::Unsubscribe], Some(scope)),
+            Subscription::Unsubscribed => Self::Suppress(SuppressionCause::Unsubscribe, scope),
         }
     }
 
-    /// What the reply STOP does, or START. A number that replies START exists and wants messages, so bounces and complaints end too.
-    pub fn of_keyword(is_stop: bool) -> Self {
+    /// Returns the action for the reply STOP, or for START if `is_stop` is false. A number that replies START exists
+    /// and wants messages, so bounces and complaints are lifted too.
+    pub fn from_keyword(is_stop: bool) -> Self {
         if is_stop {
-            return Self::Suppress(Cause::Stop, Scope::Everything);
+            return Self::Suppress(SuppressionCause::Stop, SuppressionScope::Everything);
         }
-        Self::Lift(vec![Cause::Stop, Cause::Bounce, Cause::Complaint], Some(Scope::Everything))
+        Self::Lift(
+            vec![SuppressionCause::Stop, SuppressionCause::Bounce, SuppressionCause::Complaint],
+            Some(SuppressionScope::Everything),
+        )
     }
 }
 
 /// The newest statement about one cause and scope.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Entry {
-    /// Why.
-    pub cause: Cause,
-    /// Which messages.
-    pub scope: Scope,
+pub struct SuppressionEntry {
+    /// Why the address is suppressed.
+    pub cause: SuppressionCause,
+    /// Which messages are suppressed.
+    pub scope: SuppressionScope,
     /// `false` once it is lifted.
     pub is_active: bool,
     /// The time of the statement.
     pub at: Timestamp,
-    /// If the entry was already active before that statement: since when.
+    /// When the entry became active, if that was before the statement.
     pub active_since: Option<Timestamp>,
-    /// As in [`Statement`].
+    /// The id of the statement.
     pub id: String,
-    /// As in [`Statement`].
+    /// Who made or reported the statement.
     pub by: String,
-    /// As in [`Statement`].
+    /// The provider's response, or the person's reason.
     pub detail: String,
 }
 
-/// All that the list holds for one address.
+/// The suppression list's data about one address.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Record {
+pub struct SuppressionRecord {
     /// The readable address. The record is found by a keyed hash, so it also works without this.
     pub address: Option<CanonicalAddress>,
-    /// In the order of cause and scope.
-    pub entries: Vec<Entry>,
+    /// The entries, sorted by cause and scope.
+    pub entries: Vec<SuppressionEntry>,
     /// Hashes of the most recent statements, oldest first.
     pub seen: Vec<u64>,
-    /// The entries that imports have stated, each once.
-    pub imports: Vec<Imported>,
+    /// Which entries came from imports, with one element per entry.
+    pub imports: Vec<ImportedEntry>,
 }
 
-impl Record {
+impl SuppressionRecord {
     /// Applies a statement at `now`. Returns whether an entry became active or was lifted.
-    pub fn apply(&mut self, statement: &Statement, now: Timestamp) -> bool {
+    pub fn apply(&mut self, statement: &SuppressionStatement, now: Timestamp) -> bool {
         let (causes, scope, is_active) = match &statement.action {
-            Action::Suppress(cause, scope) => (std::slice::from_ref(cause), Some(scope), true),
-            Action::Lift(causes, scope) => (causes.as_slice(), scope.as_ref(), false),
+            SuppressionAction::Suppress(cause, scope) => (std::slice::from_ref(cause), Some(scope), true),
+            SuppressionAction::Lift(causes, scope) => (causes.as_slice(), scope.as_ref(), false),
         };
         let names: Vec<&str> = causes.iter().map(|cause| cause.name()).collect();
-        let scope_name = scope.map(Scope::to_string).unwrap_or_default();
-        // With the time, because the id of an imported row is often that of the contact.
+        let scope_name = scope.map(SuppressionScope::to_string).unwrap_or_default();
+        // The hash includes the time, because the id of an imported row is often just the contact's id.
         let time = statement.at.map(Timestamp::as_millisecond).unwrap_or_default();
         let hash =
             xxh3_64(format!("{}\0{time}\0{is_active}\0{}\0{scope_name}", statement.id, names.join(",")).as_bytes());
-        let matches = |entry: &&Entry| causes.contains(&entry.cause) && scope.is_none_or(|scope| *scope == entry.scope);
+        let matches = |entry: &&SuppressionEntry| {
+            causes.contains(&entry.cause) && scope.is_none_or(|scope| *scope == entry.scope)
+        };
         let mut pairs: Vec<_> = self.entries.iter().filter(matches).map(|it| (it.cause, it.scope.clone())).collect();
         pairs.extend(causes.first().copied().zip(scope.cloned()).filter(|pair| !pairs.contains(pair)));
         if pairs.is_empty() || self.seen.contains(&hash) {
@@ -226,11 +241,11 @@ impl Record {
         if !statement.address.text.is_empty() {
             self.address = Some(statement.address.clone());
         }
-        // What is stated now is the newest, also if the node that wrote before had a faster clock.
+        // A statement without a time must be the newest, even if the previous writer's clock was ahead.
         let newest = self.entries.iter().map(|entry| entry.at).fold(now, Timestamp::max);
         let at = statement.at.map_or(newest, |at| at.min(now));
-        let Statement { id, by, detail, .. } = statement;
-        let entry = |(cause, scope)| Entry {
+        let SuppressionStatement { id, by, detail, .. } = statement;
+        let entry = |(cause, scope)| SuppressionEntry {
             cause,
             scope,
             is_active,
@@ -242,21 +257,24 @@ impl Record {
         };
         if !is_active && statement.at.is_some() {
             // A tie goes to the opt-out. For a subscription, the caller has already decided it.
-            let is_tied = |known: &Entry| known.is_active && known.at == at && known.cause != Cause::Unsubscribe;
+            let is_tied = |existing: &SuppressionEntry| {
+                existing.is_active && existing.at == at && existing.cause != SuppressionCause::Unsubscribe
+            };
             pairs.retain(|(cause, scope)| !self.entry(*cause, scope).is_some_and(is_tied));
         }
-        let is_turned = pairs.into_iter().map(entry).fold(false, |turned, entry| self.put(entry) | turned);
+        let is_changed = pairs.into_iter().map(entry).fold(false, |changed, entry| self.put(entry) | changed);
         if scope.is_none() {
             // An operator has withdrawn the entries, so they do not follow an earlier holder of the address either.
             for entry in self.entries.iter_mut().filter(|entry| !entry.is_active && causes.contains(&entry.cause)) {
                 entry.active_since = None;
             }
         }
-        // After an erasure, only a new opt-out makes the address readable again, so that exports have it. A late bounce is none.
-        if is_concealed && !(is_turned && is_active && causes != [Cause::Bounce]) {
+        // After an erasure, only a new opt-out makes the address readable again, so that exports include it. A late
+        // bounce does not.
+        if is_concealed && !(is_changed && is_active && causes != [SuppressionCause::Bounce]) {
             self.conceal();
         }
-        is_turned
+        is_changed
     }
 
     /// Adds the entries of another record of the same address, where they are newer.
@@ -277,17 +295,19 @@ impl Record {
         }
     }
 
-    /// The entry for a cause and scope.
-    pub fn entry(&self, cause: Cause, scope: &Scope) -> Option<&Entry> {
+    /// Returns the entry for a cause and scope.
+    pub fn entry(&self, cause: SuppressionCause, scope: &SuppressionScope) -> Option<&SuppressionEntry> {
         self.entries.iter().find(|entry| entry.cause == cause && entry.scope == *scope)
     }
 
-    /// The active unsubscribe from exactly this topic, which may be [one on a type of channel](crate::taxonomy::Taxonomy::topic_on).
-    pub fn unsubscribed_from(&self, topic: TopicId) -> Option<&Entry> {
-        self.entry(Cause::Unsubscribe, &Scope::Topic(topic)).filter(|entry| entry.is_active)
+    /// Returns the active unsubscribe from exactly this topic, which may be [one on a type of
+    /// channel](crate::taxonomy::Taxonomy::topic_on).
+    pub fn unsubscribed_from(&self, topic: TopicId) -> Option<&SuppressionEntry> {
+        self.entry(SuppressionCause::Unsubscribe, &SuppressionScope::Topic(topic)).filter(|entry| entry.is_active)
     }
 
-    /// The entries that were active at an instant, and the lifts until then. Later statements may be those of another person.
+    /// Returns the entries that were active at an instant, and the lifts until then. Later statements may be those of
+    /// another person.
     #[must_use]
     pub fn as_of(mut self, instant: Timestamp) -> Self {
         self.entries.retain_mut(|entry| {
@@ -303,39 +323,43 @@ impl Record {
     }
 
     /// Stores an entry unless a newer one is there. Returns whether that changed what is active.
-    fn put(&mut self, mut entry: Entry) -> bool {
-        let is_topic = |entry: &Entry| matches!(entry.scope, Scope::Topic(_));
-        if entry.is_active && entry.cause == Cause::Unsubscribe && !is_topic(&entry) {
-            // Subscriptions to single topics from before are no exceptions to it.
-            self.entries.retain(|known| known.is_active || !is_topic(known) || known.at > entry.at);
+    fn put(&mut self, mut entry: SuppressionEntry) -> bool {
+        let is_topic = |entry: &SuppressionEntry| matches!(entry.scope, SuppressionScope::Topic(_));
+        if entry.is_active && entry.cause == SuppressionCause::Unsubscribe && !is_topic(&entry) {
+            // A general unsubscribe also overrides earlier subscriptions to single topics.
+            self.entries.retain(|existing| existing.is_active || !is_topic(existing) || existing.at > entry.at);
         }
-        match self.entries.binary_search_by(|known| (known.cause, &known.scope).cmp(&(entry.cause, &entry.scope))) {
-            Ok(place) => {
-                let known = &mut self.entries[place];
+        match self
+            .entries
+            .binary_search_by(|existing| (existing.cause, &existing.scope).cmp(&(entry.cause, &entry.scope)))
+        {
+            Ok(index) => {
+                let existing = &mut self.entries[index];
                 // Providers give times in whole seconds.
-                let is_same_second = entry.at.subsec_nanosecond() == 0 && entry.at.as_second() == known.at.as_second();
-                let is_newer = entry.at >= known.at || is_same_second;
-                if known.is_active {
-                    entry.active_since = known.active_since.or(Some(known.at)).filter(|since| *since < entry.at);
+                let is_same_second =
+                    entry.at.subsec_nanosecond() == 0 && entry.at.as_second() == existing.at.as_second();
+                let is_newer = entry.at >= existing.at || is_same_second;
+                if existing.is_active {
+                    entry.active_since = existing.active_since.or(Some(existing.at)).filter(|since| *since < entry.at);
                 } else if !entry.is_active {
-                    entry.active_since = known.active_since;
+                    entry.active_since = existing.active_since;
                 }
-                is_newer && std::mem::replace(known, entry).is_active != self.entries[place].is_active
+                is_newer && std::mem::replace(existing, entry).is_active != self.entries[index].is_active
             }
-            Err(place) if self.entries.len() < ENTRIES_MAX || !is_topic(&entry) => {
+            Err(index) if self.entries.len() < ENTRIES_MAX || !is_topic(&entry) => {
                 let is_active = entry.is_active;
-                self.entries.insert(place, entry);
+                self.entries.insert(index, entry);
                 is_active
             }
             Err(_) if !entry.is_active => false,
             Err(_) => {
-                let lifted = self.entries.iter().enumerate().filter(|(_, known)| !known.is_active);
-                match lifted.min_by_key(|(_, known)| known.at).map(|(place, _)| place) {
+                let lifted = self.entries.iter().enumerate().filter(|(_, existing)| !existing.is_active);
+                match lifted.min_by_key(|(_, existing)| existing.at).map(|(index, _)| index) {
                     Some(oldest) => {
                         self.entries.remove(oldest);
                         self.put(entry)
                     }
-                    None => self.put(Entry { scope: Scope::Marketing, ..entry }),
+                    None => self.put(SuppressionEntry { scope: SuppressionScope::Marketing, ..entry }),
                 }
             }
         }

@@ -1,39 +1,39 @@
-//! Questions that messages ask, and the events of their answers.
+//! Survey questions in messages, and the events that record the answers.
 
 use std::ops::RangeInclusive;
 
 use crate::ids::SendId;
 use crate::text_id::MessageId;
 
-/// The event of an answer.
+/// The name of the event that records an answer.
 pub const SURVEY_ANSWERED: &str = "Survey Answered";
 
-/// What the message id of an answer begins with. However late a second answer comes, it is a duplicate.
-const ANSWER_ID: &str = "survey answer to ";
+/// The prefix of an answer event's `message_id`. A second answer is a duplicate, however late it arrives.
+const ANSWER_ID_PREFIX: &str = "survey answer to ";
 
 /// A survey question that a message asks. The template gets a link for each answer, and a number at the start of a text
 /// reply also counts. The first answer becomes the event `Survey Answered`.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Survey")]
-pub struct Question {
+pub struct SurveyQuestion {
     /// The name of the question in events, such as `effort`. Its wording belongs in the template.
     pub question: String,
     /// The lowest and the highest answer, such as `[1, 7]`. Both are from 0 to 10.
     pub scale: Vec<u8>,
 }
 
-impl Question {
+impl SurveyQuestion {
     /// The highest answer of any scale.
     pub const ANSWER_MAX: u8 = 10;
 
-    /// Its answers.
+    /// Returns the range of valid answers.
     pub fn answers(&self) -> RangeInclusive<u8> {
         self.scale.first().copied().unwrap_or(1)..=self.scale.last().copied().unwrap_or(0)
     }
 
-    /// The answer that a reply begins with, and the comment after it.
-    pub fn answer_in<'t>(&self, reply: &'t str) -> Option<(u8, &'t str)> {
+    /// Returns the answer that a reply begins with, and the comment after it.
+    pub fn parse_answer<'t>(&self, reply: &'t str) -> Option<(u8, &'t str)> {
         let (word, comment) = reply.trim().split_once(char::is_whitespace).unwrap_or((reply.trim(), ""));
         let out_of = format!("/{}", self.answers().end());
         let number = word.trim_end_matches(['.', ',', '!', ':', ';']);
@@ -42,14 +42,14 @@ impl Question {
     }
 }
 
-/// The message id of the answer to a send's question.
+/// Returns the `message_id` of the event that answers the question in this message.
 pub fn answer_id(send: SendId) -> MessageId {
-    format!("{ANSWER_ID}{send}").parse().expect("it is short, and made of letters")
+    format!("{ANSWER_ID_PREFIX}{send}").parse().expect("it is short, and made of letters")
 }
 
-/// Whether a message id is that of an answer.
+/// Returns whether a message id is that of an answer.
 pub fn is_answer_id(id: &MessageId) -> bool {
-    id.as_str().starts_with(ANSWER_ID)
+    id.as_str().starts_with(ANSWER_ID_PREFIX)
 }
 
 #[cfg(test)]
@@ -58,8 +58,8 @@ mod tests {
 
     #[test]
     fn a_reply_is_an_answer_if_it_begins_with_a_number_of_the_scale() {
-        let question = Question { question: "effort".to_owned(), scale: vec![1, 7] };
-        let check = |reply, expected| assert_eq!(question.answer_in(reply), expected, "{reply}");
+        let question = SurveyQuestion { question: "effort".to_owned(), scale: vec![1, 7] };
+        let check = |reply, expected| assert_eq!(question.parse_answer(reply), expected, "{reply}");
         check(" 6\n", Some((6, "")));
         check("7/7! Quick and kind", Some((7, "Quick and kind")));
         check("2 - too slow", Some((2, "too slow")));

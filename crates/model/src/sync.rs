@@ -1,15 +1,17 @@
-//! What Baton has told a provider about each member of an external list, and when that must be sent again.
+//! The state of a *sync*, which keeps a list at an external provider equal to a segment: the last request about each
+//! member, and when it must be repeated.
 //!
-//! A provider may apply a request after a later one, for example if the first timed out. Baton assumes that it does so before
-//! [`Sent::settles_at`], and repeats the current state once every request with another state has settled.
+//! A provider may apply a request after a later one, for example if the first timed out. Baton assumes that it does so
+//! before [`MemberRequest::settles_at`], when the request has *settled*. It repeats the current state once every
+//! request with another state has settled.
 
 mod brake;
 mod holder;
 
 use jiff::Timestamp;
 
-pub use self::brake::{Brake, BrakeState, EditEffect};
-pub use self::holder::{Eligibility, FormerKey, KeyHolder};
+pub use self::brake::{BrakeState, EditEffect, SyncBrake};
+pub use self::holder::{FormerKey, KeyHolder, SyncEligibility};
 
 /// A list at a provider. None of its strings has a control character.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -23,7 +25,7 @@ pub struct ExternalList {
 }
 
 impl ExternalList {
-    /// The other address field, for a provider that identifies members by both.
+    /// Returns the other address field, for a provider that identifies members by both.
     pub fn second_key(&self) -> Option<&'static str> {
         match self.key.as_str() {
             "email" => Some("phone"),
@@ -32,7 +34,7 @@ impl ExternalList {
         }
     }
 
-    /// The field that a member's key is from.
+    /// Returns the field that a member's key is from.
     pub fn field_of(&self, member: &str) -> &str {
         match self.second_key() {
             Some(_) if member.contains('@') => "email",
@@ -41,7 +43,7 @@ impl ExternalList {
         }
     }
 
-    /// Whether both are the same list, whatever identifies its members.
+    /// Returns whether both are the same list, whatever identifies its members.
     pub fn overlaps(&self, other: &Self) -> bool {
         (&self.provider, &self.list) == (&other.provider, &other.list)
     }
@@ -52,11 +54,11 @@ pub type MemberState = Option<u64>;
 
 /// The latest request about a member. It is stored before the request is made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sent {
+pub struct MemberRequest {
     /// What was requested.
     pub state: MemberState,
     /// What the provider responded.
-    pub response: Response,
+    pub response: MemberResponse,
     /// No request so far can take effect after this time.
     pub settles_at: Timestamp,
     /// Until this time, an earlier request with another state may overwrite this one.
@@ -67,8 +69,8 @@ pub struct Sent {
 
 /// A provider's response to a change of a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Response {
-    /// There is none, so the change may or may not have been applied.
+pub enum MemberResponse {
+    /// No response arrived, so the change may or may not have been applied.
     Unknown,
     /// The provider accepted the change.
     Accepted,
@@ -76,47 +78,48 @@ pub enum Response {
     Refused,
 }
 
-impl Sent {
-    /// The record of a request that is about to be made.
-    pub fn next(previous: Option<Self>, state: MemberState, now: Timestamp, settles_at: Timestamp) -> Self {
+impl MemberRequest {
+    /// Returns the record of a request that is about to be made.
+    pub fn new(previous: Option<Self>, state: MemberState, now: Timestamp, settles_at: Timestamp) -> Self {
         let conflict = previous.and_then(|it| if it.state == state { it.repeat_at } else { Some(it.settles_at) });
         Self {
             state,
-            response: Response::Unknown,
+            response: MemberResponse::Unknown,
             settles_at: previous.map_or(settles_at, |it| it.settles_at.max(settles_at)),
             repeat_at: conflict.filter(|at| now < *at),
             was_never_added: state.is_none() && previous.is_none_or(|it| it.was_never_added),
         }
     }
 
-    /// The record after this request was refused. Unless the member was alone in it, another may be at fault.
+    /// Returns the record after this request was refused. Unless the member was alone in the request, another member
+    /// may have caused the refusal.
     #[must_use]
     pub fn refused(self, previous: Option<Self>, is_alone: bool) -> Self {
         Self {
             was_never_added: previous.is_none_or(|it| it.was_never_added),
             response: match (is_alone, self.was_never_added) {
-                (false, _) => Response::Unknown,
+                (false, _) => MemberResponse::Unknown,
                 // A provider that finds a key invalid may refuse its removal too, and there is nothing to remove.
-                (true, true) => Response::Accepted,
-                (true, false) => Response::Refused,
+                (true, true) => MemberResponse::Accepted,
+                (true, false) => MemberResponse::Refused,
             },
             ..self
         }
     }
 
-    /// Whether a request is needed now, if the list should have that state.
+    /// Returns whether a request is needed now, if the list should have that state.
     pub fn is_due(self, wanted: MemberState, now: Timestamp) -> bool {
         self.state != wanted
             || match self.response {
-                Response::Unknown => true,
-                Response::Accepted => self.repeat_at.is_some_and(|at| at <= now),
-                Response::Refused => self.settles_at <= now,
+                MemberResponse::Unknown => true,
+                MemberResponse::Accepted => self.repeat_at.is_some_and(|at| at <= now),
+                MemberResponse::Refused => self.settles_at <= now,
             }
     }
 
-    /// Whether the member is removed and no request can still arrive, so that this record can be deleted.
+    /// Returns whether the member is removed and no request can still arrive, so that this record can be deleted.
     pub fn is_finished(self, now: Timestamp) -> bool {
-        (self.state, self.response, self.repeat_at) == (None, Response::Accepted, None) && self.settles_at <= now
+        (self.state, self.response, self.repeat_at) == (None, MemberResponse::Accepted, None) && self.settles_at <= now
     }
 }
 
@@ -126,27 +129,29 @@ mod tests {
 
     use super::*;
 
+    /// The seconds after which a request has settled.
     const WINDOW: i64 = 5;
 
     proptest! {
-        /// Each step has the wanted state, the delay of a request that is made in it, and what becomes of that request.
+        /// Each step is one second, with the wanted state, the delay of the request made in it, and the outcome of that
+        /// request.
         #[test]
         fn the_last_state_wins_whatever_is_lost_or_reordered(
             steps in prop::collection::vec((prop::option::of(0..2_u64), 0..WINDOW, 0..4_u8), 1..30),
         ) {
             let last = steps.last().unwrap().0;
             let at = |second| Timestamp::from_second(second).unwrap();
-            let (mut record, mut applied) = (None::<Sent>, Vec::new());
-            for (now, (wanted, delay, fate)) in (0..).zip(steps.into_iter().chain([(last, 0, 0); 20])) {
+            let (mut record, mut applied) = (None::<MemberRequest>, Vec::new());
+            for (now, (wanted, delay, outcome)) in (0..).zip(steps.into_iter().chain([(last, 0, 0); 20])) {
                 if record.map_or(wanted.is_some(), |it| it.is_due(wanted, at(now))) {
-                    let (response, arrives) = match fate {
-                        0 => (Response::Accepted, true),
-                        1 => (Response::Unknown, true),
-                        2 => (Response::Unknown, false),
-                        _ => (Response::Refused, false),
+                    let (response, arrives) = match outcome {
+                        0 => (MemberResponse::Accepted, true),
+                        1 => (MemberResponse::Unknown, true),
+                        2 => (MemberResponse::Unknown, false),
+                        _ => (MemberResponse::Refused, false),
                     };
-                    let sent = Sent { response, ..Sent::next(record, wanted, at(now), at(now + WINDOW)) };
-                    record = Some(if response == Response::Refused { sent.refused(record, true) } else { sent });
+                    let request = MemberRequest { response, ..MemberRequest::new(record, wanted, at(now), at(now + WINDOW)) };
+                    record = Some(if response == MemberResponse::Refused { request.refused(record, true) } else { request });
                     applied.extend(arrives.then_some((now + delay, wanted)));
                 }
                 record.take_if(|it| it.is_finished(at(now)));

@@ -1,4 +1,4 @@
-//! What journeys may name: topics, purposes and channels, as published.
+//! The published topics, purposes and channels that journeys can refer to.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -28,7 +28,7 @@ pub struct Taxonomy {
 pub struct Topic {
     /// Its id.
     pub id: TopicId,
-    /// What holds for a customer who never said.
+    /// The subscription of a customer who has made no choice.
     pub default: Subscription,
     /// The channels on which it is sent; empty means all.
     pub channels: Vec<ChannelId>,
@@ -43,20 +43,21 @@ pub struct Purpose {
     pub legal_basis: String,
 }
 
-/// A way to a customer.
+/// A means of reaching customers, such as email or SMS.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Channel {
     /// Its id, such as `email`.
     pub id: ChannelId,
-    /// What address it needs.
+    /// The channel's type, which determines the address that it needs.
     pub kind: ChannelKind,
     /// The trait that has the address of a chat.
     pub chat_trait: Option<String>,
-    /// The roles of messages it carries; empty means all.
+    /// The message roles, such as `urgent`, that may use the channel; empty means all.
     pub roles: Vec<String>,
     /// The providers to try, in order, as the nodes' configuration names them.
     pub providers: Vec<String>,
-    /// The attempt is recorded before it is made and never repeated. `None`: its providers decide, see [`Capabilities`](crate::capabilities::Capabilities).
+    /// Whether a delivery attempt is recorded before it is made, and never repeated. With `None`, the providers'
+    /// [`Capabilities`](crate::capabilities::Capabilities) decide.
     pub at_most_once: Option<bool>,
     /// The price of one message.
     pub cost: Money,
@@ -90,20 +91,20 @@ pub enum ChannelKind {
 }
 
 impl Taxonomy {
-    /// One channel for each trait that has an address. Those for email and SMS need not be published.
+    /// Returns one channel for each trait that has an address. Those for email and SMS need not be published.
     pub fn address_channels(&self) -> impl Iterator<Item = &Channel> {
         static BUILT_IN: LazyLock<[Channel; 2]> =
-            LazyLock::new(|| [ChannelKind::Email, ChannelKind::Sms].map(Channel::of_kind));
+            LazyLock::new(|| [ChannelKind::Email, ChannelKind::Sms].map(Channel::placeholder));
         BUILT_IN.iter().chain(self.channels.values().filter(|channel| channel.kind == ChannelKind::Chat))
     }
 
-    /// The subject of subscription statements about a topic on one type of channel, such as `offers/sms`. There is none if that is too long
-    /// for an id, or is itself a topic.
+    /// Returns the id for a subscription to a topic on one type of channel, such as `offers/sms`. `None` if that id is
+    /// too long, or is itself a topic.
     pub fn topic_on(&self, topic: &TopicId, kind: ChannelKind) -> Option<TopicId> {
         TopicId::new(&format!("{topic}/{}", kind.name())).ok().filter(|id| !self.topics.contains_key(id))
     }
 
-    /// Whether an id is [such a subject](Self::topic_on) of a published topic and channel.
+    /// Returns whether `id` [combines](Self::topic_on) a published topic with the type of a published channel.
     pub fn is_topic_on_channel(&self, id: &str) -> bool {
         let Some((topic, kind)) = id.rsplit_once('/').filter(|_| !self.topics.contains_key(id)) else { return false };
         self.topics.contains_key(topic) && self.channels.values().any(|channel| channel.kind.name() == kind)
@@ -111,7 +112,7 @@ impl Taxonomy {
 }
 
 impl ChannelKind {
-    /// Its name in documents.
+    /// Returns its name in documents.
     pub fn name(self) -> &'static str {
         match self {
             Self::Email => "email",
@@ -125,15 +126,15 @@ impl ChannelKind {
         }
     }
 
-    /// The subject of a subscription statement about all topics on this type of channel, such as `*/email`.
+    /// Returns the id for a subscription to all topics on this type of channel, such as `*/email`.
     pub fn all_topics(self) -> TopicId {
-        TopicId::new(&format!("{ALL_TOPICS}/{}", self.listed_as().name())).expect("it is a valid id")
+        TopicId::new(&format!("{ALL_TOPICS}/{}", self.suppression_kind().name())).expect("it is a valid id")
     }
 
-    /// The type under which the suppression list has its addresses. Calls share the entries of SMS, so that a number's opt-outs
-    /// also apply to a voice channel that is added later.
+    /// Returns the type under which the suppression list has its addresses. Calls share the entries of SMS, so that a
+    /// number's opt-outs also apply to a voice channel that is added later.
     #[must_use]
-    pub fn listed_as(self) -> Self {
+    pub fn suppression_kind(self) -> Self {
         match self {
             Self::Voice => Self::Sms,
             other => other,
@@ -142,7 +143,7 @@ impl ChannelKind {
 }
 
 impl Channel {
-    /// One with nothing but its kind.
+    /// Creates a channel with default settings.
     pub fn new(id: ChannelId, kind: ChannelKind) -> Self {
         Self {
             id,
@@ -157,12 +158,12 @@ impl Channel {
         }
     }
 
-    /// A stand-in for any channel of that type. No published channel has its id.
-    pub fn of_kind(kind: ChannelKind) -> Self {
+    /// Returns a stand-in for any channel of that type. No published channel has its id.
+    pub fn placeholder(kind: ChannelKind) -> Self {
         Self::new(ChannelId::new("*").expect("it is a valid id"), kind)
     }
 
-    /// The trait that has its address, if one does.
+    /// Returns the name of the trait that contains a customer's address on this channel, if any.
     pub fn address_trait(&self) -> Option<&str> {
         match self.kind {
             ChannelKind::Email => Some("email"),
@@ -172,7 +173,8 @@ impl Channel {
         }
     }
 
-    /// The customer's address on it; `None` is *unreachable*.
+    /// Returns the customer's address on this channel, or `None` if they are unreachable. It is empty for channels that
+    /// need no address.
     pub fn address<'p>(&self, profile: &'p Profile) -> Option<Cow<'p, str>> {
         let text = match self.kind {
             ChannelKind::Email => profile.text_trait("email")?,
@@ -187,7 +189,7 @@ impl Channel {
     }
 }
 
-/// The address in a value, which may be written as a number.
+/// Returns a non-blank string or an integer as a string. Addresses such as phone numbers can be either.
 pub fn text_or_number(address: &Value) -> Option<Cow<'_, str>> {
     match address {
         Value::Int(number) => Some(number.to_string().into()),

@@ -1,6 +1,7 @@
 //! Identifiers that a person or a customer's system chose: bounded, non-empty UTF-8 without control characters.
 //!
-//! Up to 23 bytes are stored inline, so comparing or copying a typical id touches no other memory. Copies of a longer id share its text.
+//! Up to 23 bytes are stored inline, so comparing or copying a typical id touches no other memory. Copies of a longer
+//! id share its text.
 
 use std::fmt;
 
@@ -8,38 +9,38 @@ use smol_str::SmolStr;
 
 use crate::redaction::{Masked, Pseudonym};
 
-/// Why a text is not an identifier.
+/// Why a string is not a valid identifier.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TextIdError {
-    /// The text has no bytes.
+    /// The string is empty.
     #[error("{kind} is empty: expected 1 to {bytes_max} bytes of UTF-8")]
     Empty {
-        /// What the text names.
+        /// The kind of identifier, such as `customer_id`.
         kind: &'static str,
-        /// The most bytes it may have.
+        /// The maximum length.
         bytes_max: usize,
     },
-    /// The text is longer than the bound of its kind.
+    /// The string is too long.
     #[error("{kind} is {bytes} bytes long, but the limit is {bytes_max}")]
     TooLong {
-        /// What the text names.
+        /// The kind of identifier.
         kind: &'static str,
-        /// The bytes it has.
+        /// The actual length.
         bytes: usize,
-        /// The most bytes it may have.
+        /// The maximum length.
         bytes_max: usize,
     },
-    /// The text holds a control character, which logs and keys cannot carry.
+    /// The string contains a control character, which logs and storage keys cannot carry.
     #[error("{kind} contains a control character at byte {at}: remove it")]
     ControlCharacter {
-        /// What the text names.
+        /// The kind of identifier.
         kind: &'static str,
         /// The byte offset of the first one.
         at: usize,
     },
 }
 
-/// Checks what every textual identifier must be.
+/// Checks that an identifier is not empty, not too long and free of control characters.
 pub(crate) fn check(kind: &'static str, bytes_max: usize, text: &str) -> Result<(), TextIdError> {
     if text.is_empty() {
         return Err(TextIdError::Empty { kind, bytes_max });
@@ -57,13 +58,14 @@ pub(crate) fn check(kind: &'static str, bytes_max: usize, text: &str) -> Result<
     }
 }
 
-/// The JSON Schema of an identifier. It counts characters, not bytes, so it may allow a little more than [`check`].
+/// Returns the JSON Schema of an identifier. It counts characters, not bytes, so it may allow a little more than
+/// [`check`].
 fn schema(kind: &str, bytes_max: usize) -> schemars::Schema {
     schemars::json_schema!({"title": kind, "type": "string", "minLength": 1, "maxLength": bytes_max})
 }
 
-/// Declares one textual identifier: a newtype that can only be made from a text that passes [`TextIdError`]'s checks.
-/// A fourth argument makes of the text what `Debug` prints.
+/// Declares a string newtype that is validated on construction. The optional fourth argument is a function that masks
+/// the string in `Debug` output.
 macro_rules! text_id {
     ($(#[$doc:meta])* $name:ident, $kind:literal, $bytes_max:literal) => {
         text_id!($(#[$doc])* $name, $kind, $bytes_max, std::convert::identity);
@@ -77,18 +79,18 @@ macro_rules! text_id {
             /// The most bytes this identifier may have.
             pub const BYTES_MAX: usize = $bytes_max;
 
-            /// Whether `text` is a valid identifier.
+            /// Checks that `text` is a valid identifier.
             pub fn check(text: &str) -> Result<(), TextIdError> {
                 check($kind, Self::BYTES_MAX, text)
             }
 
-            /// Takes `text` if it is a valid identifier.
+            /// Validates `text` and creates the identifier.
             pub fn new(text: &str) -> Result<Self, TextIdError> {
                 Self::check(text)?;
                 Ok(Self(SmolStr::new(text)))
             }
 
-            /// The text as it was given.
+            /// Returns the identifier as a string.
             #[inline]
             pub fn as_str(&self) -> &str {
                 &self.0
@@ -151,11 +153,11 @@ macro_rules! text_id {
 }
 
 text_id!(
-    /// One person; the unit of order.
+    /// Identifies a customer. The inputs of one customer are processed in order.
     CustomerId, "customer_id", 256, Pseudonym::of
 );
 text_id!(
-    /// The client's name for one event; what makes a retry harmless.
+    /// The client's id for an event, by which retries are deduplicated. It is unrelated to outbound messages.
     MessageId, "message_id", 256, Masked
 );
 text_id!(
@@ -195,23 +197,23 @@ text_id!(
     MeasureId, "measure id", 64
 );
 text_id!(
-    /// A sum of points for rules that hold for a customer.
+    /// A score: a sum of points for the rules that a customer matches.
     ScoreId, "score id", 64
 );
 text_id!(
-    /// What gives labels to the texts in events.
+    /// A classifier, which labels the text in events.
     ClassifierId, "classifier id", 64
 );
 text_id!(
-    /// What recommends the items of a catalog.
+    /// A recommender of catalog items.
     RecommenderId, "recommender id", 64
 );
 text_id!(
-    /// What keeps an external list equal to a segment.
+    /// A sync, which keeps an external list equal to a segment.
     SyncId, "sync id", 64
 );
 text_id!(
-    /// What Baton has learned for one model.
+    /// A fit: the parameters that Baton has learned for one model.
     FitId, "fit id", 400
 );
 text_id!(
@@ -239,16 +241,16 @@ text_id!(
     CorrelationKey, "correlation key", 256, Masked
 );
 text_id!(
-    /// Who owns a journey or acts as an operator.
+    /// The name of a journey's owner or of an operator.
     Owner, "owner", 128
 );
 text_id!(
-    /// A key that services or people call with.
+    /// The name of an API key.
     KeyName, "key name", 64
 );
 
 impl CustomerId {
-    /// What logs, logged errors and panics call this customer: the id itself is often a mail address.
+    /// Returns the customer's name for logs, logged errors and panics, because the id itself is often an email address.
     pub fn pseudonym(&self) -> Pseudonym {
         Pseudonym::of(self.as_str())
     }

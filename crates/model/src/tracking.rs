@@ -1,4 +1,4 @@
-//! What is noted of how a mail is read.
+//! Open and click tracking for emails: its settings, the detection of machines, and the names of links in statistics.
 
 use jiff::SignedDuration;
 
@@ -22,7 +22,7 @@ pub struct Tracking {
 
 /// Who caused a delivery report, as far as its sender knows.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Origin {
+pub struct ReportOrigin {
     /// The addresses that the report concerns.
     pub recipients: Vec<String>,
     /// The `User-Agent` of the request that opened or clicked.
@@ -31,7 +31,7 @@ pub struct Origin {
     pub is_machine: bool,
 }
 
-/// Nobody reads an email and follows its link so soon after a provider has accepted it.
+/// A person cannot open an email or click its link sooner than this after the provider accepted it.
 const HUMAN_DELAY_MIN: SignedDuration = SignedDuration::from_secs(2);
 
 /// Parts of the user agents of scanners, crawlers, HTTP libraries and Gmail's prefetcher, in lower case.
@@ -41,8 +41,8 @@ const MACHINE_AGENTS: [&str; 16] = [
     "curl/", "wget/", "python", "go-http-client", "java/", "edge/12.246 mozilla/5.0",
 ];
 
-impl Origin {
-    /// Whether a scanner or a privacy proxy caused an open or click, `delay` after the message was accepted.
+impl ReportOrigin {
+    /// Returns whether a scanner or a privacy proxy caused an open or click, `delay` after the message was accepted.
     pub fn looks_automatic(&self, delay: SignedDuration) -> bool {
         let is_automatic = |agent: &String| {
             let agent = agent.trim().to_ascii_lowercase();
@@ -55,37 +55,38 @@ impl Origin {
     }
 }
 
-impl std::fmt::Debug for Origin {
+impl std::fmt::Debug for ReportOrigin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Origin").field("is_machine", &self.is_machine).finish_non_exhaustive()
     }
 }
 
-/// What the stored detail of a report ends with if a machine caused it.
+/// The suffixes of a report's stored detail that mark it as caused by a machine.
 pub const MACHINE_MARKS: [(MessageStatus, &str); 2] =
     [(MessageStatus::Opened, " (machine open)"), (MessageStatus::Clicked, " (machine click)")];
 
 /// The most characters of a link in the statistics.
 const LINK_CHARS_MAX: usize = 200;
 
-/// A part of a path with so many digits is taken for the number of an order, an account or a token.
-const IDENTIFYING_DIGITS: usize = 6;
+/// A path segment with at least this many digits is treated as an order number, an account number or a token.
+const IDENTIFYING_DIGITS_MIN: usize = 6;
 
-/// So is one of this length with a capital letter.
-const TOKEN_BYTES: usize = 24;
+/// A path segment of at least this length that contains a capital letter is treated as a token.
+const TOKEN_BYTES_MIN: usize = 24;
 
-/// The name under which clicks on `url` are counted; `None` if it is no web address. Statistics outlive an erasure, so the name lacks
-/// the query, and has `*` for each part of the path that may identify the customer, who has these `ids`.
+/// Returns the name under which clicks on `url` are counted, or `None` if it is not an HTTP(S) URL. Statistics outlive
+/// an erasure, so the name omits the query, and has `*` for each path segment that may identify the customer with these
+/// `ids`.
 pub fn link_name(url: &str, ids: &[&CustomerId]) -> Option<String> {
     let (scheme, rest) = url.split_once("://").filter(|(scheme, _)| ["http", "https"].contains(scheme))?;
     let identifies = |part: &str| {
         let digits = part.bytes().filter(u8::is_ascii_digit).count();
-        let is_token = part.len() >= TOKEN_BYTES && part.contains(char::is_uppercase);
+        let is_token = part.len() >= TOKEN_BYTES_MIN && part.contains(char::is_uppercase);
         is_token
             || ids.iter().any(|id| has_word(part, id.as_str().trim_start_matches(VISITOR_PREFIX)))
             || part.contains('@')
             || part.contains("%40")
-            || digits >= IDENTIFYING_DIGITS
+            || digits >= IDENTIFYING_DIGITS_MIN
     };
     let mut parts = rest.split(['?', '#', ' ']).next()?.split('/');
     let host = parts.next()?.rsplit('@').next()?;
@@ -93,7 +94,7 @@ pub fn link_name(url: &str, ids: &[&CustomerId]) -> Option<String> {
     Some([scheme, "://", host].into_iter().chain(path).flat_map(str::chars).take(LINK_CHARS_MAX).collect())
 }
 
-/// Whether `text` has `word` without a letter or digit beside it.
+/// Returns whether `text` has `word` without a letter or digit beside it.
 fn has_word(text: &str, word: &str) -> bool {
     text.match_indices(word).any(|(at, _)| {
         !text[..at].ends_with(char::is_alphanumeric) && !text[at + word.len()..].starts_with(char::is_alphanumeric)
@@ -120,7 +121,7 @@ mod tests {
             (Some(""), 60, true),
             (None, 0, false),
         ] {
-            let origin = Origin { user_agent: agent.map(str::to_owned), ..Origin::default() };
+            let origin = ReportOrigin { user_agent: agent.map(str::to_owned), ..ReportOrigin::default() };
             assert_eq!(origin.looks_automatic(SignedDuration::from_secs(seconds)), expected, "{agent:?}");
         }
     }

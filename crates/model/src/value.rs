@@ -1,10 +1,10 @@
-//! A value of a property or trait: what JSON can say, with integers kept apart from floating-point numbers.
+//! The JSON values of event properties and customer traits. Integers are distinct from floating-point numbers.
 //!
-//! Maps are ordered, so that equal values print, hash and store alike on every machine.
+//! Maps are sorted, so that equal values are printed, hashed and stored identically on every machine.
 
+mod encoded;
 mod json;
 mod kind;
-mod packed;
 
 use std::fmt;
 
@@ -13,9 +13,9 @@ use serde::ser::{Serialize, Serializer};
 use crate::redaction::Masked;
 use crate::small_map::SmallMap;
 
-pub use json::{least_packed_bytes, read_json};
-pub use kind::Kind;
-pub use packed::{Packed, Packer};
+pub use encoded::{EncodedFields, FieldsEncoder};
+pub use json::{encoded_bytes_min, read_json};
+pub use kind::ValueKind;
 
 /// The fields of an object, in the order of their names.
 pub type Fields = SmallMap<String, Value>;
@@ -56,11 +56,11 @@ impl fmt::Debug for Value {
 }
 
 impl Value {
-    /// The deepest nesting of a value that is kept: a row with a deeper one could not be read again. A profile step that would
-    /// make a deeper one fails.
+    /// The maximum nesting of a stored value, which ensures that its row can be decoded again. A profile step that
+    /// would exceed it fails.
     pub const NESTING_MAX: usize = 64;
 
-    /// Whether lists and objects lie in each other more than `levels` deep.
+    /// Returns whether lists and objects are nested more than `levels` deep.
     pub fn is_deeper_than(&self, levels: usize) -> bool {
         let inner = |item: &Self| levels == 0 || item.is_deeper_than(levels - 1);
         match self {
@@ -70,7 +70,7 @@ impl Value {
         }
     }
 
-    /// The value at a path of field names, such as `["address", "country"]`; `None` where a field is missing.
+    /// Returns the value at a path of field names, such as `["address", "country"]`; `None` where a field is missing.
     pub fn at<'a>(&'a self, path: impl IntoIterator<Item = &'a str>) -> Option<&'a Self> {
         path.into_iter().try_fold(self, |value, field| match value {
             Self::Map(fields) => fields.get(field),
@@ -78,7 +78,7 @@ impl Value {
         })
     }
 
-    /// The text, if this is one.
+    /// Returns the string, if the value is one.
     pub fn as_str(&self) -> Option<&str> {
         match self {
             Self::String(text) => Some(text),
@@ -86,7 +86,7 @@ impl Value {
         }
     }
 
-    /// The number, if this is one. Integers beyond 2⁵³ lose their last digits, as in JSON.
+    /// Returns the number, if this is one. Integers beyond 2⁵³ lose their last digits, as in JSON.
     #[expect(clippy::cast_precision_loss, reason = "aggregates are computed in floating point, as CEL's double() does")]
     pub fn as_number(&self) -> Option<f64> {
         match self {
@@ -96,7 +96,7 @@ impl Value {
         }
     }
 
-    /// What this value takes in memory and on disk, roughly, in bytes. Bounds on customers count with it.
+    /// Returns the approximate size in bytes, in memory and on disk. Per-customer size limits use it.
     pub fn weight(&self) -> usize {
         match self {
             Self::Null | Self::Bool(_) => 1,
@@ -154,7 +154,7 @@ impl Serialize for Value {
             Self::Double(number) => serializer.serialize_f64(*number),
             Self::String(text) => serializer.serialize_str(text),
             Self::List(items) => items.serialize(serializer),
-            // Not as the map would by itself: without fields it does not know whether it is an object.
+            // The map's own `Serialize` does not write an empty map as an object.
             Self::Map(fields) => serializer.collect_map(fields),
         }
     }
@@ -165,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_object_without_fields_is_one() {
+    fn empty_objects_serialise_as_objects() {
         let text = r#"{"a":{},"b":[],"c":[{}]}"#;
         let value: Value = serde_json::from_str(text).unwrap();
         assert_eq!(value.to_string(), text);

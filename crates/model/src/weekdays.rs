@@ -21,39 +21,39 @@ const NAMES: [(&str, Weekday); 7] = [
 #[schemars(schema_with = "list_of_days")]
 pub struct Weekdays(u8);
 
-/// A text that is no day and no range of days.
+/// A string is neither a day nor a range of days.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid day `{text}`: expected `mon`, `tue`, `wed`, `thu`, `fri`, `sat`, `sun`, or a range such as `mon..fri`"
 )]
 pub struct ParseWeekdaysError {
-    /// The text as it was given.
+    /// The invalid input.
     pub text: String,
 }
 
 impl Weekdays {
-    /// All seven.
+    /// All seven days.
     pub const EVERY: Self = Self(0b111_1111);
-    /// None.
+    /// The empty set.
     pub const NONE: Self = Self(0);
 
-    /// Whether `day` is among them.
+    /// Returns whether the set contains `day`.
     pub fn contains(self, day: Weekday) -> bool {
         self.0 & bit(day) != 0
     }
 
-    /// Whether no day is among them.
+    /// Returns whether the set is empty.
     pub fn is_empty(self) -> bool {
         self == Self::NONE
     }
 
-    /// These and `day`.
+    /// Returns the set with `day` added.
     #[must_use]
     pub fn with(self, day: Weekday) -> Self {
         Self(self.0 | bit(day))
     }
 
-    /// These and the days of `text`, one day or a range; a range may go over the end of the week: `sat..mon`.
+    /// Returns the set with the day or range in `text` added. A range may wrap around the end of the week: `sat..mon`.
     pub fn with_text(self, text: &str) -> Result<Self, ParseWeekdaysError> {
         let unknown = || ParseWeekdaysError { text: text.to_owned() };
         let day = |name: &str| NAMES.iter().find(|(known, _)| *known == name.trim()).map(|(_, day)| *day);
@@ -65,7 +65,7 @@ impl Weekdays {
     }
 }
 
-/// The JSON Schema of what [`Weekdays::with_text`] accepts, as a list.
+/// Returns the JSON Schema of what [`Weekdays::with_text`] accepts, as a list.
 fn list_of_days(_: &mut schemars::SchemaGenerator) -> schemars::Schema {
     let day = format!(r"\s*({})\s*", NAMES.map(|(name, _)| name).join("|"));
     let pattern = format!(r"^{day}(\.\.{day})?$");
@@ -97,11 +97,11 @@ mod tests {
     use super::Weekdays;
 
     #[test]
-    fn days_and_ranges_are_read() {
+    fn days_and_ranges_are_parsed() {
         let check = |texts: &[&str], expected: &str| {
             let days = texts.iter().try_fold(Weekdays::NONE, |days, text| days.with_text(text));
-            let said = days.map_or_else(|error| error.to_string(), |days| days.to_string());
-            assert!(said.starts_with(expected), "{texts:?}: {said}");
+            let actual = days.map_or_else(|error| error.to_string(), |days| days.to_string());
+            assert!(actual.starts_with(expected), "{texts:?}: {actual}");
         };
         check(&["mon..fri"], "mon, tue, wed, thu, fri");
         check(&["sat..mon"], "mon, sat, sun");

@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use baton_model::access::Transport;
+use baton_model::access::CallerTransport;
 use baton_model::ids::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::OwnedSemaphorePermit;
@@ -23,7 +23,7 @@ pub(crate) const REVIEW_EVERY: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub struct Origin {
     /// How they have come.
-    pub transport: Transport,
+    pub transport: CallerTransport,
     /// From where; `None` over the socket.
     pub address: Option<IpAddr>,
     /// What they have shown, and an authority has signed.
@@ -63,7 +63,7 @@ pub struct Connection {
 }
 
 impl Origin {
-    pub(crate) fn by(transport: Transport) -> Self {
+    pub(crate) fn by(transport: CallerTransport) -> Self {
         Self { transport, address: None, certificate: None, is_surplus: false, admitted: OnceLock::new() }
     }
 }

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use baton_model::access::Transport;
+use baton_model::access::CallerTransport;
 use futures::future::BoxFuture;
 use hyper_util::rt::TokioIo;
 use rustls::crypto::ring::default_provider;
@@ -89,8 +89,10 @@ impl Dialer {
 
     pub(crate) async fn dial(self, address: &str) -> io::Result<Connection> {
         match self {
-            Self::Plain => Ok(Connection::new(tcp(address).await?, Origin::by(Transport::Plain))),
-            Self::Socket(path) => Ok(Connection::new(UnixStream::connect(path).await?, Origin::by(Transport::Socket))),
+            Self::Plain => Ok(Connection::new(tcp(address).await?, Origin::by(CallerTransport::Plain))),
+            Self::Socket(path) => {
+                Ok(Connection::new(UnixStream::connect(path).await?, Origin::by(CallerTransport::Socket)))
+            }
             Self::Tls(Trust(config)) => handshake(tcp(address).await?, config, address).await,
             Self::Peer(tls, advertised) => tls.dial(address, &advertised).await,
         }
@@ -104,7 +106,7 @@ impl PeerTls {
         match handshake(tcp(address).await?, certificates.client(), advertised).await {
             Ok(connection) => Ok(connection.reviewed(while_trusted(certificates))),
             Err(error) if error.kind() == io::ErrorKind::Unsupported && !is_required() => {
-                let plain = Connection::new(tcp(address).await?, Origin::by(Transport::Plain));
+                let plain = Connection::new(tcp(address).await?, Origin::by(CallerTransport::Plain));
                 Ok(plain.reviewed(move |_| {
                     if is_required() { Review::End("the cluster is secured and requires TLS") } else { Review::Again }
                 }))
@@ -152,7 +154,7 @@ async fn handshake(stream: TcpStream, config: Arc<ClientConfig>, address: &str) 
             Some(cause) => io::Error::other(explain(cause)),
         }
     })?;
-    let origin = Origin { certificate: Chain::of(stream.get_ref().1), ..Origin::by(Transport::Tls) };
+    let origin = Origin { certificate: Chain::of(stream.get_ref().1), ..Origin::by(CallerTransport::Tls) };
     Ok(Connection::new(stream, origin))
 }
 

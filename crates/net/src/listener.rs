@@ -8,7 +8,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::access::Transport;
+use baton_model::access::CallerTransport;
 use futures::StreamExt;
 use futures::stream::{BoxStream, unfold};
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
@@ -122,7 +122,7 @@ impl Listening {
             return Ok(Some(Connection::new(stream, origin)));
         };
         let stream = TlsAcceptor::from(certificates.server(self.protocol)).accept(stream).await?;
-        let origin = Origin { transport: Transport::Tls, certificate: Chain::of(stream.get_ref().1), ..origin };
+        let origin = Origin { transport: CallerTransport::Tls, certificate: Chain::of(stream.get_ref().1), ..origin };
         Ok(Some(Connection::new(stream, origin).reviewed(move |origin| match &origin.certificate {
             None => Review::Settled,
             Some(chain) if certificates.trusts(chain, Duration::ZERO) => Review::Again,
@@ -142,7 +142,7 @@ impl Port {
                 }
                 (stream, from, place) = accept(&self.listener, &self.places) => {
                     let (address, is_surplus) = (Some(from.ip().to_canonical()), self.places.available_permits() < SURPLUS_MAX);
-                    let origin = Origin { address, is_surplus, ..Origin::by(Transport::Plain) };
+                    let origin = Origin { address, is_surplus, ..Origin::by(CallerTransport::Plain) };
                     self.greetings.spawn(self.listening.clone().greet(stream, origin, place));
                 }
             }

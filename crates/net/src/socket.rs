@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 
-use baton_model::access::Transport;
+use baton_model::access::CallerTransport;
 use futures::StreamExt;
 use futures::stream::unfold;
 use tokio::net::UnixListener;
@@ -39,7 +39,7 @@ impl Socket {
             match self.listener.accept().await {
                 // Somebody else may have connected before the mode was set.
                 Ok((stream, _)) if stream.peer_cred().is_ok_and(|user| [self.owner, ROOT].contains(&user.uid())) => {
-                    return Connection::new(stream, Origin::by(Transport::Socket));
+                    return Connection::new(stream, Origin::by(CallerTransport::Socket));
                 }
                 Ok(_) | Err(_) => tokio::time::sleep(ACCEPT_AGAIN_AFTER).await,
             }

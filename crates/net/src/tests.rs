@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use baton_model::access::Transport;
+use baton_model::access::CallerTransport;
 use futures::StreamExt;
 use jiff::{SignedDuration, Timestamp};
 use rustls::pki_types::UnixTime;
@@ -128,8 +128,8 @@ async fn a_port_takes_plain_text_and_its_own_nodes_and_no_foreign_ones() {
     let theirs = authority();
     let own = node(&issue(&ours, HOST, DAY), &ours.certificate);
     let (address, _) = echo(Some(Arc::clone(&own)), 9);
-    assert_eq!(talk(Dialer::Plain, address).await.unwrap().origin().transport, Transport::Plain);
-    assert_eq!(talk(peer(&own, HOST), address).await.unwrap().origin().transport, Transport::Tls);
+    assert_eq!(talk(Dialer::Plain, address).await.unwrap().origin().transport, CallerTransport::Plain);
+    assert_eq!(talk(peer(&own, HOST), address).await.unwrap().origin().transport, CallerTransport::Tls);
     assert!(talk(peer(&own, "other.example"), address).await.err().unwrap().contains("not valid for name"));
     let foreign = node(&issue(&theirs, HOST, DAY), &[ours.certificate, theirs.certificate].concat());
     assert!(talk(peer(&foreign, HOST), address).await.is_err());
@@ -194,7 +194,7 @@ async fn a_socket_replaces_a_dead_one_and_no_live_one() {
     drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
     let mut incoming = listen_on_socket(&path).unwrap();
     assert!(listen_on_socket(&path).is_err());
-    assert_eq!(incoming.next().await.unwrap().origin().transport, Transport::Socket);
+    assert_eq!(incoming.next().await.unwrap().origin().transport, CallerTransport::Socket);
     drop(incoming);
     assert!(!path.exists());
 }

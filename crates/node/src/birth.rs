@@ -15,7 +15,7 @@ use std::sync::Arc;
 use baton_config::Config;
 use baton_control::membership::bootstrap::{advice, check_joining, found, join};
 use baton_control::membership::identity::Identity;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_net::Certificates;
 use baton_ports::readiness::Obstacle;
 use baton_rpc::server::founding::FoundRequest;
@@ -80,6 +80,6 @@ fn check_born(config: &Config, identity: &Identity) -> Result<(), StartError> {
 }
 
 fn check_founding(config: &Config) -> Result<(), StartError> {
-    let format = Format(config.cluster.format_max);
-    if config.tls.is_on() && format < Format::KEYS { Err(StartError::NoKeys(format)) } else { Ok(()) }
+    let format = DataFormat(config.cluster.format_max);
+    if config.tls.is_on() && format < DataFormat::KEYS { Err(StartError::NoKeys(format)) } else { Ok(()) }
 }

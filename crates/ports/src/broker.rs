@@ -7,7 +7,7 @@ mod connection;
 use std::ops::Range;
 
 use baton_model::ids::Epoch;
-use baton_model::source::{Payload, Stamp};
+use baton_model::source::{RecordStamp, SourcePayload};
 use baton_model::text_id::SourceId;
 use futures::future::BoxFuture;
 
@@ -29,7 +29,8 @@ pub trait Broker: Send + Sync {
 
     /// A record at or after an offset within the extent, if there is one. It is the first such record if `from` is the start of the
     /// extent, and elsewhere if the broker can tell without consuming anything.
-    fn sample(&self, topic: &str, partition: u32, from: u64) -> BoxFuture<'_, Result<Option<Stamp>, BrokerError>>;
+    fn sample(&self, topic: &str, partition: u32, from: u64)
+    -> BoxFuture<'_, Result<Option<RecordStamp>, BrokerError>>;
 
     /// Whether starting at the end of a topic would delete the records that it has.
     fn deletes_skipped(&self, _topic: &str) -> BoxFuture<'_, Result<bool, BrokerError>> {
@@ -89,7 +90,7 @@ pub trait Partition: Send {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fetched {
     /// In the order of their offsets, which may have gaps.
-    pub records: Vec<Payload>,
+    pub records: Vec<SourcePayload>,
     /// There is no other record before this offset.
     pub next: u64,
     /// The client has reconnected by itself since the last records, possibly to a recreated topic.

@@ -1,15 +1,15 @@
 //! The budgets of journeys, which all nodes spend from.
 
-use baton_model::budget::Charge;
+use baton_model::budget::BudgetCharge;
 use futures::future::BoxFuture;
 
 /// Pays for attempts before they are made, so that a crash can lose money but never overspend.
 pub trait Budgets: Send + Sync {
     /// Takes the cost of one attempt.
-    fn take<'a>(&'a self, charge: &'a Charge) -> BoxFuture<'a, Result<(), BudgetError>>;
+    fn take<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>>;
 
     /// Gives back what was taken for an attempt that has certainly delivered nothing.
-    fn refund<'a>(&'a self, charge: &'a Charge) -> BoxFuture<'a, ()>;
+    fn refund<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, ()>;
 }
 
 /// Why an attempt is not paid for.

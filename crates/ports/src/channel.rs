@@ -17,7 +17,7 @@ use baton_model::ids::{DefinitionsVersion, Epoch, SendId};
 use baton_model::language::Language;
 use baton_model::profile::Device;
 use baton_model::redaction::Masked;
-use baton_model::selection::Selection;
+use baton_model::selection::FieldSelection;
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
 use baton_model::text_id::{ChannelId, CustomerId, TemplateId};
@@ -237,8 +237,8 @@ pub trait Renderer: Send + Sync {
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError>;
 
     /// The fields of [`Variables`] that a template may read. Rendering with only these gives the same text.
-    fn reads(&self, _version: DefinitionsVersion, _template: &TemplateId) -> Selection {
-        Selection::All
+    fn reads(&self, _version: DefinitionsVersion, _template: &TemplateId) -> FieldSelection {
+        FieldSelection::All
     }
 }
 

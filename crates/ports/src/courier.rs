@@ -9,11 +9,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::permission::Contact;
+use baton_model::permission::ContactIntent;
 use baton_model::profile::Profile;
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::reason::Reason;
-use baton_model::suppression::Destination;
+use baton_model::suppression::DestinationAddress;
 use baton_model::text_id::JourneyId;
 use futures::future::BoxFuture;
 
@@ -25,14 +25,19 @@ pub const BRIEFLY: Duration = Duration::from_secs(2);
 /// Makes attempts over the providers of a node. Never retries: the shard that owns the send does, with a new permit.
 pub trait Courier: Send + Sync {
     /// Admits one send now, if that overtakes no send that waits.
-    fn try_admit(&self, route: &Route) -> Option<Box<dyn Admission>>;
+    fn try_admit(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>>;
 
     /// Waits for its turn, `patience` at most, and admits up to `wanted` sends. Admits none, without waiting, while all providers of the
     /// route are paused or not configured.
-    fn admit(&self, route: Route, wanted: usize, patience: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>>;
+    fn admit(
+        &self,
+        route: DeliveryRoute,
+        wanted: usize,
+        patience: Duration,
+    ) -> BoxFuture<'static, Vec<Box<dyn Admission>>>;
 
     /// Why sends on a route wait.
-    fn obstacle(&self, route: &Route) -> Obstacle;
+    fn obstacle(&self, route: &DeliveryRoute) -> Obstacle;
 
     /// Whether the reports of a provider may name messages by its own ids.
     fn reports_by_id(&self, _provider: &str) -> bool {
@@ -50,7 +55,7 @@ pub trait Admission: Send {
 
     /// Admits the next send of the same route in place of this one, whose request has ended, without waiting for a free slot. Call it once
     /// at most. `None` if the provider's rate or circuit breaker does not allow it, or if it is the turn of other sends.
-    fn successor(&self, route: &Route) -> Option<Box<dyn Admission>>;
+    fn successor(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>>;
 }
 
 /// What is checked right before a request, against kill switches and the suppression list.
@@ -59,9 +64,9 @@ pub struct Screening {
     /// The journey that sends; `None` for a test, which no kill switch holds.
     pub journey: Option<JourneyId>,
     /// Where the message goes, if the list covers such addresses.
-    pub destination: Option<Destination>,
+    pub destination: Option<DestinationAddress>,
     /// What kind of message it is.
-    pub contact: Contact,
+    pub contact: ContactIntent,
     /// The recipient's profile, if the message depends on their subscriptions and former addresses.
     pub profile: Option<Arc<Profile>>,
 }

@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::ids::{ClusterId, DefinitionsVersion, ShardId};
 use baton_model::plural::{agreeing, counted};
 
@@ -232,7 +232,7 @@ fn listed(references: &[String]) -> String {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DocumentFault {
     /// What kind of error or warning it is.
-    pub code: Code,
+    pub code: DiagnosticCode,
     /// The file.
     pub file: String,
     /// From 1.
@@ -247,7 +247,7 @@ pub struct DocumentFault {
 
 impl DocumentFault {
     /// A warning that has no place in any file.
-    pub fn general(code: Code, message: String) -> Self {
+    pub fn general(code: DiagnosticCode, message: String) -> Self {
         Self { code, file: String::new(), line: 0, column: 0, path: String::new(), message }
     }
 }

@@ -4,19 +4,19 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::access::{KEY_PREFIX, Method, Person, Principal, Refusal, Transport};
+use baton_model::access::{AccessError, CallerTransport, KEY_PREFIX, MethodAccess, Principal, SsoUser};
 use baton_model::ids::NodeId;
 
-/// How long the answer [`Refusal::ManyFailures`] is held back.
+/// How long the answer [`AccessError::ManyFailures`] is held back.
 pub const FAILURE_DELAY: Duration = Duration::from_secs(1);
 
 /// Asked for every call: cheap and without waiting.
 pub trait Gatekeeper: Send + Sync {
     /// Who calls, if they may. Asked again and again while a call stays open.
-    fn admit(&self, visit: &Visit) -> Result<Principal, Refusal>;
+    fn admit(&self, visit: &Visit) -> Result<Principal, AccessError>;
 
     /// Takes one request off the rate of a caller.
-    fn pace(&self, principal: &Principal) -> Result<(), Refusal>;
+    fn pace(&self, principal: &Principal) -> Result<(), AccessError>;
 
     /// Counts something that was turned away, under one of a few words.
     fn count(&self, reason: &'static str);
@@ -35,15 +35,15 @@ pub trait Gatekeeper: Send + Sync {
 #[derive(Clone)]
 pub struct Visit {
     /// What is asked for.
-    pub method: &'static Method,
+    pub method: &'static MethodAccess,
     /// How.
-    pub transport: Transport,
+    pub transport: CallerTransport,
     /// From where; `None` over the socket.
     pub from: Option<IpAddr>,
     /// The secret that is shown.
     pub key: Option<String>,
     /// The user for whom the node's own console calls. No request from the network can set this.
-    pub person: Option<Arc<Person>>,
+    pub person: Option<Arc<SsoUser>>,
 }
 
 /// A number in the node table.

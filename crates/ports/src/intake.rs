@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_model::access::Key;
+use baton_model::access::ApiKey;
 use futures::future::BoxFuture;
 
 use crate::events::{EventAnswer, IngestEvent};
@@ -11,7 +11,7 @@ use crate::events::{EventAnswer, IngestEvent};
 pub trait Intake: Send + Sync {
     /// Takes the calls of one request, and answers each in their order. What is not taken at once is tried again for some seconds. What
     /// is refused is noted where operators see it.
-    fn take(&self, key: Arc<Key>, calls: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>>;
+    fn take(&self, key: Arc<ApiKey>, calls: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>>;
 
     /// Tells operators that a request was sent to a path below `/v1` that does not exist.
     fn note_unknown_path(&self, path: &str);

@@ -10,8 +10,8 @@ use baton_journey::text::deserializer::read_fields;
 use baton_journey::text::node::Node;
 use baton_journey::text::path::Path;
 use baton_journey::text::{Source, yaml};
-use baton_model::diagnostic::Code;
-use baton_model::span::Span;
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::span::CalendarSpan;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::Value;
 
@@ -48,7 +48,7 @@ impl Recipe {
     pub fn read(name: &str, text: &str) -> Result<Self, Vec<DocumentError>> {
         let source = Source::new(name, text.trim_start_matches('\u{feff}'));
         let fault = |at, path, message| DocumentError {
-            code: Code::InvalidValue,
+            code: DiagnosticCode::InvalidValue,
             file: source.name.clone(),
             at,
             path,
@@ -76,7 +76,8 @@ fn idempotency(written: &Value) -> Result<(bool, Option<Duration>), String> {
         Value::Null => Ok((false, None)),
         Value::Bool(has_keys) => Ok((*has_keys, None)),
         other => {
-            let span = other.as_str().and_then(|text| text.parse::<Span>().ok()).filter(Span::is_positive);
+            let span =
+                other.as_str().and_then(|text| text.parse::<CalendarSpan>().ok()).filter(CalendarSpan::is_positive);
             let window = span.and_then(|span| Duration::try_from_secs_f64(span.nominal_seconds()).ok());
             let expected = "must be `true`, `false`, or how long the provider keeps a key, such as `24h`";
             window.map(|window| (true, Some(window))).ok_or_else(|| expected.to_owned())

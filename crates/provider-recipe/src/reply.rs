@@ -1,7 +1,7 @@
 //! A message from a customer, as read from one item of a webhook.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::email_reply::message_ids;
 use baton_model::value::Value;
 use jiff::Timestamp;
@@ -16,7 +16,7 @@ use crate::webhook_report::{Each, time};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reply {
     /// Who.
-    pub from: Address,
+    pub from: LookupAddress,
     /// The same each time that the provider tells of it.
     pub id: String,
     /// Empty if it has none, as a picture.
@@ -75,7 +75,7 @@ impl Replies {
         let header = |name| crate::mail_headers::header(automatic.as_ref()?, name);
         let valid = |ids: Option<String>| Some(message_ids(&ids?)).filter(|ids| !ids.is_empty());
         Some(Reply {
-            from: Address::new(self.kind, from)?,
+            from: LookupAddress::new(self.kind, from)?,
             id: name(&text(&self.id).filter(|id| !id.trim().is_empty()).unwrap_or_else(contents)),
             subject: text(&self.subject),
             payload: text(&self.payload),

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 
 use baton_model::send::MessageStatus;
-use baton_model::tracking::Origin;
+use baton_model::tracking::ReportOrigin;
 use baton_model::value::Value;
 use baton_source::{Signed, instant};
 use jiff::Timestamp;
@@ -44,7 +44,7 @@ pub struct Report {
     /// In the provider's words.
     pub detail: String,
     /// Who caused it.
-    pub origin: Origin,
+    pub origin: ReportOrigin,
 }
 
 /// How a provider names a message.
@@ -76,11 +76,11 @@ pub(crate) struct OriginFields {
 }
 
 impl OriginFields {
-    fn read(&self, values: &[&Value]) -> Origin {
+    fn read(&self, values: &[&Value]) -> ReportOrigin {
         let named = self.recipient.iter().find_map(|field| field.value(values));
         let mut recipients = Vec::new();
         flatten(named.as_deref().unwrap_or(&Value::Null), &mut recipients);
-        Origin {
+        ReportOrigin {
             recipients: recipients.into_iter().filter_map(Value::as_str).map(str::to_owned).collect(),
             user_agent: self.user_agent.as_ref().and_then(|field| field.text(values)),
             is_machine: self.machine.as_ref().is_some_and(|field| field.holds(values)),

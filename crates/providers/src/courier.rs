@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::text_id::ChannelId;
 use baton_ports::channel::{Delivery, Provider};
 use baton_ports::clock::Clock;
@@ -182,7 +182,7 @@ impl ProviderCourier {
 
     /// The places of the providers that can deliver on a route; none if none of its providers serves the device. The error is what an
     /// operator has yet to configure.
-    fn serving(&self, route: &Route) -> Result<Vec<usize>, String> {
+    fn serving(&self, route: &DeliveryRoute) -> Result<Vec<usize>, String> {
         let mut order =
             self.order(&route.channel, &route.providers).map_err(|reason| format!("{reason} on this node"))?;
         if let Some(platform) = &route.platform {
@@ -193,14 +193,15 @@ impl ProviderCourier {
 
     /// Makes one attempt at a message that is in no outbox, if a provider is free soon.
     pub async fn attempt(self: &Arc<Self>, channel: &ChannelId, providers: &[String], delivery: Delivery) -> Attempted {
-        let route = Route { category: delivery.category, ..Route::urgent(channel.clone(), providers.to_vec()) };
+        let route =
+            DeliveryRoute { category: delivery.category, ..DeliveryRoute::urgent(channel.clone(), providers.to_vec()) };
         let Some(mut slot) = self.admit(&route, 1, BRIEFLY).await.pop() else { return self.obstacle(&route).into() };
         slot.pace().await;
         slot.deliver(delivery).await
     }
 
     /// Why sends on a route wait.
-    pub fn obstacle(&self, route: &Route) -> Obstacle {
+    pub fn obstacle(&self, route: &DeliveryRoute) -> Obstacle {
         let order = match self.serving(route) {
             Ok(order) => order,
             Err(reason) => return Obstacle { provider: None, reason },

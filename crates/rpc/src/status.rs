@@ -8,8 +8,8 @@ pub mod faults;
 use std::collections::HashMap;
 use std::time::Duration;
 
-use baton_model::access::Refusal;
-use baton_model::feed::Interruption;
+use baton_model::access::AccessError;
+use baton_model::feed::FeedCursorError;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::{AskError, ClusterError, DefinitionsError, InboxKeyError, MembershipError};
 use baton_wire::cause;
@@ -50,11 +50,11 @@ pub enum Failure {
     /// The caller does not.
     Refused(PeerRefusal),
     /// The caller may not, or not now.
-    Access(Refusal),
+    Access(AccessError),
     /// The caller has no key to an inbox.
     InboxKey(InboxKeyError),
     /// A consumer of the change feed cannot continue.
-    Feed(Interruption),
+    Feed(FeedCursorError),
     /// At another node, or on the way to it.
     Peer(PeerError),
 }
@@ -146,7 +146,7 @@ fn row(failure: &Failure) -> (Code, &'static str, Detail) {
         Failure::InboxKey(InboxKeyError::Unknown) => (Code::Unauthenticated, "INBOX_KEY_UNKNOWN", Detail::None),
         Failure::InboxKey(InboxKeyError::Expired) => (Code::Unauthenticated, "INBOX_KEY_EXPIRED", Detail::None),
         Failure::InboxKey(InboxKeyError::Revoked) => (Code::Unauthenticated, "INBOX_KEY_REVOKED", Detail::None),
-        Failure::InboxKey(InboxKeyError::OutOfTouch) => access_row(&Refusal::OutOfTouch),
+        Failure::InboxKey(InboxKeyError::OutOfTouch) => access_row(&AccessError::StaleKeyring),
         Failure::Peer(error) => peer_row(error),
     }
 }
@@ -174,22 +174,24 @@ fn admission_row(refusal: &PeerRefusal) -> (Code, &'static str, Detail) {
     }
 }
 
-fn access_row(refusal: &Refusal) -> (Code, &'static str, Detail) {
+fn access_row(refusal: &AccessError) -> (Code, &'static str, Detail) {
     let retry = |after: Duration| Detail::Retry { after };
     match refusal {
-        Refusal::Plaintext => (Code::Unauthenticated, "TLS_REQUIRED", Detail::None),
-        Refusal::NoKey => (Code::Unauthenticated, "KEY_REQUIRED", Detail::None),
-        Refusal::UnknownKey | Refusal::ManyFailures => (Code::Unauthenticated, "KEY_UNKNOWN", Detail::None),
-        Refusal::Expired(..) => (Code::Unauthenticated, "KEY_EXPIRED", Detail::None),
-        Refusal::Role { .. }
-        | Refusal::Groups(_)
-        | Refusal::BrowserKey(_)
-        | Refusal::Origin(_)
-        | Refusal::SecretInPage(_) => (Code::PermissionDenied, "ROLE_REQUIRED", Detail::None),
-        Refusal::OutOfTouch => (Code::Unavailable, "OUT_OF_TOUCH", retry(RETRY_AFTER)),
-        Refusal::Rate { after, .. } => (Code::ResourceExhausted, "KEY_RATE", retry(*after)),
-        Refusal::Connections | Refusal::Streams => (Code::ResourceExhausted, "BOUND_REACHED", retry(RETRY_AFTER)),
-        Refusal::Slow => (Code::DeadlineExceeded, "REQUEST_TOO_SLOW", retry(RETRY_AFTER)),
+        AccessError::Plaintext => (Code::Unauthenticated, "TLS_REQUIRED", Detail::None),
+        AccessError::NoKey => (Code::Unauthenticated, "KEY_REQUIRED", Detail::None),
+        AccessError::UnknownKey | AccessError::ManyFailures => (Code::Unauthenticated, "KEY_UNKNOWN", Detail::None),
+        AccessError::Expired(..) => (Code::Unauthenticated, "KEY_EXPIRED", Detail::None),
+        AccessError::Role { .. }
+        | AccessError::Groups(_)
+        | AccessError::BrowserKey(_)
+        | AccessError::Origin(_)
+        | AccessError::SecretInPage(_) => (Code::PermissionDenied, "ROLE_REQUIRED", Detail::None),
+        AccessError::StaleKeyring => (Code::Unavailable, "OUT_OF_TOUCH", retry(RETRY_AFTER)),
+        AccessError::Rate { after, .. } => (Code::ResourceExhausted, "KEY_RATE", retry(*after)),
+        AccessError::Connections | AccessError::Streams => {
+            (Code::ResourceExhausted, "BOUND_REACHED", retry(RETRY_AFTER))
+        }
+        AccessError::Slow => (Code::DeadlineExceeded, "REQUEST_TOO_SLOW", retry(RETRY_AFTER)),
     }
 }
 

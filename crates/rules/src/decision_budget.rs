@@ -1,6 +1,6 @@
 //! The work of all rules of one decision. Each evaluation has a budget of its own, so a rule that is too expensive fails alone.
 
-use baton_model::explain::{Explain, Operand};
+use baton_model::explain::{RuleExplanation, RuleOperand};
 use baton_model::send::Category;
 use baton_model::time::saturating_add;
 use baton_model::value::Value;
@@ -85,7 +85,13 @@ impl DecisionBudget {
     }
 
     /// Evaluates a rule and explains the result.
-    pub fn explain(&mut self, document: Document<'_>, rule: &Rule, facts: &Facts<'_>, scope: &Scope<'_>) -> Explain {
+    pub fn explain(
+        &mut self,
+        document: Document<'_>,
+        rule: &Rule,
+        facts: &Facts<'_>,
+        scope: &Scope<'_>,
+    ) -> RuleExplanation {
         let mut budget = self.grant(document);
         let mut explain = rule.explain(facts, scope, &mut budget);
         if let Some(lack) = self.settle(document, &budget) {
@@ -95,8 +101,10 @@ impl DecisionBudget {
                 Lack::Segment => "it reads a segment that has no value",
             };
             // What was seen until then is incomplete, and would read as facts.
-            explain =
-                Explain { operands: vec![Operand::new("no value because", why)], ..Explain::leaf(explain.rule, false) };
+            explain = RuleExplanation {
+                operands: vec![RuleOperand::new("no value because", why)],
+                ..RuleExplanation::leaf(explain.rule, false)
+            };
             explain.next_flip = retry(lack, rule, scope);
         }
         explain

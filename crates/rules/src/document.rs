@@ -13,7 +13,7 @@ mod one_or_many;
 mod rule;
 
 use baton_model::send::MessageStatus;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, EventName, JourneyId, PurposeId, ScoreId, SegmentId, StepId, TopicId};
 use baton_model::value::Value;
 use serde::Deserialize;
@@ -103,7 +103,7 @@ pub struct DidDocument {
     pub times: Option<Times>,
     /// Only counts events from this period before now.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
     /// Only counts events from this time on.
     #[serde(default)]
     pub since: Option<Moment>,
@@ -122,7 +122,7 @@ pub struct SequenceDocument {
     pub steps: Vec<SequenceStepDocument>,
     /// Only counts events from this period before now. By default the whole retained history counts.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
     /// If `true`, no other event may have occurred between them.
     #[serde(default)]
     pub strict: bool,
@@ -185,7 +185,7 @@ pub struct AggregateDocument {
     pub filter: Option<Box<RuleDocument>>,
     /// Only uses events from this period before now. By default the whole retained history is used.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
     /// The bounds that the result must satisfy.
     pub is: Bounds,
 }
@@ -286,7 +286,7 @@ pub struct MessageDocument {
     pub times: Option<Times>,
     /// Only counts a status that was reached in this period before now. By default it counts at any time.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
 }
 
 #[cfg(test)]

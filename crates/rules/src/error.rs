@@ -1,6 +1,6 @@
 //! What is wrong with a rule, found when it is compiled.
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 
 use crate::reference::{Reference, Referent};
 
@@ -9,7 +9,7 @@ use crate::reference::{Reference, Referent};
 #[error("{path}: {message}")]
 pub struct RuleError {
     /// What kind of error it is.
-    pub code: Code,
+    pub code: DiagnosticCode,
     /// The place within the rule, such as `all[1].did.where`; empty for the rule itself.
     pub path: String,
     /// What is wrong and what to write instead.
@@ -27,10 +27,10 @@ pub(crate) struct Faults {
 impl Faults {
     /// Notes a fault of the current place.
     pub(crate) fn add(&mut self, message: impl Into<String>) {
-        self.add_coded(Code::InvalidValue, message);
+        self.add_coded(DiagnosticCode::InvalidValue, message);
     }
 
-    pub(crate) fn add_coded(&mut self, code: Code, message: impl Into<String>) {
+    pub(crate) fn add_coded(&mut self, code: DiagnosticCode, message: impl Into<String>) {
         self.errors.push(RuleError { code, path: self.path.join("."), message: message.into() });
     }
 

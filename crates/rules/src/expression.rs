@@ -37,7 +37,7 @@ use jiff::Timestamp;
 
 use self::datum::{Datum, Evaluated};
 use self::evaluate::Evaluation;
-use self::kind::Kind;
+use self::kind::ValueKind;
 use self::lower::Lowering;
 use self::node::Node;
 use crate::budget::Budget;
@@ -94,10 +94,10 @@ impl Expression {
     /// Whether its value may be an instant or a text that writes a date, which `is_date` tells: false if it is sure to be none.
     pub fn may_be_date(&self, is_date: impl Fn(&str) -> bool) -> bool {
         match self.node.kind() {
-            None | Some(Kind::Instant) => true,
-            Some(Kind::Text) => !matches!(&self.node, Node::Literal(Value::String(text)) if !is_date(text)),
+            None | Some(ValueKind::Instant) => true,
+            Some(ValueKind::Text) => !matches!(&self.node, Node::Literal(Value::String(text)) if !is_date(text)),
             // Of facts it may be the seconds since 1970. `31-01-2026` is a subtraction.
-            Some(Kind::Number) => self.reads != Reads::default(),
+            Some(ValueKind::Number) => self.reads != Reads::default(),
             Some(_) => false,
         }
     }
@@ -115,7 +115,7 @@ impl Expression {
     pub(crate) fn condition(source: &str, place: RulePlace, faults: &mut Faults) -> Option<Self> {
         let expression = Self::lower(source, place, faults)?;
         match expression.node.kind() {
-            None | Some(Kind::Bool) => Some(expression),
+            None | Some(ValueKind::Bool) => Some(expression),
             Some(kind) => {
                 faults.add(format!("`{source}` is {}, not true or false: add a comparison", kind.name()));
                 None
@@ -136,7 +136,7 @@ impl Expression {
             Ok(datum) if datum.value() == Some(&Value::Bool(true)) => true,
             Ok(datum) if datum.value() == Some(&Value::Bool(false)) => false,
             Ok(datum) => {
-                misfit::note(trace, &self.node, &datum, Kind::Bool);
+                misfit::note(trace, &self.node, &datum, ValueKind::Bool);
                 trace.operand("false because", || format!("the value is {}", datum.kind()).as_str().into());
                 false
             }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
-use baton_model::sends::Sends;
+use baton_model::sends::CustomerSends;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -23,7 +23,7 @@ pub struct Facts<'a> {
     /// The events.
     pub history: &'a dyn Recall,
     /// The messages.
-    pub sends: &'a Sends,
+    pub sends: &'a CustomerSends,
     /// The segments the customer is in, and since when.
     pub segments: &'a BTreeMap<SegmentId, Timestamp>,
     /// The segments whose rules have no value. A rule that reads one has no value either.
@@ -42,7 +42,7 @@ pub struct Scope<'a> {
     /// The variable `event`; without one its fields are missing.
     pub event: Option<&'a StoredEvent>,
     /// The variable `context`: what the enrolment carries; without one its fields are missing.
-    pub context: Option<&'a Packed>,
+    pub context: Option<&'a EncodedFields>,
     /// The variable `vars`, with its catalog items.
     pub vars: Option<&'a Fields>,
     /// The variable `now`, and the end of every window.

@@ -1,9 +1,9 @@
 //! What a rule names or needs, and where. [`Reads`](crate::Reads) is the coarser summary that decisions use.
 
-use baton_model::document_kind::Kind;
-use baton_model::format::Format;
+use baton_model::document_kind::DocumentKind;
+use baton_model::format::DataFormat;
 use baton_model::send::MessageStatus;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{JourneyId, StepId};
 
 /// One use of something.
@@ -19,7 +19,7 @@ pub struct Reference {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Referent {
     /// Another document, by kind and id.
-    Document(Kind, String),
+    Document(DocumentKind, String),
     /// The events of a name.
     Event(String),
     /// A top-level property of the nearest event that is named around it.
@@ -29,9 +29,9 @@ pub enum Referent {
     /// A variable of a message.
     Variable(String),
     /// The events of this period.
-    EventWindow(Span),
+    EventWindow(CalendarSpan),
     /// The messages of this period.
-    MessageWindow(Span),
+    MessageWindow(CalendarSpan),
     /// Reports about messages.
     Reports {
         /// Only about those of this journey.
@@ -42,19 +42,19 @@ pub enum Referent {
         statuses: Vec<MessageStatus>,
     },
     /// A feature that nodes know from this data format on.
-    Format(Format),
+    Format(DataFormat),
 }
 
 impl Referent {
     /// The first data format whose nodes understand it.
-    pub fn required_format(&self) -> Format {
+    pub fn required_format(&self) -> DataFormat {
         let is_newer =
             |status: &MessageStatus| matches!(status, MessageStatus::Undelivered | MessageStatus::Unsubscribed);
         match self {
             Self::Format(format) => *format,
             Self::Document(kind, _) => kind.required_format(),
-            Self::Reports { statuses, .. } if statuses.iter().any(is_newer) => Format::PROVIDER_OUTCOMES,
-            _ => Format::OLDEST,
+            Self::Reports { statuses, .. } if statuses.iter().any(is_newer) => DataFormat::PROVIDER_OUTCOMES,
+            _ => DataFormat::OLDEST,
         }
     }
 }

@@ -19,7 +19,7 @@ pub(crate) mod track;
 
 use std::sync::Arc;
 
-use baton_model::explain::Explain;
+use baton_model::explain::RuleExplanation;
 use baton_model::text_id::ScoreId;
 
 use self::compile::Compiler;
@@ -61,7 +61,7 @@ impl Rule {
     }
 
     /// The same value and flip, with every operand that was seen.
-    pub fn explain(&self, facts: &Facts<'_>, scope: &Scope<'_>, budget: &mut Budget) -> Explain {
+    pub fn explain(&self, facts: &Facts<'_>, scope: &Scope<'_>, budget: &mut Budget) -> RuleExplanation {
         let mut evaluation = Evaluation { facts, scope, budget, awaited: self.awaited };
         Recording::record(self.condition.to_string(), |trace| evaluation.condition(&self.condition, trace))
     }

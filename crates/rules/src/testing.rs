@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::event::EventKind;
-use baton_model::history::{History, InputNumber, StoredEvent};
+use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_model::profile::Profile;
-use baton_model::sends::Sends;
+use baton_model::sends::CustomerSends;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, JourneyId, MessageId, SegmentId, StepId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -21,8 +21,8 @@ use crate::names::Names;
 pub(crate) struct Customer {
     pub(crate) id: CustomerId,
     pub(crate) profile: Profile,
-    pub(crate) history: History,
-    pub(crate) sends: Sends,
+    pub(crate) history: EventHistory,
+    pub(crate) sends: CustomerSends,
     pub(crate) segments: BTreeMap<SegmentId, Timestamp>,
     pub(crate) live_journeys: BTreeSet<JourneyId>,
     pub(crate) taxonomy: Taxonomy,
@@ -37,8 +37,8 @@ impl Customer {
         Self {
             id: CustomerId::new("ana").unwrap(),
             profile: Profile::default(),
-            history: History::default(),
-            sends: Sends::default(),
+            history: EventHistory::default(),
+            sends: CustomerSends::default(),
             segments: BTreeMap::new(),
             live_journeys: BTreeSet::new(),
             taxonomy: Taxonomy::default(),
@@ -85,7 +85,7 @@ pub(crate) fn stored(name: &str, number: u64, at: Timestamp, properties: &str) -
         received_at: at,
         historical: false,
         properties: fields(properties).into(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
     }
 }
 

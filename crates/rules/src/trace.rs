@@ -1,7 +1,7 @@
 //! Evaluating and explaining are one walk: the walk reports what it sees to a trace, and the trace of an evaluation that
 //! nobody asks about is [`Silent`] and costs nothing.
 
-use baton_model::explain::{Explain, Misfit, Operand};
+use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
 use baton_model::text_id::MessageId;
 use baton_model::value::Value;
 
@@ -16,7 +16,7 @@ pub(crate) trait Trace {
     fn operand(&mut self, name: &str, value: impl FnOnce() -> Value);
 
     /// An operand, seen already or not, with which the rule can do nothing.
-    fn misfit(&mut self, name: &str, value: impl FnOnce() -> Value, misfit: Misfit);
+    fn misfit(&mut self, name: &str, value: impl FnOnce() -> Value, misfit: OperandMismatch);
 
     /// An event that contributed. Called from the newest to the oldest.
     fn event(&mut self, id: &MessageId);
@@ -33,7 +33,7 @@ impl Trace for Silent {
 
     fn operand(&mut self, _name: &str, _value: impl FnOnce() -> Value) {}
 
-    fn misfit(&mut self, _name: &str, _value: impl FnOnce() -> Value, _misfit: Misfit) {}
+    fn misfit(&mut self, _name: &str, _value: impl FnOnce() -> Value, _misfit: OperandMismatch) {}
 
     fn event(&mut self, _id: &MessageId) {}
 
@@ -44,7 +44,7 @@ impl Trace for Silent {
 
 /// Builds the tree that is stored with decisions.
 pub(crate) struct Recording {
-    node: Explain,
+    node: RuleExplanation,
 }
 
 impl Recording {
@@ -57,12 +57,12 @@ impl Recording {
     const NAME_CHARS_MAX: usize = 200;
 
     /// The explanation of a rule called `name` that `evaluate` evaluates.
-    pub(crate) fn record(mut name: String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> Explain {
+    pub(crate) fn record(mut name: String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> RuleExplanation {
         if let Some((end, _)) = name.char_indices().nth(Self::NAME_CHARS_MAX) {
             name.truncate(end);
             name.push('…');
         }
-        let mut recording = Self { node: Explain::leaf(name, false) };
+        let mut recording = Self { node: RuleExplanation::leaf(name, false) };
         let outcome = evaluate(&mut recording);
         recording.node.value = outcome.value;
         recording.node.next_flip = outcome.next_flip;
@@ -70,7 +70,7 @@ impl Recording {
     }
 
     /// The operand of that name; `None` if there are too many.
-    fn seen(&mut self, name: &str, value: impl FnOnce() -> Value) -> Option<&mut Operand> {
+    fn seen(&mut self, name: &str, value: impl FnOnce() -> Value) -> Option<&mut RuleOperand> {
         let operands = &mut self.node.operands;
         if let Some(place) = operands.iter().position(|known| known.name == name) {
             return operands.get_mut(place);
@@ -81,7 +81,7 @@ impl Recording {
         let value = value();
         let weight = value.weight();
         let shown = if weight > Self::OPERAND_BYTES_MAX { Value::String(format!("({weight} bytes)")) } else { value };
-        operands.push(Operand::new(name, shown));
+        operands.push(RuleOperand::new(name, shown));
         operands.last_mut()
     }
 }
@@ -93,14 +93,14 @@ impl Trace for Recording {
         self.seen(name, value);
     }
 
-    fn misfit(&mut self, name: &str, value: impl FnOnce() -> Value, misfit: Misfit) {
+    fn misfit(&mut self, name: &str, value: impl FnOnce() -> Value, misfit: OperandMismatch) {
         if let Some(operand) = self.seen(name, value) {
             operand.misfit.get_or_insert(misfit);
         }
     }
 
     fn event(&mut self, id: &MessageId) {
-        if self.node.events.len() < Explain::EVENTS_MAX {
+        if self.node.events.len() < RuleExplanation::EVENTS_MAX {
             self.node.events.push(id.clone());
         }
     }

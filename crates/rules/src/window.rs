@@ -9,7 +9,7 @@ mod calendar;
 
 use std::ops::Range;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::time::saturating_add;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -27,7 +27,7 @@ pub(crate) enum Window {
     /// Everything up to now.
     Ever,
     /// `(at - span, at]`.
-    Within(Span),
+    Within(CalendarSpan),
     /// `[moment, at]`.
     Since(Moment),
     /// `[first, second)`, up to now.
@@ -45,7 +45,7 @@ impl Window {
 
     /// The window of these fields, at most one of which may be there.
     pub(crate) fn compile(
-        within: Option<&Span>,
+        within: Option<&CalendarSpan>,
         since: Option<&Moment>,
         between: Option<&[Moment; 2]>,
         faults: &mut Faults,
@@ -54,7 +54,7 @@ impl Window {
             (None, None, None) => Self::Ever,
             (Some(within), None, None) if within.is_positive() => Self::Within(*within),
             (Some(within), None, None) => {
-                faults.add(format!("invalid `within: {}`: expected a positive duration", within.short()));
+                faults.add(format!("invalid `within: {}`: expected a positive duration", within.short_form()));
                 return None;
             }
             (None, Some(since), None) => Self::Since(*since),

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_customer::{AttemptOutcome, OutboxChange};
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 
 /// What the provider of a channel does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -69,9 +69,9 @@ impl Mood {
 }
 
 /// What a service says: whether it knows the customer.
-fn answer(status: i64) -> Packed {
+fn answer(status: i64) -> EncodedFields {
     let body = Fields::from_iter([("known".to_owned(), Value::from(status == 200))]);
-    Packed::from_iter([("status".to_owned(), Value::from(status)), ("body".to_owned(), Value::Map(body))])
+    EncodedFields::from_iter([("status".to_owned(), Value::from(status)), ("body".to_owned(), Value::Map(body))])
 }
 
 /// The outbox and those who empty it.

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_customer::{Before, Customer, Decision};
 use baton_journey::library::Library;
 use baton_journey::step::call::CALL;
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
-use baton_model::send::{MessageStatus, Send, SendState};
+use baton_model::send::{MessageStatus, OutboundMessage, SendState};
 use baton_stats::{Amount, Fact, JournalEntry, Measure};
 
 /// What was counted, and what it is held against.
@@ -15,7 +15,7 @@ use baton_stats::{Amount, Fact, JournalEntry, Measure};
 pub(super) struct Books {
     facts: Vec<Fact>,
     /// Each message as it was last seen.
-    messages: BTreeMap<SendId, Send>,
+    messages: BTreeMap<SendId, OutboundMessage>,
     /// Messages that were seen in a state in which they may have been delivered.
     were_in_doubt: BTreeSet<SendId>,
     /// Visits to message steps that made none.
@@ -27,12 +27,12 @@ impl Books {
         self.facts.extend(customer.facts(before, decision, library));
         let sends = customer.sections().ledger.sends().iter();
         self.messages.extend(sends.filter(|send| send.kind.channel.as_str() != CALL).map(|send| (send.id, send)));
-        let in_doubt = |send: &&Send| {
+        let in_doubt = |send: &&OutboundMessage| {
             matches!(send.state, SendState::Unknown { .. } | SendState::Dead { maybe_delivered: true, .. })
         };
         self.were_in_doubt.extend(self.messages.values().filter(in_doubt).map(|send| send.id));
         self.without_send +=
-            decision.records.iter().filter(|record| matches!(record.verdict, Verdict::NoSend { .. })).count();
+            decision.records.iter().filter(|record| matches!(record.verdict, DecisionOutcome::NoSend { .. })).count();
     }
 
     pub(super) fn check(&self, customer: &Customer, library: &Library) -> Result<(), String> {
@@ -53,9 +53,10 @@ impl Books {
             facts.map(|fact| fact.amount.count).sum()
         };
         let status = |status| counted(&|measure| *measure == Measure::Message(status));
-        let messages = |is_it: &dyn Fn(&Send) -> bool| self.messages.values().filter(|send| is_it(send)).count();
-        let is_sent = |send: &Send| matches!(send.state, SendState::Accepted { .. });
-        let is_unknown = |send: &Send| !is_sent(send) && self.were_in_doubt.contains(&send.id);
+        let messages =
+            |is_it: &dyn Fn(&OutboundMessage) -> bool| self.messages.values().filter(|send| is_it(send)).count();
+        let is_sent = |send: &OutboundMessage| matches!(send.state, SendState::Accepted { .. });
+        let is_unknown = |send: &OutboundMessage| !is_sent(send) && self.were_in_doubt.contains(&send.id);
         let live = counted(&|measure| *measure == Measure::Entered)
             - counted(&|measure| matches!(measure, Measure::Exited(_)));
         let not_sent = counted(&|measure| matches!(measure, Measure::NotSent(_)));

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use baton_model::decision::{DecisionRecord, SendFate, Verdict};
+use baton_model::decision::{DecisionOutcome, DecisionRecord, SendStatusChange};
 use baton_model::reason::Reason;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -94,14 +94,19 @@ fn quoted(value: &str) -> String {
 }
 
 /// A decision record as a happening; `find` looks a send up.
-pub(crate) fn of_record(record: &DecisionRecord, find: impl Fn(baton_model::ids::SendId) -> Option<Send>) -> Happening {
+pub(crate) fn of_record(
+    record: &DecisionRecord,
+    find: impl Fn(baton_model::ids::SendId) -> Option<OutboundMessage>,
+) -> Happening {
     let at = record.at;
     let mut happening = match &record.verdict {
-        Verdict::Entered(enrolled) => {
+        DecisionOutcome::Entered(enrolled) => {
             Happening::new(at, "enter", &[enrolled.journey.as_str()]).with("id", enrolled.enrolment.to_string())
         }
-        Verdict::EntryRefused { journey, reason } => Happening::new(at, "refuse", &[journey.as_str()]).because(reason),
-        Verdict::StepLeft { enrolled, step, visit, to, by } => {
+        DecisionOutcome::EntryRefused { journey, reason } => {
+            Happening::new(at, "refuse", &[journey.as_str()]).because(reason)
+        }
+        DecisionOutcome::StepLeft { enrolled, step, visit, to, by } => {
             let to = to.as_ref().map_or("end", |to| to.as_str());
             Happening::new(at, "leave", &[step.as_str()])
                 .with("to", to)
@@ -109,17 +114,21 @@ pub(crate) fn of_record(record: &DecisionRecord, find: impl Fn(baton_model::ids:
                 .with("visit", visit.to_string())
                 .with("journey", enrolled.journey.as_str())
         }
-        Verdict::Followed { enrolled, from, step, to } => Happening::new(at, "follow", &[enrolled.journey.as_str()])
-            .with("step", step.as_str())
-            .with("to", to.as_str())
-            .with("from", from.to_string()),
-        Verdict::Exited { enrolled, step, reason, goal } => Happening::new(at, "exit", &[enrolled.journey.as_str()])
-            .with("reason", reason.clone())
-            .with("step", step.as_ref().map_or("", |step| step.as_str()))
-            .with("goal", goal.to_string()),
-        Verdict::GoalReached { enrolled, value } => Happening::new(at, "goal", &[enrolled.journey.as_str()])
+        DecisionOutcome::Followed { enrolled, from, step, to } => {
+            Happening::new(at, "follow", &[enrolled.journey.as_str()])
+                .with("step", step.as_str())
+                .with("to", to.as_str())
+                .with("from", from.to_string())
+        }
+        DecisionOutcome::Exited { enrolled, step, reason, goal } => {
+            Happening::new(at, "exit", &[enrolled.journey.as_str()])
+                .with("reason", reason.clone())
+                .with("step", step.as_ref().map_or("", |step| step.as_str()))
+                .with("goal", goal.to_string())
+        }
+        DecisionOutcome::GoalReached { enrolled, value } => Happening::new(at, "goal", &[enrolled.journey.as_str()])
             .with("value", value.as_ref().map(ToString::to_string).unwrap_or_default()),
-        Verdict::Send { send, enrolled, step, channel, fate } => {
+        DecisionOutcome::Send { send, enrolled, step, channel, fate } => {
             let found = find(*send);
             let mut happening = of_fate(at, fate);
             let template = found.as_ref().map_or_else(String::new, |send| send.kind.template.as_str().to_owned());
@@ -129,44 +138,44 @@ pub(crate) fn of_record(record: &DecisionRecord, find: impl Fn(baton_model::ids:
                 .with("visit", found.map(|send| send.visit.to_string()).unwrap_or_default())
                 .with("journey", enrolled.journey.as_str())
         }
-        Verdict::NoSend { step, reason, .. } => Happening::new(at, "none", &[step.as_str()]).because(reason),
-        Verdict::Segment { segment, entered } => {
+        DecisionOutcome::NoSend { step, reason, .. } => Happening::new(at, "none", &[step.as_str()]).because(reason),
+        DecisionOutcome::Segment { segment, entered } => {
             Happening::new(at, "segment", &[segment.as_str(), if *entered { "entered" } else { "left" }])
         }
-        Verdict::Paused { held: true, .. } => Happening::new(at, "paused", &[]),
-        Verdict::Paused { held: false, .. } => Happening::new(at, "resumed", &[]),
-        Verdict::BoundReached { reason } => Happening::new(at, "bound", &[]).because(reason),
+        DecisionOutcome::Paused { held: true, .. } => Happening::new(at, "paused", &[]),
+        DecisionOutcome::Paused { held: false, .. } => Happening::new(at, "resumed", &[]),
+        DecisionOutcome::BoundReached { reason } => Happening::new(at, "bound", &[]).because(reason),
     };
     happening.next = record.next;
     happening
 }
 
-fn of_fate(at: Timestamp, fate: &SendFate) -> Happening {
+fn of_fate(at: Timestamp, fate: &SendStatusChange) -> Happening {
     let verb = match fate {
-        SendFate::Released => "release",
-        SendFate::Deferred(_) => "defer",
-        SendFate::Dropped(_) => "drop",
-        SendFate::Cancelled(_) => "cancel",
-        SendFate::Expired => "expire",
-        SendFate::Permitted => "permit",
-        SendFate::Held(_) => "hold",
-        SendFate::Accepted => "send",
-        SendFate::AcceptedAfterExit => "send_after_exit",
-        SendFate::Failed(_) => "fail",
-        SendFate::Unknown => "unknown",
-        SendFate::Dead(_) => "dead",
-        SendFate::GuardFalse => "guard_false",
-        SendFate::RenderError(_) => "render_error",
+        SendStatusChange::Released => "release",
+        SendStatusChange::Deferred(_) => "defer",
+        SendStatusChange::Dropped(_) => "drop",
+        SendStatusChange::Cancelled(_) => "cancel",
+        SendStatusChange::Expired => "expire",
+        SendStatusChange::Permitted => "permit",
+        SendStatusChange::Held(_) => "hold",
+        SendStatusChange::Accepted => "send",
+        SendStatusChange::AcceptedAfterExit => "send_after_exit",
+        SendStatusChange::Failed(_) => "fail",
+        SendStatusChange::Unknown => "unknown",
+        SendStatusChange::Dead(_) => "dead",
+        SendStatusChange::GuardFalse => "guard_false",
+        SendStatusChange::RenderError(_) => "render_error",
     };
     let happening = Happening::new(at, verb, &[]);
     match fate {
-        SendFate::Deferred(reason)
-        | SendFate::Dropped(reason)
-        | SendFate::Cancelled(reason)
-        | SendFate::Held(reason)
-        | SendFate::Failed(reason)
-        | SendFate::Dead(reason)
-        | SendFate::RenderError(reason) => happening.because(reason),
+        SendStatusChange::Deferred(reason)
+        | SendStatusChange::Dropped(reason)
+        | SendStatusChange::Cancelled(reason)
+        | SendStatusChange::Held(reason)
+        | SendStatusChange::Failed(reason)
+        | SendStatusChange::Dead(reason)
+        | SendStatusChange::RenderError(reason) => happening.because(reason),
         _ => happening,
     }
 }

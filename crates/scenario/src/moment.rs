@@ -1,7 +1,7 @@
 //! Times in a scenario: written as on a wall clock, read as instants.
 
 use anyhow::{Context, Result, bail};
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan};
@@ -11,11 +11,11 @@ use super::expectation::MOMENT;
 /// The instant that `text` names after `now`.
 pub(crate) fn read(text: &str, now: Timestamp, zone: &TimeZone) -> Result<Timestamp> {
     if let Some(span) = text.strip_prefix('+') {
-        let span: Span = span.parse()?;
+        let span: CalendarSpan = span.parse()?;
         return Ok(span.after(now, zone));
     }
     if let Some(span) = text.strip_prefix('-') {
-        return Ok(span.parse::<Span>()?.before(now, zone));
+        return Ok(span.parse::<CalendarSpan>()?.before(now, zone));
     }
     if let Ok(instant) = text.parse::<Timestamp>() {
         return Ok(instant);

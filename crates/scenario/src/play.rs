@@ -10,7 +10,7 @@ use baton_journey::step::recommend::thousandths;
 use baton_journey::text::Source;
 use baton_model::event::EventKind;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, Owner};
 use jiff::Timestamp;
@@ -243,14 +243,14 @@ impl<'s> Stage<'s> {
     fn pause(&self, line: &Line) -> Result<Command> {
         let until = line.named.get("until").map(|until| moment::read(until, self.at, &self.zone)).transpose()?;
         let by = Owner::new("operator")?;
-        Ok(Command::Pause(Pause { by, reason: line.phrase(), since: self.at, until }))
+        Ok(Command::Pause(SendingPause { by, reason: line.phrase(), since: self.at, until }))
     }
 
     /// Turns a kill switch on, or all of them off. Whoever is held hears of it as the shard would tell them.
     fn kill_switch(&mut self, line: &Line) -> Result<Command> {
         let (what, words) = line.words.split_first().context("write `kill-switch everything`, or `off`")?;
         let until = line.named.get("until").map(|until| moment::read(until, self.at, &self.zone)).transpose()?;
-        let hold = Pause { by: Owner::new("operator")?, reason: words.join(" "), since: self.at, until };
+        let hold = SendingPause { by: Owner::new("operator")?, reason: words.join(" "), since: self.at, until };
         self.shard.was_held = true;
         let settings = &mut self.shard.settings;
         match (what.as_str(), words) {

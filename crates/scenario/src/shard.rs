@@ -12,11 +12,11 @@ use baton_customer::{
     IngestAnswer, PermitAnswer, Permitted, SectionSet, Seen, Settings, Stored, StoredSections, TimerChange, TimerKey,
 };
 use baton_journey::library::Library;
-use baton_model::decision::{DecisionRecord, Verdict};
+use baton_model::decision::{DecisionOutcome, DecisionRecord};
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, Epoch, SendId};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
@@ -258,7 +258,7 @@ impl Shard {
     }
 
     /// What a message was written from.
-    pub fn carried(&self, send: &Send) -> Result<Option<Carried>, String> {
+    pub fn carried(&self, send: &OutboundMessage) -> Result<Option<Carried>, String> {
         let recorded = Recorded { customer: self.customer.id().clone(), inputs: self.history.clone() };
         let library = Arc::new(self.library.clone());
         carried(&self.customer, send, recorded, library, ClusterId(1), &self.settings)
@@ -282,10 +282,10 @@ impl Shard {
 
     fn note_happenings(&mut self, decision: &Decision) {
         let ledger = self.customer.sections().ledger;
-        let find = |send: SendId| -> Option<Send> { ledger.get(send) };
+        let find = |send: SendId| -> Option<OutboundMessage> { ledger.get(send) };
         for record in &decision.records {
             let mut happening = of_record(record, find);
-            if let Verdict::Send { send, .. } = &record.verdict
+            if let DecisionOutcome::Send { send, .. } = &record.verdict
                 && let Some((to, content)) = self.contents.get(send).filter(|_| happening.is_send())
             {
                 let subject = content.as_ref().map_or("", |content| &content.subject);
@@ -374,9 +374,9 @@ fn sections(customer: &Customer) -> StoredSections {
 }
 
 /// The sends of a step, newest visit first.
-pub(crate) fn sends_of(customer: &Customer, step: &str) -> Vec<Send> {
+pub(crate) fn sends_of(customer: &Customer, step: &str) -> Vec<OutboundMessage> {
     let sends = customer.sections().ledger.sends().iter();
-    let mut found: Vec<Send> = sends.filter(|send| send.kind.step.as_str() == step).collect();
+    let mut found: Vec<OutboundMessage> = sends.filter(|send| send.kind.step.as_str() == step).collect();
     found.sort_by_key(|send| (send.decided_at, send.visit));
     found.reverse();
     found

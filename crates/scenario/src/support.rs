@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, anyhow, bail};
 use baton_customer::{Answer, Command};
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 
 use super::line::Line;
@@ -15,7 +15,7 @@ pub(super) fn resend(shard: &Shard, line: &Line) -> Result<Command> {
     let send = sends.iter().find(|send| !shard.customer.sections().ledger.is_resend(send.id));
     let send = send.with_context(|| format!("step `{step}` sent nothing"))?;
     let carried = shard.carried(send).map_err(|error| anyhow!(error))?;
-    let again = send.id.again(line.named.get("request").map_or("1", String::as_str));
+    let again = send.id.for_resend(line.named.get("request").map_or("1", String::as_str));
     Ok(Command::Resend { send: send.id, again, carried, by: Owner::new("operator")?, reason: reason.join(" ") })
 }
 
@@ -24,7 +24,8 @@ pub(super) fn retry(shard: &Shard, line: &Line) -> Result<Command> {
     let step = line.words.first().context("write `retry bill`: a step")?;
     let sends = sends_of(&shard.customer, step);
     let ledger = shard.customer.sections().ledger;
-    let is_meant = |send: &&Send| line.words.get(1).is_none_or(|channel| send.kind.channel.as_str() == channel);
+    let is_meant =
+        |send: &&OutboundMessage| line.words.get(1).is_none_or(|channel| send.kind.channel.as_str() == channel);
     let first = sends.iter().filter(is_meant).find(|send| !ledger.is_requested(send.id));
     let first = first.with_context(|| format!("step `{step}` sent nothing"))?;
     let send = ledger.last_retry(first.id).unwrap_or_else(|| first.clone());

@@ -1,7 +1,7 @@
 //! `CloudEvents` 1.0 in every mode of HTTP, Kafka and NATS, each as its JSON format has it: attributes beside `data`.
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use baton_model::source::Payload;
+use baton_model::source::SourcePayload;
 use baton_model::value::{Fields, Value};
 
 use crate::body::{self, Body};
@@ -19,7 +19,7 @@ pub(crate) enum CloudEvents {
     Batch(Vec<Value>),
 }
 
-pub(crate) fn read(payload: &Payload) -> Result<CloudEvents, String> {
+pub(crate) fn read(payload: &SourcePayload) -> Result<CloudEvents, String> {
     let media_type = body::media_type(payload.headers.get("content-type"));
     let has_attributes = ["ce-specversion", "ce_specversion"].iter().any(|name| payload.headers.contains_key(*name));
     if has_attributes && !media_type.starts_with(STRUCTURED) {
@@ -48,7 +48,7 @@ pub(crate) fn structured(event: Value) -> Result<Body, String> {
     checked(fields)
 }
 
-fn binary(payload: &Payload) -> Result<Fields, String> {
+fn binary(payload: &SourcePayload) -> Result<Fields, String> {
     let mut fields = Fields::new();
     for (name, text) in &payload.headers {
         let (name, text) = match name.split_at_checked(3) {

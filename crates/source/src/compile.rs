@@ -1,8 +1,8 @@
 //! From a document to a source: every fault is told, with its place.
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::text_id::EventName;
-use baton_model::value::{Kind, Value};
+use baton_model::value::{Value, ValueKind};
 use baton_rules::{Formula, RuleError};
 
 use crate::document::{LINES_MAX, LineDocument, LookupDocument, NameDocument, SourceDocument, TextOr, WebhookDocument};
@@ -60,7 +60,11 @@ struct CompileContext {
 
 impl CompileContext {
     fn fault(&mut self, path: &str, message: impl Into<String>) {
-        self.errors.push(RuleError { code: Code::InvalidValue, path: path.to_owned(), message: message.into() });
+        self.errors.push(RuleError {
+            code: DiagnosticCode::InvalidValue,
+            path: path.to_owned(),
+            message: message.into(),
+        });
     }
 
     fn origin(&mut self, document: &SourceDocument) -> Option<Origin> {
@@ -145,7 +149,7 @@ impl CompileContext {
         let mut each = Vec::new();
         for (place, list) in lists.iter().take(DEPTH_MAX).enumerate() {
             let path = if lists.len() == 1 { "each".to_owned() } else { format!("each[{place}]") };
-            each.extend(self.formula(&path, list, &[Kind::List, Kind::Map]));
+            each.extend(self.formula(&path, list, &[ValueKind::List, ValueKind::Map]));
             self.depth += 1;
         }
         each
@@ -158,7 +162,7 @@ impl CompileContext {
         let name = match &document.event {
             Some(TextOr::Text(name)) => self.name(&at("event"), name),
             Some(TextOr::Map(NameDocument { expr })) => {
-                self.formula(&at("event.expr"), expr, &[Kind::Text]).map(Name::Computed)
+                self.formula(&at("event.expr"), expr, &[ValueKind::Text]).map(Name::Computed)
             }
             None if says_traits_only => None,
             None if is_cloud => self.formula(path, "body.type", &[]).map(Name::Computed),
@@ -185,7 +189,7 @@ impl CompileContext {
             properties => self.object(&at("properties"), properties.as_ref()),
         };
         Line {
-            when: document.when.as_ref().and_then(|when| self.formula(&at("when"), when, &[Kind::Bool])),
+            when: document.when.as_ref().and_then(|when| self.formula(&at("when"), when, &[ValueKind::Bool])),
             customer: ways
                 .iter()
                 .enumerate()
@@ -194,8 +198,9 @@ impl CompileContext {
             name,
             id: document.id.as_ref().and_then(|id| self.formula(&at("id"), id, &[])),
             id_is_of_item: document.id.as_deref().is_some_and(reads_item),
-            timestamp: timestamp
-                .and_then(|time| self.formula(&at("timestamp"), time, &[Kind::Instant, Kind::Text, Kind::Number])),
+            timestamp: timestamp.and_then(|time| {
+                self.formula(&at("timestamp"), time, &[ValueKind::Instant, ValueKind::Text, ValueKind::Number])
+            }),
             historical: document.historical,
             traits: self.object(&at("traits"), document.traits.as_ref()),
             properties,
@@ -221,7 +226,7 @@ impl CompileContext {
 
     fn way(&mut self, path: &str, place: usize, way: &TextOr<LookupDocument>) -> Option<LookupFormula> {
         let path = format!("{path}[{place}]");
-        let kinds = [Kind::Text, Kind::Number];
+        let kinds = [ValueKind::Text, ValueKind::Number];
         match way {
             TextOr::Text(id) => Some(LookupFormula { address: None, value: self.formula(&path, id, &kinds)? }),
             TextOr::Map(LookupDocument { r#trait, is }) => {
@@ -233,7 +238,7 @@ impl CompileContext {
     /// `traits`, `properties` or `context`.
     fn object(&mut self, path: &str, written: Option<&Value>) -> Option<Shape> {
         match written? {
-            Value::String(source) => self.formula(path, source, &[Kind::Map]).map(Shape::Computed),
+            Value::String(source) => self.formula(path, source, &[ValueKind::Map]).map(Shape::Computed),
             Value::Map(fields) => {
                 let field = |(name, value): (&String, &Value)| {
                     Some((name.clone(), self.field(&format!("{path}.{name}"), value)?))
@@ -272,7 +277,7 @@ impl CompileContext {
     }
 
     /// An expression that gives one of those kinds, if any are named.
-    fn formula(&mut self, path: &str, source: &str, kinds: &[Kind]) -> Option<Formula> {
+    fn formula(&mut self, path: &str, source: &str, kinds: &[ValueKind]) -> Option<Formula> {
         let compiled = Formula::compile(source, variables(self.depth));
         let errors = compiled.as_ref().err().into_iter().flatten();
         self.errors.extend(errors.map(|error| RuleError { path: path.to_owned(), ..error.clone() }));

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
@@ -18,12 +18,12 @@ pub enum CustomerLookup {
     /// The id itself.
     Id(CustomerId),
     /// Whoever has this address. If nobody does, the next way is tried.
-    Address(Address),
+    Address(LookupAddress),
 }
 
 impl Draft {
     /// The addresses to look up for it.
-    pub fn addresses(&self) -> impl Iterator<Item = &Address> {
+    pub fn addresses(&self) -> impl Iterator<Item = &LookupAddress> {
         self.lookups.iter().filter_map(|way| match way {
             CustomerLookup::Address(address) => Some(address),
             CustomerLookup::Id(_) => None,
@@ -35,13 +35,13 @@ impl Draft {
 /// same customer whether those came with it or earlier.
 #[derive(Debug, Default)]
 pub struct Customers {
-    holders: BTreeMap<Address, BTreeSet<CustomerId>>,
+    holders: BTreeMap<LookupAddress, BTreeSet<CustomerId>>,
     /// Each customer's address of a kind, and when a draft stated it.
-    held: BTreeMap<(CustomerId, AddressKind), (Option<Address>, Timestamp)>,
+    held: BTreeMap<(CustomerId, AddressKind), (Option<LookupAddress>, Timestamp)>,
 }
 
-impl FromIterator<(Address, Vec<CustomerId>)> for Customers {
-    fn from_iter<I: IntoIterator<Item = (Address, Vec<CustomerId>)>>(found: I) -> Self {
+impl FromIterator<(LookupAddress, Vec<CustomerId>)> for Customers {
+    fn from_iter<I: IntoIterator<Item = (LookupAddress, Vec<CustomerId>)>>(found: I) -> Self {
         let mut customers = Self::default();
         for (address, holders) in found {
             let held =
@@ -94,7 +94,7 @@ impl Customers {
             if let Some(holders) = held.as_ref().and_then(|old| self.holders.get_mut(old)) {
                 holders.remove(customer);
             }
-            *held = Address::in_traits(kind, traits);
+            *held = LookupAddress::from_traits(kind, traits);
             *since = at;
             if let Some(holders) = held.as_ref().and_then(|new| self.holders.get_mut(new)) {
                 holders.insert(customer.clone());
@@ -103,7 +103,7 @@ impl Customers {
     }
 
     /// The first address of a draft that somebody has, with its holders.
-    fn first_held<'a>(&self, draft: &'a Draft) -> Option<(&'a Address, &BTreeSet<CustomerId>)> {
+    fn first_held<'a>(&self, draft: &'a Draft) -> Option<(&'a LookupAddress, &BTreeSet<CustomerId>)> {
         let mut known = draft.addresses().filter_map(|address| Some((address, self.holders.get(address)?)));
         known.find(|(_, holders)| !holders.is_empty())
     }
@@ -118,6 +118,6 @@ impl Customers {
     }
 }
 
-fn named(address: &Address) -> String {
+fn named(address: &LookupAddress) -> String {
     format!("the {} `{}`", address.kind().name(), address.as_str())
 }

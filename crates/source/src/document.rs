@@ -4,7 +4,7 @@ use std::fmt;
 use std::marker::PhantomData;
 
 use baton_model::address::AddressKind;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{Owner, SourceId};
 use baton_model::value::Value;
 use baton_rules::OneOrMany;
@@ -88,7 +88,7 @@ pub struct SchemeDocument {
     pub(crate) timestamp: Option<String>,
     /// How far the signed timestamp may be from the current time. Requires `{timestamp}` in `over`.
     #[schemars(extend("default" = format!("{TOLERANCE:#}")))]
-    pub(crate) tolerance: Option<Span>,
+    pub(crate) tolerance: Option<CalendarSpan>,
 }
 
 /// A Kafka topic to read. Requires a binary that was built with the feature `kafka`.

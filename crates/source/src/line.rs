@@ -2,9 +2,9 @@
 
 use std::borrow::Cow;
 
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::event::{Event, EventKind};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::{CustomerId, EventName, MessageId};
 use baton_model::time::to_millis;
 use baton_model::value::{Fields, Value};
@@ -109,7 +109,7 @@ pub(crate) struct Subject<'a> {
     /// Source and line, with which the message id begins.
     pub id_prefix: String,
     /// The format that all nodes know.
-    pub format: Format,
+    pub format: DataFormat,
     /// What stands for the `id` where there is none.
     pub name: &'a str,
     /// What stands for the `timestamp`.
@@ -181,7 +181,7 @@ impl Line {
                 return Err(("customer".to_owned(), format!("{} is `{damaged}`, {NOT_UTF8}", formula.source())));
             }
             let lookup = match (address, text(&value)) {
-                (Some(kind), _) => Address::of_value(*kind, &value).map(CustomerLookup::Address),
+                (Some(kind), _) => LookupAddress::from_value(*kind, &value).map(CustomerLookup::Address),
                 (None, Some(id)) if !id.is_empty() => Some(CustomerLookup::Id(
                     CustomerId::new(&id).map_err(|error| ("customer".to_owned(), error.to_string()))?,
                 )),
@@ -257,7 +257,7 @@ impl Line {
         let at = |position: &str| message_id(&format!("{}{position}/", subject.id_prefix), id.unwrap_or(subject.name));
         let positioned = at(&subject.place.path());
         match id.filter(|_| self.id_is_of_item).map(|_| at("")).filter(|anywhere| *anywhere != positioned) {
-            Some(anywhere) if subject.format >= Format::SOURCE_IDENTITIES => (anywhere, Some(positioned)),
+            Some(anywhere) if subject.format >= DataFormat::SOURCE_IDENTITIES => (anywhere, Some(positioned)),
             anywhere => (positioned, anywhere),
         }
     }

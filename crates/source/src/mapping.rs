@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use baton_model::format::Format;
-use baton_model::source::{LeftoverKind, Payload};
+use baton_model::format::DataFormat;
+use baton_model::source::{SkippedItemKind, SourcePayload};
 use baton_model::text_id::MessageId;
 use baton_model::value::Value;
 use baton_rules::{Budget, Formula, NoValue};
@@ -55,7 +55,7 @@ pub struct Mapped {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Left {
     /// Which of the two.
-    pub kind: LeftoverKind,
+    pub kind: SkippedItemKind,
     /// Its item.
     pub place: ItemPlace,
     /// Where in the payload and in the source, and why.
@@ -69,7 +69,7 @@ pub struct Unreadable(pub String);
 
 impl Source {
     /// What a payload becomes in a cluster of that format.
-    pub fn map(&self, payload: &Payload, format: Format) -> Result<Mapped, Unreadable> {
+    pub fn map(&self, payload: &SourcePayload, format: DataFormat) -> Result<Mapped, Unreadable> {
         let (headers, key) = headers_and_key(payload);
         let budget = Budget::new(STEPS_MAX);
         let lists = BTreeMap::new();
@@ -79,14 +79,14 @@ impl Source {
             let mut place = ItemPlace { in_batch, items: Vec::new() };
             match body {
                 Ok(Body { name, value }) => walk.through(&name, &mut place, &[&value, &headers, &key, &value])?,
-                Err(reason) => walk.leave(LeftoverKind::SetAside, &place, &reason)?,
+                Err(reason) => walk.leave(SkippedItemKind::SetAside, &place, &reason)?,
             }
         }
         Ok(walk.mapped)
     }
 
     /// An item that stands behind others, and so not where its payload begins, as JSON.
-    pub fn later_item(&self, payload: &Payload, place: &ItemPlace) -> Option<String> {
+    pub fn later_item(&self, payload: &SourcePayload, place: &ItemPlace) -> Option<String> {
         place.in_batch.iter().chain(&place.items).find(|number| **number > 0)?;
         let body = self.bodies(payload).ok()?.nth(place.in_batch.unwrap_or(0))?.1.ok()?.value;
         let (headers, key) = headers_and_key(payload);
@@ -101,7 +101,7 @@ impl Source {
     }
 
     /// The body, or those of a batch with their places.
-    fn bodies(&self, payload: &Payload) -> Result<impl Iterator<Item = Placed>, String> {
+    fn bodies(&self, payload: &SourcePayload) -> Result<impl Iterator<Item = Placed>, String> {
         let (one, batch) = if self.format == BodyFormat::Json {
             let value = body::read(&payload.body, &body::media_type(payload.headers.get("content-type")))?;
             (Some(Body { name: payload.name.clone(), value }), Vec::new())
@@ -116,7 +116,7 @@ impl Source {
     }
 }
 
-fn headers_and_key(payload: &Payload) -> (Value, Value) {
+fn headers_and_key(payload: &SourcePayload) -> (Value, Value) {
     let headers = payload.headers.iter().map(|(name, text)| (name.clone(), Value::from(text.as_str())));
     (Value::Map(headers.collect()), payload.key.as_deref().map_or(Value::Null, Value::from))
 }
@@ -156,8 +156,8 @@ impl ItemPlace {
 /// One payload on its way through a source.
 struct Walk<'a> {
     source: &'a Source,
-    payload: &'a Payload,
-    format: Format,
+    payload: &'a SourcePayload,
+    format: DataFormat,
     budget: Budget,
     items: usize,
     gaps: usize,
@@ -174,11 +174,11 @@ impl Walk<'_> {
         let Some(each) = source.each.get(depth) else { return self.ask_lines(name, place, values) };
         let list = match each.evaluate(values, &mut self.budget) {
             Ok(list) => list,
-            Err(fault) => return self.leave(LeftoverKind::Unmatched, place, &format!("each: {fault}")),
+            Err(fault) => return self.leave(SkippedItemKind::Unmatched, place, &format!("each: {fault}")),
         };
         let Some(items) = items(&list) else {
             let reason = format!("each: {} is {}, not a list", each.source(), list.kind());
-            return self.leave(LeftoverKind::Unmatched, place, &reason);
+            return self.leave(SkippedItemKind::Unmatched, place, &reason);
         };
         for (number, item) in items.iter().enumerate() {
             let (given, outer) = values.split_at(3);
@@ -228,7 +228,7 @@ impl Walk<'_> {
                 }
                 Err(reason) => {
                     let reason = shortened(reason);
-                    self.mapped.left.push(Left { kind: LeftoverKind::SetAside, place: place.clone(), reason });
+                    self.mapped.left.push(Left { kind: SkippedItemKind::SetAside, place: place.clone(), reason });
                 }
             }
             self.check_bounds()?;
@@ -238,14 +238,14 @@ impl Walk<'_> {
             return self.check_bounds();
         }
         let doubt = doubt.map(|(number, fault)| format!(" (events[{number}].when: {fault})")).unwrap_or_default();
-        self.leave(LeftoverKind::Unmatched, place, &format!("no entry in `events` matches{doubt}"))
+        self.leave(SkippedItemKind::Unmatched, place, &format!("no entry in `events` matches{doubt}"))
     }
 
     /// An `id` that another list of the payload has too, such as a line number in two orders, is unique only within its list. That item
     /// keeps its position in its message id.
     fn keep_lists_apart(&mut self, Draft { place, event, .. }: &mut Draft) {
         let ([list @ .., _], Some(former)) = (&place.items[..], &event.former_message_id) else { return };
-        let is_positioned = self.format < Format::SOURCE_IDENTITIES;
+        let is_positioned = self.format < DataFormat::SOURCE_IDENTITIES;
         let (anywhere, positioned) =
             if is_positioned { (former, &event.message_id) } else { (&event.message_id, former) };
         if !list.is_empty() && self.lists.entry(anywhere.clone()).or_insert_with(|| list.to_vec()).as_slice() != list {
@@ -254,7 +254,7 @@ impl Walk<'_> {
         }
     }
 
-    fn leave(&mut self, kind: LeftoverKind, place: &ItemPlace, reason: &str) -> Result<(), Unreadable> {
+    fn leave(&mut self, kind: SkippedItemKind, place: &ItemPlace, reason: &str) -> Result<(), Unreadable> {
         self.items += 1;
         let reason = shortened(format!("{}{reason}", place.prefix()));
         self.mapped.left.push(Left { kind, place: place.clone(), reason });

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
 use ring::signature::{ED25519, ED25519_PUBLIC_KEY_LEN, UnparsedPublicKey};
@@ -81,7 +81,7 @@ pub struct Ed25519Document {
     #[serde(default)]
     encoding: Encoding,
     timestamp: Option<String>,
-    tolerance: Option<Span>,
+    tolerance: Option<CalendarSpan>,
 }
 
 #[derive(Debug, serde::Deserialize)]
@@ -191,7 +191,7 @@ impl Scheme {
             prefix: prefix.clone(),
             encoding: *encoding,
             timestamp: timestamp.as_deref().map(header_name).transpose().map_err(|message| ("timestamp", message))?,
-            tolerance: tolerance.as_ref().map_or(TOLERANCE, Span::clock),
+            tolerance: tolerance.as_ref().map_or(TOLERANCE, CalendarSpan::clock),
             is_secret_encoded: false,
         })
     }

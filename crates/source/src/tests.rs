@@ -5,8 +5,8 @@ mod customers;
 mod faults;
 mod mapping;
 
-use baton_model::format::Format;
-use baton_model::source::Payload;
+use baton_model::format::DataFormat;
+use baton_model::source::SourcePayload;
 use serde_json::{Value, json};
 
 use crate::{Draft, Mapped, Source, SourceDocument};
@@ -21,14 +21,14 @@ pub(crate) fn compile(mut fields: Value) -> Result<Source, String> {
     document.compile().map_err(|errors| errors.iter().map(told).collect::<Vec<_>>().join("\n"))
 }
 
-fn payload(body: impl Into<Vec<u8>>, headers: &[(&str, &str)]) -> Payload {
+fn payload(body: impl Into<Vec<u8>>, headers: &[(&str, &str)]) -> SourcePayload {
     let headers = headers.iter().map(|&(name, text)| (name.to_owned(), text.to_owned())).collect();
-    Payload { name: "p".to_owned(), headers, body: body.into().into(), ..Payload::default() }
+    SourcePayload { name: "p".to_owned(), headers, body: body.into().into(), ..SourcePayload::default() }
 }
 
 /// What a source with that one line makes of a body.
 fn by_line(line: &Value, body: &Value) -> Mapped {
-    compile(json!({"events": [line]})).unwrap().map(&payload(body.to_string(), &[]), Format::NEWEST).unwrap()
+    compile(json!({"events": [line]})).unwrap().map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap()
 }
 
 fn properties(draft: &Draft) -> Value {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, MeasureId, PolicyId, SegmentId, StepId};
@@ -320,12 +320,12 @@ pub struct Fact {
 
 impl Fact {
     /// The fact as nodes of that format can store it, if they can.
-    pub fn in_format(mut self, format: Format) -> Option<Self> {
+    pub fn in_format(mut self, format: DataFormat) -> Option<Self> {
         use Measure::{Clicked, Credited, HeldBy, SendingCost, Squares, Stayed, StepCost};
-        if format < Format::REVENUE && matches!(self.figure.measure, Measure::Unvalued(_)) {
+        if format < DataFormat::REVENUE && matches!(self.figure.measure, Measure::Unvalued(_)) {
             return None;
         }
-        if format >= Format::ANALYTICS {
+        if format >= DataFormat::ANALYTICS {
             return Some(self);
         }
         let is_newer = matches!(self.subject.scope, Scope::Measure(_) | Scope::Segment(_))

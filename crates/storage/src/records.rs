@@ -178,7 +178,7 @@ pub use join_token::{JoinTokenRecord, join_token, join_token_write};
 pub use key::{CustomerPart, MalformedKey, customer_row};
 pub use keyring::{keyring, keyring_in, keyring_rows, keyring_write};
 pub use kill_switches::{kill_switches, kill_switches_write, take_kill_switches};
-pub use layout::Malformed;
+pub use layout::MalformedDataError;
 pub use legacy::{converted_write, is_converted, unconverted};
 pub use link_key::{LinkKey, link_key, link_key_write, take_link_key};
 pub use loading::{has_customer, input, inputs, load_customer, load_customer_at_rest, load_events, salvage};
@@ -216,12 +216,12 @@ pub enum ReadError {
         key: String,
         /// What is wrong.
         #[source]
-        cause: Malformed,
+        cause: MalformedDataError,
     },
 }
 
 impl ReadError {
-    fn row(kind: &'static str, key: &[u8], cause: Malformed) -> Self {
+    fn row(kind: &'static str, key: &[u8], cause: MalformedDataError) -> Self {
         Self::Row { kind, key: shown_key::shown_key(key), cause }
     }
 }

@@ -1,7 +1,7 @@
 //! Finds what a starter or another product has left in a template: placeholder links and merge tags.
 
 use baton_journey::references::Location;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::text_id::TemplateId;
 
 use crate::fault::FAULTS_MAX;
@@ -21,12 +21,12 @@ const NAME_BYTES: std::ops::RangeInclusive<usize> = 3..=60;
 
 impl TemplateSet {
     /// A warning for each leftover in the template's own parts.
-    pub fn leftovers(&self, id: &TemplateId) -> Vec<(Location, Code, String)> {
+    pub fn leftovers(&self, id: &TemplateId) -> Vec<(Location, DiagnosticCode, String)> {
         let mut warnings = Vec::new();
         for part in self.templates.get(id).into_iter().flatten().flat_map(crate::parts::Template::all) {
             for (byte, link) in placeholder_links(part.source()).take(FAULTS_MAX) {
                 let message = format!("`{link}` is a placeholder: enter the real address, or remove the link or image");
-                warnings.push((part.location(byte), Code::PlaceholderLink, message));
+                warnings.push((part.location(byte), DiagnosticCode::PlaceholderLink, message));
             }
             for (byte, tag) in merge_tags(part.source()).take(FAULTS_MAX) {
                 let liquid =
@@ -35,11 +35,12 @@ impl TemplateSet {
                     "`{tag}` looks like another product's merge tag, and is sent as it is: use Liquid, such as \
                      `{{{{ {liquid} }}}}`"
                 );
-                warnings.push((part.location(byte), Code::ForeignMergeTag, message));
+                warnings.push((part.location(byte), DiagnosticCode::ForeignMergeTag, message));
             }
         }
         // A block is in both bodies.
-        let is_first = |(index, warning): &(usize, &(Location, Code, String))| !warnings[..*index].contains(warning);
+        let is_first =
+            |(index, warning): &(usize, &(Location, DiagnosticCode, String))| !warnings[..*index].contains(warning);
         warnings.iter().enumerate().filter(is_first).map(|(_, warning)| warning.clone()).collect()
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::selection::Selection;
+use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
 
 use crate::syntax::expression::{Path, Step};
@@ -15,7 +15,7 @@ use crate::syntax::walk::{Seen, walk};
 /// What one template reads by itself.
 #[derive(Debug, Default)]
 pub(crate) struct Reads {
-    variables: Selection,
+    variables: FieldSelection,
     /// The templates that it renders. They see the same variables.
     templates: BTreeSet<TemplateId>,
 }
@@ -34,8 +34,11 @@ impl Reads {
     }
 
     /// What a template reads together with all that it renders.
-    pub(crate) fn with_rendered<'a>(id: &'a TemplateId, find: impl Fn(&TemplateId) -> Option<&'a Self>) -> Selection {
-        let mut variables = Selection::default();
+    pub(crate) fn with_rendered<'a>(
+        id: &'a TemplateId,
+        find: impl Fn(&TemplateId) -> Option<&'a Self>,
+    ) -> FieldSelection {
+        let mut variables = FieldSelection::default();
         let mut seen = BTreeSet::new();
         let mut next = vec![id];
         while let Some(id) = next.pop() {

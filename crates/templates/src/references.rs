@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::references::{Location, References, Referent};
 use baton_model::text_id::TemplateId;
 
@@ -24,13 +24,13 @@ impl TemplateSet {
                     let found = match seen {
                         Seen::Path(path) => referent(path).map(|referent| (path.at, referent)),
                         Seen::Render(render) => {
-                            Some((render.at, Referent::Document(Kind::Template, render.template.to_string())))
+                            Some((render.at, Referent::Document(DocumentKind::Template, render.template.to_string())))
                         }
                         _ => None,
                     };
                     if let Some((byte, referent)) = found.filter(|(_, referent)| !known.contains(referent)) {
                         known.push(referent.clone());
-                        references.add((Kind::Template, part.of.id.to_string()), part.location(byte), referent);
+                        references.add((DocumentKind::Template, part.of.id.to_string()), part.location(byte), referent);
                     }
                 });
             }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_journey::template::{Texts, Variant};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::language::Language;
-use baton_model::selection::Selection;
+use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
 use baton_ports::channel::{RenderError, RenderRequest, Rendered, Variables};
 use baton_ports::preview::Preview;
@@ -118,7 +118,7 @@ impl TemplateSet {
     }
 
     /// The variables that a template may read.
-    pub fn reads(&self, template: &TemplateId) -> Selection {
+    pub fn reads(&self, template: &TemplateId) -> FieldSelection {
         Reads::with_rendered(template, |id| Some(&self.templates.get(id)?.as_ref().ok()?.reads))
     }
 

@@ -9,7 +9,7 @@ use baton_model::event::{Event, EventKind};
 use baton_model::identity::{ANONYMOUS_ID, VISITOR_PREFIX};
 use baton_model::text_id::{CustomerId, EventName, MessageId, TextIdError};
 use baton_model::time::to_millis;
-use baton_model::value::{Fields, Packed, weight};
+use baton_model::value::{EncodedFields, Fields, weight};
 use jiff::Timestamp;
 
 use crate::fields::{self, FieldsFault};
@@ -55,9 +55,9 @@ struct RawEvent<'a> {
     timestamp: &'a str,
     sent_at: &'a str,
     historical: bool,
-    properties: Result<Packed, EventError>,
-    context: Result<Packed, EventError>,
-    traits: Result<Packed, EventError>,
+    properties: Result<EncodedFields, EventError>,
+    context: Result<EncodedFields, EventError>,
+    traits: Result<EncodedFields, EventError>,
 }
 
 impl<'a> RawEvent<'a> {
@@ -189,7 +189,7 @@ pub(crate) fn name_to_pb(kind: EventKind, name: &EventName) -> String {
 }
 
 /// Packed fields as a message says them: absent when there are none, and with a text beside them where they need one to be exact.
-pub(crate) fn packed_to_pb(object: &Packed) -> (Option<prost_types::Struct>, String) {
+pub(crate) fn packed_to_pb(object: &EncodedFields) -> (Option<prost_types::Struct>, String) {
     object_to_pb(&object.to_fields())
 }
 
@@ -269,11 +269,11 @@ fn text_id<T>(field: &str, id: Result<T, TextIdError>) -> Result<T, EventError> 
 }
 
 /// An object from its text if there is one, else from its fields.
-fn packed(field: &str, object: Option<&prost_types::Struct>, text: &str) -> Result<Packed, EventError> {
+fn packed(field: &str, object: Option<&prost_types::Struct>, text: &str) -> Result<EncodedFields, EventError> {
     let packed = match object {
         _ if !text.is_empty() => fields::pack_json(text),
         Some(object) => fields::pack(object),
-        None => return Ok(Packed::default()),
+        None => return Ok(EncodedFields::default()),
     };
     packed.map_err(|error| match error.fault {
         FieldsFault::NotJson { .. } => EventError::new(format!("{field}_json"), error.fault),

@@ -1,6 +1,6 @@
 //! Evaluated rules: [`Explain`] → `baton.v1.Explain`.
 
-use baton_model::explain::{Explain, Operand};
+use baton_model::explain::{RuleExplanation, RuleOperand};
 use baton_model::value::Fields;
 
 use crate::pb::v1 as pb;
@@ -13,7 +13,7 @@ const FALSE_BECAUSE: &str = "false because";
 const NO_VALUE_BECAUSE: &str = "no value because";
 
 /// The tree.
-pub fn to_pb(explain: &Explain) -> pb::Explain {
+pub fn to_pb(explain: &RuleExplanation) -> pb::Explain {
     pb::Explain {
         rule: explain.rule.clone(),
         combinator: combinator(&explain.rule).to_owned(),
@@ -82,45 +82,45 @@ fn operand_words(operand: &pb::Operand) -> String {
     }
 }
 
-fn operand(operand: &Operand) -> pb::Operand {
-    let Operand { name, value, misfit: _ } = operand;
+fn operand(operand: &RuleOperand) -> pb::Operand {
+    let RuleOperand { name, value, misfit: _ } = operand;
     let is_exact = fields::exact_text(&Fields::from_iter([(name.clone(), value.clone())])).is_empty();
     pb::Operand {
         name: name.clone(),
         value: Some(fields::value_to_pb(value)),
-        detail: operand.misfit_text().unwrap_or_default(),
+        detail: operand.describe_mismatch().unwrap_or_default(),
         value_json: if is_exact { String::new() } else { value.to_string() },
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use baton_model::explain::Misfit;
-    use baton_model::value::{Kind, Value};
+    use baton_model::explain::OperandMismatch;
+    use baton_model::value::{Value, ValueKind};
 
     use super::*;
 
     #[test]
     fn a_rule_without_a_value_states_no_fact() {
-        let operands = vec![Operand::new(NO_VALUE_BECAUSE, "it is too expensive")];
-        let rule = to_pb(&Explain { operands, ..Explain::leaf("did: Page Viewed within P90D", false) });
+        let operands = vec![RuleOperand::new(NO_VALUE_BECAUSE, "it is too expensive")];
+        let rule = to_pb(&RuleExplanation { operands, ..RuleExplanation::leaf("did: Page Viewed within P90D", false) });
         assert_eq!(words(&rule), "the rule could not be evaluated because it is too expensive");
     }
 
     #[test]
     fn an_operand_has_its_digits_and_why_it_does_not_fit() {
-        let check = |value: Value, misfit: Option<Misfit>, detail: &str, value_json: &str| {
-            let told = operand(&Operand { misfit, ..Operand::new("id", value) });
+        let check = |value: Value, misfit: Option<OperandMismatch>, detail: &str, value_json: &str| {
+            let told = operand(&RuleOperand { misfit, ..RuleOperand::new("id", value) });
             assert_eq!((told.detail.as_str(), told.value_json.as_str()), (detail, value_json));
         };
-        let misfit = |is, meant| Some(Misfit::Kind { is, meant });
+        let misfit = |is, meant| Some(OperandMismatch::Kind { is, meant });
         check(Value::Int(7), None, "", "");
         check(Value::Int(820_982_911_946_154_508), None, "", "820982911946154508");
-        check(Value::Int(7), misfit(Kind::Number, Kind::Text), "is the number 7, not a string", "");
-        check("7".into(), misfit(Kind::Text, Kind::Number), "is the string \"7\", not a number", "");
-        check(true.into(), misfit(Kind::Bool, Kind::Number), "is true, not a number", "");
-        check(Value::Null, misfit(Kind::Null, Kind::Number), "is null, not a number", "");
-        check(Value::List(Vec::new()), misfit(Kind::List, Kind::Number), "is a list, not a number", "");
-        check(Value::Null, Some(Misfit::Missing), "is missing", "");
+        check(Value::Int(7), misfit(ValueKind::Number, ValueKind::Text), "is the number 7, not a string", "");
+        check("7".into(), misfit(ValueKind::Text, ValueKind::Number), "is the string \"7\", not a number", "");
+        check(true.into(), misfit(ValueKind::Bool, ValueKind::Number), "is true, not a number", "");
+        check(Value::Null, misfit(ValueKind::Null, ValueKind::Number), "is null, not a number", "");
+        check(Value::List(Vec::new()), misfit(ValueKind::List, ValueKind::Number), "is a list, not a number", "");
+        check(Value::Null, Some(OperandMismatch::Missing), "is missing", "");
     }
 }

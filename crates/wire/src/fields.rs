@@ -4,7 +4,7 @@
 //! on it may stand for several numbers, so it is refused, and on the way out the digits become a text. The text of a JSON object has
 //! whole numbers of 64 bits as they are.
 
-use baton_model::value::{Fields, Packed, Packer, Value};
+use baton_model::value::{EncodedFields, Fields, FieldsEncoder, Value};
 use prost_types::value::Kind;
 
 use crate::limits::{FIELDS_DEPTH_MAX, has_too_many_values, too_many_values};
@@ -53,7 +53,7 @@ impl FieldsFault {
 }
 
 /// The fields of a JSON object, packed.
-pub fn pack_json(text: &str) -> Result<Packed, FieldsError> {
+pub fn pack_json(text: &str) -> Result<EncodedFields, FieldsError> {
     if has_too_many_values(text) {
         return Err(FieldsError { path: String::new(), fault: FieldsFault::TooLarge });
     }
@@ -62,7 +62,7 @@ pub fn pack_json(text: &str) -> Result<Packed, FieldsError> {
     let Value::Map(fields) = value else {
         return Err(fault("expected `{` at the start".to_owned()));
     };
-    let mut packer = Packer::new(fields.len());
+    let mut packer = FieldsEncoder::new(fields.len());
     let packed = pack_read_fields(&fields, FIELDS_DEPTH_MAX, &mut packer);
     packed.map_err(|Found { fault, steps }| FieldsError { path: path(steps), fault })?;
     Ok(packer.finish())
@@ -85,8 +85,8 @@ fn is_beyond_struct(value: &Value) -> bool {
 }
 
 /// The object's fields, packed.
-pub fn pack(object: &prost_types::Struct) -> Result<Packed, FieldsError> {
-    let mut packer = Packer::new(object.fields.len());
+pub fn pack(object: &prost_types::Struct) -> Result<EncodedFields, FieldsError> {
+    let mut packer = FieldsEncoder::new(object.fields.len());
     let packed = pack_fields(object, FIELDS_DEPTH_MAX, &mut packer);
     packed.map_err(|Found { fault, steps }| FieldsError { path: path(steps), fault })?;
     Ok(packer.finish())
@@ -139,7 +139,7 @@ impl Found {
 }
 
 /// The fields, in the order of their names: the map of the message is a tree.
-fn pack_fields(object: &prost_types::Struct, depth_left: usize, packer: &mut Packer) -> Result<(), Found> {
+fn pack_fields(object: &prost_types::Struct, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
     for (name, value) in &object.fields {
         packer.name(name);
         pack_value(value, depth_left, packer).map_err(|found| found.under(Step::Field(name.clone())))?;
@@ -147,7 +147,7 @@ fn pack_fields(object: &prost_types::Struct, depth_left: usize, packer: &mut Pac
     Ok(())
 }
 
-fn pack_value(value: &prost_types::Value, depth_left: usize, packer: &mut Packer) -> Result<(), Found> {
+fn pack_value(value: &prost_types::Value, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
     let deeper = || depth_left.checked_sub(1).ok_or_else(|| Found::new(FieldsFault::TooDeep));
     match value.kind.as_ref().ok_or_else(|| Found::new(FieldsFault::NoKind))? {
         Kind::NullValue(_) => packer.value(&Value::Null),
@@ -192,7 +192,7 @@ fn number_from_pb(number: f64) -> Result<Value, Found> {
 }
 
 /// What was read from JSON, with its numbers as a message would have them.
-fn pack_read_fields(fields: &Fields, depth_left: usize, packer: &mut Packer) -> Result<(), Found> {
+fn pack_read_fields(fields: &Fields, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
     for (name, value) in fields {
         packer.name(name);
         pack_read_value(value, depth_left, packer).map_err(|found| found.under(Step::Field(name.clone())))?;
@@ -200,7 +200,7 @@ fn pack_read_fields(fields: &Fields, depth_left: usize, packer: &mut Packer) -> 
     Ok(())
 }
 
-fn pack_read_value(value: &Value, depth_left: usize, packer: &mut Packer) -> Result<(), Found> {
+fn pack_read_value(value: &Value, depth_left: usize, packer: &mut FieldsEncoder) -> Result<(), Found> {
     let deeper = || depth_left.checked_sub(1).ok_or_else(|| Found::new(FieldsFault::TooDeep));
     match value {
         Value::Double(number) => packer.value(&number_from_pb(*number)?),

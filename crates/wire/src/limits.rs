@@ -1,6 +1,6 @@
 //! The bounds of the API. What exceeds one is refused with a message that names the bound.
 
-use baton_model::value::least_packed_bytes;
+use baton_model::value::encoded_bytes_min;
 use prost_reflect::FieldDescriptor;
 
 use crate::pb::v1::Event;
@@ -77,7 +77,7 @@ pub(crate) fn check_entries(field: &FieldDescriptor, count: usize) -> Result<(),
 
 /// Whether a JSON object has more values than fit into an event, so that parsing it would be wasted.
 pub(crate) fn has_too_many_values(json: &str) -> bool {
-    json.len() > OBJECT_BYTES_MAX && least_packed_bytes(json) > OBJECT_BYTES_MAX
+    json.len() > OBJECT_BYTES_MAX && encoded_bytes_min(json) > OBJECT_BYTES_MAX
 }
 
 /// The error for such an object.

@@ -1,9 +1,9 @@
-//! Sends: [`Send`] → `baton.v1.Message`.
+//! Sends: [`OutboundMessage`] → `baton.v1.Message`.
 
-use baton_model::attempted::Attempted;
+use baton_model::attempt_summary::AttemptSummary;
 use baton_model::printable::one_line;
 use baton_model::reason::ReasonCode;
-use baton_model::send::{Category, MessageStatus, Send, SendState};
+use baton_model::send::{Category, MessageStatus, OutboundMessage, SendState};
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
@@ -40,7 +40,7 @@ pub const OUTCOMES: [(pb::MessageOutcome, MessageStatus); 9] = [
 ];
 
 /// The send of that customer. Its shard is not said, nor which one it repeats.
-pub fn to_pb(customer: &CustomerId, send: &Send) -> pb::Message {
+pub fn to_pb(customer: &CustomerId, send: &OutboundMessage) -> pb::Message {
     let engagement = send.engagement.get();
     let reason = send.state.reason();
     pb::Message {
@@ -77,12 +77,12 @@ pub fn to_pb(customer: &CustomerId, send: &Send) -> pb::Message {
 }
 
 /// The send with the attempts at it. What was said at the last one is why a message is dead, or nobody knows what became of it.
-pub fn attempted_to_pb(customer: &CustomerId, send: &Send, attempts: &[Attempted]) -> pb::Message {
+pub fn attempted_to_pb(customer: &CustomerId, send: &OutboundMessage, attempts: &[AttemptSummary]) -> pb::Message {
     let mut message = to_pb(customer, send);
     if matches!(send.state, SendState::Dead { .. } | SendState::Unknown { .. }) {
-        let last = attempts.iter().rfind(|attempt| attempt.outcome != Attempted::NOT_ASKED);
+        let last = attempts.iter().rfind(|attempt| attempt.outcome != AttemptSummary::NOT_ASKED);
         ReasonCode::Provider.as_str().clone_into(&mut message.reason);
-        message.detail = last.map_or_else(|| NO_ANSWER.to_owned(), |last| one_line(&last.answer, usize::MAX));
+        message.detail = last.map_or_else(|| NO_ANSWER.to_owned(), |last| one_line(&last.response, usize::MAX));
     }
     message.attempts = attempts.iter().map(attempt).collect();
     message
@@ -91,8 +91,8 @@ pub fn attempted_to_pb(customer: &CustomerId, send: &Send, attempts: &[Attempted
 /// What is known of an attempt whose node has died.
 const NO_ANSWER: &str = "no response was recorded";
 
-fn attempt(attempted: &Attempted) -> pb::Attempt {
-    let Attempted { at, provider, outcome, answer, times } = attempted;
+fn attempt(attempted: &AttemptSummary) -> pb::Attempt {
+    let AttemptSummary { at, provider, outcome, response: answer, count: times } = attempted;
     pb::Attempt {
         time: Some(instant::to_pb(*at)),
         provider: provider.clone(),
@@ -130,7 +130,7 @@ pub fn category(category: Category) -> &'static str {
 }
 
 /// Since when the send is in its state; for a deferred one, when it is to wake.
-fn state_time(send: &Send) -> Option<Timestamp> {
+fn state_time(send: &OutboundMessage) -> Option<Timestamp> {
     match &send.state {
         SendState::Deferred { wake, .. } => *wake,
         SendState::Attempting { since, .. } => Some(*since),

@@ -3,27 +3,27 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::access::{Method, Need, Role};
+use baton_model::access::{AccessRequirement, MethodAccess, Role};
 
-const INGEST: Need = Need::OneOf(&[Role::Ingest]);
-const READ: Need = Need::OneOf(&[Role::Read]);
-const AUTHOR: Need = Need::OneOf(&[Role::Author]);
-const STATISTICS: Need = Need::OneOf(&[Role::Read, Role::Proposer]);
-const DRAFTS: Need = Need::OneOf(&[Role::Proposer, Role::Author]);
-const APPROVER: Need = Need::OneOf(&[Role::Approver]);
-const OPERATOR: Need = Need::OneOf(&[Role::Operator]);
-const PRIVACY: Need = Need::OneOf(&[Role::Privacy]);
-const ADMIN: Need = Need::OneOf(&[Role::Admin]);
-const SUPPORT: Need = Need::OneOf(&[Role::Approver, Role::Operator]);
-const EMERGENCY: Need = Need::OneOf(&[Role::Author, Role::Operator]);
+const INGEST: AccessRequirement = AccessRequirement::OneOf(&[Role::Ingest]);
+const READ: AccessRequirement = AccessRequirement::OneOf(&[Role::Read]);
+const AUTHOR: AccessRequirement = AccessRequirement::OneOf(&[Role::Author]);
+const STATISTICS: AccessRequirement = AccessRequirement::OneOf(&[Role::Read, Role::Proposer]);
+const DRAFTS: AccessRequirement = AccessRequirement::OneOf(&[Role::Proposer, Role::Author]);
+const APPROVER: AccessRequirement = AccessRequirement::OneOf(&[Role::Approver]);
+const OPERATOR: AccessRequirement = AccessRequirement::OneOf(&[Role::Operator]);
+const PRIVACY: AccessRequirement = AccessRequirement::OneOf(&[Role::Privacy]);
+const ADMIN: AccessRequirement = AccessRequirement::OneOf(&[Role::Admin]);
+const SUPPORT: AccessRequirement = AccessRequirement::OneOf(&[Role::Approver, Role::Operator]);
+const EMERGENCY: AccessRequirement = AccessRequirement::OneOf(&[Role::Author, Role::Operator]);
 
 /// Everything that services, people and probes can ask for, the most frequent first.
-pub const METHODS: &[Method] = &[
+pub const METHODS: &[MethodAccess] = &[
     unary("/baton.v1.EventService/Ingest", INGEST),
     stream("/baton.v1.EventService/IngestStream", INGEST),
-    unary("/v1/{call}", Need::WriteKey),
-    unary("/v1/projects/{key}/settings", Need::WriteKey),
-    unary("/in/{source}", Need::SecretWriteKey),
+    unary("/v1/{call}", AccessRequirement::WriteKey),
+    unary("/v1/projects/{key}/settings", AccessRequirement::WriteKey),
+    unary("/in/{source}", AccessRequirement::SecretWriteKey),
     unary("/baton.v1.CustomerService/Get", READ),
     unary("/baton.v1.CustomerService/Find", READ),
     unary("/baton.v1.CustomerService/Search", READ),
@@ -36,36 +36,45 @@ pub const METHODS: &[Method] = &[
     unary("/baton.v1.CustomerService/Merge", SUPPORT),
     unary("/baton.v1.CustomerService/Export", READ),
     unary("/baton.v1.CustomerService/ReadHistories", READ),
-    unary("/baton.v1.CustomerService/StartExport", Need::OneOf(&[Role::Approver, Role::Operator, Role::Privacy])),
+    unary(
+        "/baton.v1.CustomerService/StartExport",
+        AccessRequirement::OneOf(&[Role::Approver, Role::Operator, Role::Privacy]),
+    ),
     unary("/baton.v1.CustomerService/UpdateContact", SUPPORT),
     unary("/baton.v1.CustomerService/Erase", PRIVACY),
     unary("/baton.v1.CustomerService/Allow", PRIVACY),
-    unary("/baton.v1.CustomerService/ListErasures", Need::OneOf(&[Role::Privacy, Role::Backup])),
+    unary("/baton.v1.CustomerService/ListErasures", AccessRequirement::OneOf(&[Role::Privacy, Role::Backup])),
     unary("/baton.v1.MessageService/Send", INGEST),
     unary("/baton.v1.MessageService/List", READ),
     unary("/baton.v1.MessageService/GetContent", READ),
     unary("/baton.v1.MessageService/ReportOutcome", INGEST),
     unary("/baton.v1.MessageService/Find", READ),
     unary("/baton.v1.MessageService/GetOptOut", READ),
-    unary("/baton.v1.MessageService/SetOptOut", Need::OneOf(&[Role::Ingest, Role::Approver, Role::Operator])),
+    unary(
+        "/baton.v1.MessageService/SetOptOut",
+        AccessRequirement::OneOf(&[Role::Ingest, Role::Approver, Role::Operator]),
+    ),
     unary("/baton.v1.MessageService/Retry", SUPPORT),
     unary("/baton.v1.MessageService/Drop", SUPPORT),
     unary("/baton.v1.MessageService/Resend", SUPPORT),
     unary("/baton.v1.MessageService/ListProviders", READ),
     unary("/baton.v1.SuppressionService/List", READ),
-    unary("/baton.v1.SuppressionService/Add", Need::OneOf(&[Role::Ingest, Role::Approver, Role::Operator])),
+    unary(
+        "/baton.v1.SuppressionService/Add",
+        AccessRequirement::OneOf(&[Role::Ingest, Role::Approver, Role::Operator]),
+    ),
     unary("/baton.v1.SuppressionService/Lift", SUPPORT),
     unary("/baton.v1.SuppressionService/Import", OPERATOR),
     unary("/baton.v1.SuppressionService/UndoImport", OPERATOR),
     unary("/baton.v1.SuppressionService/Export", OPERATOR),
-    unary("/baton.v1.ContactService/Import", Need::OneOf(&[Role::Author, Role::Operator])),
+    unary("/baton.v1.ContactService/Import", AccessRequirement::OneOf(&[Role::Author, Role::Operator])),
     unary("/baton.v1.ImageService/Upload", AUTHOR),
     unary("/baton.v1.ImageService/List", READ),
     unary("/baton.v1.ImageService/Delete", AUTHOR),
     unary("/baton.v1.InboxService/CreateKey", READ),
-    unary("/baton.v1.InboxService/List", Need::Nothing),
-    unary("/baton.v1.InboxService/Update", Need::Nothing),
-    unary("/baton.v1.CatalogService/Upload", Need::OneOf(&[Role::Ingest, Role::Author])),
+    unary("/baton.v1.InboxService/List", AccessRequirement::Nothing),
+    unary("/baton.v1.InboxService/Update", AccessRequirement::Nothing),
+    unary("/baton.v1.CatalogService/Upload", AccessRequirement::OneOf(&[Role::Ingest, Role::Author])),
     unary("/baton.v1.CatalogService/List", READ),
     unary("/baton.v1.JourneyService/List", STATISTICS),
     unary("/baton.v1.JourneyService/Stats", STATISTICS),
@@ -137,11 +146,11 @@ pub const METHODS: &[Method] = &[
     unary("/baton.v1.DefinitionService/SendTest", AUTHOR),
     unary("/baton.v1.SourceService/List", READ),
     unary("/baton.v1.SourceService/Try", AUTHOR),
-    unary("/baton.admin.v1.ClusterService/GetCluster", Need::AnyKey),
+    unary("/baton.admin.v1.ClusterService/GetCluster", AccessRequirement::AnyKey),
     unary("/baton.admin.v1.ClusterService/GetSettings", READ),
     unary("/baton.admin.v1.ClusterService/ListOperations", READ),
     unary("/baton.admin.v1.ClusterService/SetKillSwitch", EMERGENCY),
-    unary("/baton.admin.v1.ClusterService/StartScrub", Need::OneOf(&[Role::Operator, Role::Privacy])),
+    unary("/baton.admin.v1.ClusterService/StartScrub", AccessRequirement::OneOf(&[Role::Operator, Role::Privacy])),
     unary("/baton.admin.v1.ClusterService/Check", OPERATOR),
     unary("/baton.admin.v1.ClusterService/PreviewCatchUp", EMERGENCY),
     unary("/baton.admin.v1.ClusterService/ReleaseRestore", EMERGENCY),
@@ -170,38 +179,38 @@ pub const METHODS: &[Method] = &[
     unary("/baton.admin.v1.ClusterService/Init", ADMIN),
     unary("/baton.admin.v1.ClusterService/GetJoinToken", ADMIN),
     unary("/baton.admin.v1.ClusterService/RenewJoinToken", ADMIN),
-    stream("/baton.admin.v1.BackupService/ReadPart", Need::OneOf(&[Role::Backup])),
-    unary("/baton.admin.v1.BackupService/RequestBase", Need::OneOf(&[Role::Operator, Role::Backup])),
+    stream("/baton.admin.v1.BackupService/ReadPart", AccessRequirement::OneOf(&[Role::Backup])),
+    unary("/baton.admin.v1.BackupService/RequestBase", AccessRequirement::OneOf(&[Role::Operator, Role::Backup])),
     unary("/baton.admin.v1.BackupService/BeginRestore", ADMIN),
     unary("/baton.admin.v1.BackupService/RestorePiece", ADMIN),
     unary("/baton.admin.v1.BackupService/RestoreErasures", ADMIN),
-    unary("/baton.admin.v1.AccessService/CreateKey", Need::AdminAlways),
-    unary("/baton.admin.v1.AccessService/ListKeys", Need::AdminAlways),
-    unary("/baton.admin.v1.AccessService/RotateKey", Need::AdminAlways),
-    unary("/baton.admin.v1.AccessService/RevokeKey", Need::AdminAlways),
-    unary("/baton.admin.v1.AccessService/CloseCluster", Need::AdminAlways),
-    unary("/grpc.health.v1.Health/Check", Need::Nothing),
-    stream("/grpc.health.v1.Health/Watch", Need::Nothing),
-    stream("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", Need::AnyKey),
-    stream("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", Need::AnyKey),
-    unary("/openapi.json", Need::AnyKey),
-    unary("/livez", Need::Nothing),
-    unary("/readyz", Need::Nothing),
-    unary("/metrics", Need::AnyKey),
+    unary("/baton.admin.v1.AccessService/CreateKey", AccessRequirement::AdminAlways),
+    unary("/baton.admin.v1.AccessService/ListKeys", AccessRequirement::AdminAlways),
+    unary("/baton.admin.v1.AccessService/RotateKey", AccessRequirement::AdminAlways),
+    unary("/baton.admin.v1.AccessService/RevokeKey", AccessRequirement::AdminAlways),
+    unary("/baton.admin.v1.AccessService/CloseCluster", AccessRequirement::AdminAlways),
+    unary("/grpc.health.v1.Health/Check", AccessRequirement::Nothing),
+    stream("/grpc.health.v1.Health/Watch", AccessRequirement::Nothing),
+    stream("/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", AccessRequirement::AnyKey),
+    stream("/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo", AccessRequirement::AnyKey),
+    unary("/openapi.json", AccessRequirement::AnyKey),
+    unary("/livez", AccessRequirement::Nothing),
+    unary("/readyz", AccessRequirement::Nothing),
+    unary("/metrics", AccessRequirement::AnyKey),
     // What a page shows or does needs what its calls of the API need.
     unary("/console/{page}", READ),
-    unary("/unsubscribe/{link}", Need::Nothing),
-    unary("/survey/{link}", Need::Nothing),
-    unary("/confirm/{link}", Need::Nothing),
-    unary("/sign-up/{topic}", Need::Nothing),
-    unary("/images/{name}", Need::Nothing),
-    unary("/track/{link}", Need::Nothing),
-    unary("/inbox", Need::Nothing),
-    unary("/providers/{provider}", Need::Nothing),
+    unary("/unsubscribe/{link}", AccessRequirement::Nothing),
+    unary("/survey/{link}", AccessRequirement::Nothing),
+    unary("/confirm/{link}", AccessRequirement::Nothing),
+    unary("/sign-up/{topic}", AccessRequirement::Nothing),
+    unary("/images/{name}", AccessRequirement::Nothing),
+    unary("/track/{link}", AccessRequirement::Nothing),
+    unary("/inbox", AccessRequirement::Nothing),
+    unary("/providers/{provider}", AccessRequirement::Nothing),
 ];
 
 /// Only admins may call a method that is missing from the table.
-const UNLISTED: Method = unary("an unknown method", ADMIN);
+const UNLISTED: MethodAccess = unary("an unknown method", ADMIN);
 
 /// The full names of the gRPC services, such as `baton.v1.EventService`.
 pub fn services() -> BTreeSet<&'static str> {
@@ -210,16 +219,16 @@ pub fn services() -> BTreeSet<&'static str> {
 }
 
 /// The row of a path. An unknown path requires the role `admin`.
-pub fn by_path(path: &str) -> &'static Method {
+pub fn by_path(path: &str) -> &'static MethodAccess {
     METHODS.iter().find(|method| method.path == path).unwrap_or(&UNLISTED)
 }
 
-const fn unary(path: &'static str, need: Need) -> Method {
-    Method { path, need, is_stream: false }
+const fn unary(path: &'static str, need: AccessRequirement) -> MethodAccess {
+    MethodAccess { path, requirement: need, is_stream: false }
 }
 
-const fn stream(path: &'static str, need: Need) -> Method {
-    Method { path, need, is_stream: true }
+const fn stream(path: &'static str, need: AccessRequirement) -> MethodAccess {
+    MethodAccess { path, requirement: need, is_stream: true }
 }
 
 #[cfg(test)]

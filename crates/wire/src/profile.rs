@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use baton_model::permission::Authority;
-use baton_model::profile::{Consent, FormerAddress, Pause, Profile, Stated, Subscription, Ticket};
+use baton_model::permission::StatementBasis;
+use baton_model::profile::{Consent, FormerAddress, Profile, SendingPause, StatedFact, Subscription, SupportTicket};
 use baton_model::small_map::SmallMap;
-use baton_model::suppression::KINDS;
+use baton_model::suppression::SUPPRESSIBLE_KINDS;
 use baton_model::text_id::{TicketId, TopicId};
 use baton_model::time;
 use baton_model::value::Value;
@@ -32,15 +32,15 @@ pub fn to_pb(profile: &Profile) -> pb::Customer {
 }
 
 /// What the customer stated about topics. What this version does not understand is not stated.
-pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, Stated<Subscription>> {
+pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, StatedFact<Subscription>> {
     let stated = |statement: &pb::Statement| {
         let known = [Subscription::Subscribed, Subscription::Unsubscribed];
         let value = known.into_iter().find(|known| subscription_word(*known) == statement.value)?;
         let at = instant::from_pb(statement.time?).ok()?;
-        let authority = if statement.unproven() { Authority::Undated } else { Authority::Live };
+        let authority = if statement.unproven() { StatementBasis::Undated } else { StatementBasis::Live };
         Some((
             TopicId::new(&statement.subject).ok()?,
-            Stated { value, at, authority, source: statement.source.clone() },
+            StatedFact { value, at, authority, source: statement.source.clone() },
         ))
     };
     customer.subscriptions.iter().filter_map(stated).collect()
@@ -50,7 +50,7 @@ pub fn subscriptions(customer: &pb::Customer) -> BTreeMap<TopicId, Stated<Subscr
 pub fn former_addresses(customer: &pb::Customer) -> Vec<FormerAddress> {
     let parse = |former: &pb::FormerAddress| {
         Some(FormerAddress {
-            kind: KINDS.into_iter().find(|kind| kind.name() == former.channel_type)?,
+            kind: SUPPRESSIBLE_KINDS.into_iter().find(|kind| kind.name() == former.channel_type)?,
             address: former.address.clone(),
             country: former.country.clone(),
             until: instant::from_pb(former.end_time?).ok()?,
@@ -99,13 +99,13 @@ fn devices(profile: &Profile) -> Vec<pb::Device> {
     newest_first.collect()
 }
 
-fn statements<Id: Display, T>(stated: &SmallMap<Id, Stated<T>>, word: impl Fn(&T) -> String) -> Vec<pb::Statement> {
-    let statement = |(id, stated): (&Id, &Stated<T>)| pb::Statement {
+fn statements<Id: Display, T>(stated: &SmallMap<Id, StatedFact<T>>, word: impl Fn(&T) -> String) -> Vec<pb::Statement> {
+    let statement = |(id, stated): (&Id, &StatedFact<T>)| pb::Statement {
         subject: id.to_string(),
         value: word(&stated.value),
         time: Some(instant::to_pb(stated.at)),
         source: stated.source.clone(),
-        unproven: (!stated.authority.proves_act()).then_some(true),
+        unproven: (!stated.authority.proves_recipient_action()).then_some(true),
     };
     stated.iter().map(statement).collect()
 }
@@ -130,7 +130,7 @@ fn subscription_word(subscription: Subscription) -> &'static str {
     }
 }
 
-fn ticket_to_pb(id: &TicketId, ticket: &Ticket) -> pb::Ticket {
+fn ticket_to_pb(id: &TicketId, ticket: &SupportTicket) -> pb::Ticket {
     pb::Ticket {
         ticket_id: id.to_string(),
         severity: ticket.severity.clone(),
@@ -139,7 +139,7 @@ fn ticket_to_pb(id: &TicketId, ticket: &Ticket) -> pb::Ticket {
 }
 
 /// A pause as a message.
-pub fn pause_to_pb(pause: &Pause) -> pb::Pause {
+pub fn pause_to_pb(pause: &SendingPause) -> pb::Pause {
     pb::Pause {
         by: pause.by.to_string(),
         reason: pause.reason.clone(),

@@ -7,7 +7,7 @@ pub mod sentence;
 mod telling;
 mod why;
 
-use baton_model::decision::{DecisionRecord, Enrolled, SendFate, Verdict};
+use baton_model::decision::{DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange};
 use baton_model::event::EventKind;
 use baton_model::history::StoredEvent;
 use baton_model::ids::Visit;
@@ -43,19 +43,19 @@ pub fn event_values(event: &StoredEvent, traits: &Fields) -> String {
 /// What a record says, such as `push tips deferred until 2026-05-02T06:00:00Z: quiet_hours`.
 pub fn record(record: &DecisionRecord) -> String {
     match &record.verdict {
-        Verdict::Entered(Enrolled { journey, .. }) => format!("entered {journey}"),
-        Verdict::EntryRefused { journey, reason } => format!("did not enter {journey}: {reason}"),
-        Verdict::StepLeft { enrolled, step, visit, to, by } => {
+        DecisionOutcome::Entered(EnrolmentRef { journey, .. }) => format!("entered {journey}"),
+        DecisionOutcome::EntryRefused { journey, reason } => format!("did not enter {journey}: {reason}"),
+        DecisionOutcome::StepLeft { enrolled, step, visit, to, by } => {
             let journey = &enrolled.journey;
             let target = to.as_ref().map_or_else(|| "the end".to_owned(), ToString::to_string);
             format!("{journey}: {} → {target}: {by}", step_and_visit(step, *visit))
         }
-        Verdict::Followed { enrolled, from, step, to } => {
+        DecisionOutcome::Followed { enrolled, from, step, to } => {
             let version = record.definitions_version;
             let to = if step == to { String::new() } else { format!(" → {to}") };
             format!("{}: moved from version {from} to version {version} at {step}{to}", enrolled.journey)
         }
-        Verdict::Exited { enrolled, step, reason, goal } => {
+        DecisionOutcome::Exited { enrolled, step, reason, goal } => {
             let place = step.as_ref().map(|step| format!(" at {step}")).unwrap_or_default();
             let goal = if *goal { ", goal reached" } else { "" };
             // Whoever left over a message learns which check refused it.
@@ -63,37 +63,41 @@ pub fn record(record: &DecisionRecord) -> String {
             let reason = refused.map_or(reason, |check| &check.detail);
             format!("left {}{place}: {reason}{goal}", enrolled.journey)
         }
-        Verdict::GoalReached { enrolled, value } => {
+        DecisionOutcome::GoalReached { enrolled, value } => {
             let worth = value.as_ref().map(|value| format!(", worth {}", plain(value))).unwrap_or_default();
             format!("reached the goal of {}{worth}", enrolled.journey)
         }
-        Verdict::Send { channel, step, fate, .. } => send(channel, step, fate, record.next),
-        Verdict::NoSend { step, reason, .. } => format!("no message sent at {step}: {reason}"),
-        Verdict::Segment { segment, entered: true } => format!("entered segment {segment}"),
-        Verdict::Segment { segment, entered: false } => format!("left segment {segment}"),
-        Verdict::Paused { held: true, reason } => format!("paused: {reason}"),
-        Verdict::Paused { held: false, reason } => format!("resumed: {reason}"),
-        Verdict::BoundReached { reason } => format!("limit reached: {reason}"),
+        DecisionOutcome::Send { channel, step, fate, .. } => send(channel, step, fate, record.next),
+        DecisionOutcome::NoSend { step, reason, .. } => format!("no message sent at {step}: {reason}"),
+        DecisionOutcome::Segment { segment, entered: true } => format!("entered segment {segment}"),
+        DecisionOutcome::Segment { segment, entered: false } => format!("left segment {segment}"),
+        DecisionOutcome::Paused { held: true, reason } => format!("paused: {reason}"),
+        DecisionOutcome::Paused { held: false, reason } => format!("resumed: {reason}"),
+        DecisionOutcome::BoundReached { reason } => format!("limit reached: {reason}"),
     }
 }
 
-fn send(channel: &ChannelId, step: &StepId, fate: &SendFate, next: Option<Timestamp>) -> String {
+fn send(channel: &ChannelId, step: &StepId, fate: &SendStatusChange, next: Option<Timestamp>) -> String {
     let until = next.map(|next| format!(" until {next}")).unwrap_or_default();
     match fate {
-        SendFate::Released => format!("{channel} {step} released for delivery"),
-        SendFate::Deferred(reason) => format!("{channel} {step} deferred{until}: {reason}"),
-        SendFate::Dropped(reason) => format!("{channel} {step} dropped: {reason}"),
-        SendFate::Cancelled(reason) => format!("{channel} {step} cancelled: {reason}"),
-        SendFate::Expired => format!("{channel} {step} expired: deferred for longer than max_defer"),
-        SendFate::Permitted => format!("{channel} {step} permitted for a delivery attempt"),
-        SendFate::Held(reason) => format!("{channel} {step} held{until}: {reason}"),
-        SendFate::Accepted => format!("{channel} {step} sent"),
-        SendFate::AcceptedAfterExit => format!("{channel} {step} sent, after its enrolment had ended"),
-        SendFate::Failed(reason) => format!("{channel} {step} failed: {reason}"),
-        SendFate::Unknown => format!("{channel} {step} outcome unknown: no clear response, so it counts as sent"),
-        SendFate::Dead(reason) => format!("{channel} {step} is a dead letter, waiting for an operator: {reason}"),
-        SendFate::GuardFalse => format!("{channel} {step} not sent: its guard was false"),
-        SendFate::RenderError(reason) => format!("{channel} {step} not sent: {reason}"),
+        SendStatusChange::Released => format!("{channel} {step} released for delivery"),
+        SendStatusChange::Deferred(reason) => format!("{channel} {step} deferred{until}: {reason}"),
+        SendStatusChange::Dropped(reason) => format!("{channel} {step} dropped: {reason}"),
+        SendStatusChange::Cancelled(reason) => format!("{channel} {step} cancelled: {reason}"),
+        SendStatusChange::Expired => format!("{channel} {step} expired: deferred for longer than max_defer"),
+        SendStatusChange::Permitted => format!("{channel} {step} permitted for a delivery attempt"),
+        SendStatusChange::Held(reason) => format!("{channel} {step} held{until}: {reason}"),
+        SendStatusChange::Accepted => format!("{channel} {step} sent"),
+        SendStatusChange::AcceptedAfterExit => format!("{channel} {step} sent, after its enrolment had ended"),
+        SendStatusChange::Failed(reason) => format!("{channel} {step} failed: {reason}"),
+        SendStatusChange::Unknown => {
+            format!("{channel} {step} outcome unknown: no clear response, so it counts as sent")
+        }
+        SendStatusChange::Dead(reason) => {
+            format!("{channel} {step} is a dead letter, waiting for an operator: {reason}")
+        }
+        SendStatusChange::GuardFalse => format!("{channel} {step} not sent: its guard was false"),
+        SendStatusChange::RenderError(reason) => format!("{channel} {step} not sent: {reason}"),
     }
 }
 

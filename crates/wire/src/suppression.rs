@@ -1,21 +1,23 @@
-//! The suppression list: [`Record`] → `baton.v1.Suppression`.
+//! The suppression list: [`SuppressionRecord`] → `baton.v1.Suppression`.
 
-use baton_model::suppression::{Entry, Record};
+use baton_model::suppression::{SuppressionEntry, SuppressionRecord};
 
 use crate::instant;
 use crate::pb::v1 as pb;
 
 /// The entries of an address.
-pub fn to_pb(Record { address, entries, .. }: Record) -> impl Iterator<Item = pb::Suppression> {
-    entries.into_iter().map(move |Entry { cause, scope, is_active, at, id, by, detail, .. }| pb::Suppression {
-        address: address.as_ref().map(|address| address.text.clone()).unwrap_or_default(),
-        channel_type: address.as_ref().map(|address| address.kind.name().to_owned()).unwrap_or_default(),
-        cause: cause.name().to_owned(),
-        scope: scope.to_string(),
-        time: Some(instant::to_pb(at)),
-        id,
-        by,
-        detail,
-        lifted: !is_active,
+pub fn to_pb(SuppressionRecord { address, entries, .. }: SuppressionRecord) -> impl Iterator<Item = pb::Suppression> {
+    entries.into_iter().map(move |SuppressionEntry { cause, scope, is_active, at, id, by, detail, .. }| {
+        pb::Suppression {
+            address: address.as_ref().map(|address| address.text.clone()).unwrap_or_default(),
+            channel_type: address.as_ref().map(|address| address.kind.name().to_owned()).unwrap_or_default(),
+            cause: cause.name().to_owned(),
+            scope: scope.to_string(),
+            time: Some(instant::to_pb(at)),
+            id,
+            by,
+            detail,
+            lifted: !is_active,
+        }
     })
 }

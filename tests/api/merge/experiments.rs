@@ -72,7 +72,7 @@ async fn a_held_out_customer_gets_nothing_through_a_visitors_enrolment() {
     stage.ingest(all("c", "Ordered")).await;
     assert_eq!((units.iter().sum::<u64>(), &arms(&stage, "cart", "goals").await), (2 * PEOPLE as u64, &units));
     let messages = stage.json("message list --journey cart --limit 0").await;
-    let entered = (0..PEOPLE).filter(|number| V2.place("holdout cart", &format!("c{number}")) >= 0.5);
+    let entered = (0..PEOPLE).filter(|number| V2.bucket("holdout cart", &format!("c{number}")) >= 0.5);
     assert_eq!(messages["messages"].as_array().unwrap().len(), entered.count());
     stage
         .advance(&(MONDAY.parse::<jiff::Timestamp>().unwrap() + jiff::SignedDuration::from_hours(240)).to_string())

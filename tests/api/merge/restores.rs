@@ -10,7 +10,7 @@ use super::{VISITOR, aliases, check, get, sign_in, start};
 use crate::erasure::{FRIDAY, Stage, did, known, text};
 
 fn shard_of(id: &str) -> usize {
-    Slot::of(WorkspaceId(0), &id.parse().unwrap()).shard(4).0 as usize
+    Slot::for_customer(WorkspaceId(0), &id.parse().unwrap()).initial_shard(4).0 as usize
 }
 
 async fn back_up(stage: &Stage, name: &str) -> PathBuf {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows_ahead;
 use baton_shard_protocol::entry::RowWrite;
@@ -36,7 +36,7 @@ impl ShardActor {
 
     /// Begins the index if there is none, and every node reads it.
     pub(super) fn begin_index(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if context.keeps_index.get() || context.format() < Format::ADDRESS_INDEX {
+        if context.keeps_index.get() || context.format() < DataFormat::ADDRESS_INDEX {
             return;
         }
         // What was decided without the index goes first, and so is in the rows that are read.

@@ -13,7 +13,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::Command;
 use baton_journey::concerned::Concerned;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_ports::clock::MachineTime;
@@ -111,7 +111,7 @@ impl ShardActor {
         let after = reached.map(|(_, customer)| customer.clone());
         self.adoption.segments = match concerned {
             // Below this format every customer needs a timer for every schedule.
-            Concerned::Members(segments) if context.format() >= Format::AUDIENCE_TIMERS => Some(segments),
+            Concerned::Members(segments) if context.format() >= DataFormat::AUDIENCE_TIMERS => Some(segments),
             _ => None,
         };
         self.adoption.in_progress = Some(version);

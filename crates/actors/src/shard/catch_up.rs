@@ -16,7 +16,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::catch_up::{STEPS_MAX, addresses, earliest, in_order, is_behind};
 use baton_customer::{Answer, Command, IngestAnswer, Rejection};
-use baton_model::catch_up::CatchUp;
+use baton_model::catch_up::CatchUpPhase;
 use baton_model::event::Event;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
@@ -101,7 +101,7 @@ impl CatchingUp {
 
 impl ShardActor {
     /// The catch-up, until this shard has completed it.
-    pub(super) fn catch_up(&self) -> Option<CatchUp> {
+    pub(super) fn catch_up(&self) -> Option<CatchUpPhase> {
         let catch_up = self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).catch_up;
         catch_up.filter(|catch_up| catch_up.finish.is_none() || self.catching_up.done_at < Some(catch_up.since))
     }

@@ -10,9 +10,9 @@ use std::sync::{Arc, PoisonError};
 use actix::Addr;
 use baton_customer::{EmptySections, Environment};
 use baton_journey::library::Library;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
-use baton_model::queue::{QueueId, Queues};
+use baton_model::queue::{QueueId, QueueSet};
 use baton_ports::clock::MachineTime;
 use baton_stats::Calendar;
 use jiff::Timestamp;
@@ -67,7 +67,7 @@ pub(crate) struct Ahead {
     /// Those of a queue with fewer attempts than this.
     pub(crate) in_flight_max: usize,
     /// But none of these queues: others wait there, and nobody is overtaken.
-    pub(crate) except: Queues,
+    pub(crate) except: QueueSet,
 }
 
 impl ShardContext {
@@ -125,7 +125,7 @@ impl ShardContext {
     }
 
     /// What all nodes read.
-    pub(crate) fn format(&self) -> Format {
+    pub(crate) fn format(&self) -> DataFormat {
         self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).format
     }
 

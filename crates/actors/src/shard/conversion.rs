@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::Command;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows_ahead;
 use baton_storage::records;
@@ -42,8 +42,8 @@ pub(crate) enum Conversion {
 
 impl Conversion {
     /// The format in which to write. Scans of a converted shard would miss a legacy customer, and a new leader's `known` format can lag.
-    pub(crate) fn format(self, known: Format) -> Format {
-        if self == Self::Done { known.max(Format::BASE_ROWS) } else { known }
+    pub(crate) fn format(self, known: DataFormat) -> DataFormat {
+        if self == Self::Done { known.max(DataFormat::BASE_ROWS) } else { known }
     }
 }
 
@@ -58,7 +58,8 @@ struct Pass {
 impl ShardActor {
     /// Starts the conversion once every node reads base rows. A restore writes documents last, and until then customers may be incomplete.
     pub(super) fn begin_conversion(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        let may_start = context.format() >= Format::BASE_ROWS && context.version().0 > 0 && self.deciding().is_some();
+        let may_start =
+            context.format() >= DataFormat::BASE_ROWS && context.version().0 > 0 && self.deciding().is_some();
         if context.conversion.get() != Conversion::NotStarted || !may_start {
             return;
         }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::{Decision, Membership};
 use baton_journey::library::Library;
-use baton_model::decision::Tally;
+use baton_model::decision::JourneyCounts;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_ports::record_store::Records;
@@ -16,14 +16,14 @@ pub(crate) enum Change {
     /// The customer entered or left a segment.
     Member(Membership),
     /// Something became of an enrolment of that journey and version.
-    Enrolment(JourneyId, DefinitionsVersion, Tally),
+    Enrolment(JourneyId, DefinitionsVersion, JourneyCounts),
 }
 
 /// What a decision changes of what is counted, in order.
 pub(crate) fn changes(decision: &Decision) -> impl Iterator<Item = Change> {
     let members = decision.memberships.iter().cloned().map(Change::Member);
     let enrolments = decision.records.iter().filter_map(|record| {
-        let tally = Tally::of(&record.verdict)?;
+        let tally = JourneyCounts::from_outcome(&record.verdict)?;
         let enrolled = record.verdict.enrolled()?;
         Some(Change::Enrolment(enrolled.journey.clone(), enrolled.version, tally))
     });

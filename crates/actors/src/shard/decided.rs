@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use actix::Context;
 use baton_customer::{Answer, Before, Customer, Decision, Environment, OutboxChange, TimerChange};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
 use baton_model::text_id::CustomerId;
@@ -104,7 +104,7 @@ pub(crate) struct Written {
 
 impl Written {
     /// For nodes that read that format. `customer` is the customer after the decision.
-    pub(crate) fn of(customer: &mut Customer, decision: &Decision, format: Format) -> Self {
+    pub(crate) fn of(customer: &mut Customer, decision: &Decision, format: DataFormat) -> Self {
         let queued = |change: &OutboxChange| match *change {
             OutboxChange::Release(send) => {
                 QueueChange::Release(send, records::queue_of(customer, decision, send, format))

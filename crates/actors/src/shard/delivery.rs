@@ -35,7 +35,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_model::queue::{QueueId, Route};
+use baton_model::queue::{DeliveryRoute, QueueId};
 use baton_ports::clock::MachineTime;
 use baton_ports::replica::read_rows;
 use baton_storage::records;
@@ -59,7 +59,7 @@ pub(super) struct Deliveries {
     /// How many want no attempt to begin for now.
     rests: usize,
     /// The lanes that wait in the line of a provider.
-    in_line: BTreeSet<(QueueId, Route)>,
+    in_line: BTreeSet<(QueueId, DeliveryRoute)>,
     cohort: Cohort,
 }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{ReadFailed, read_rows, walk_rows};
 use baton_shard_protocol::entry::RowWrite;
@@ -74,7 +74,7 @@ impl ShardActor {
 
     /// Begins to count if the shard does not, and every node that may lead it next would go on.
     pub(super) fn begin_counting(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if context.counts.get() || context.format() < Format::FIGURES {
+        if context.counts.get() || context.format() < DataFormat::STATISTICS {
             return;
         }
         // What was decided without being counted goes first, and so is in the rows that are walked.

@@ -12,7 +12,7 @@ use std::time::Duration;
 use actix::{Context, Handler, Message};
 use baton_customer::{Answer, Command, IngestAnswer, Rejection};
 use baton_model::event::Event;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
@@ -202,7 +202,7 @@ impl ShardActor {
 
     fn take_events(&mut self, context: &Rc<ShardContext>, call: Ingest, pass: Option<Rc<()>>, ctx: &mut Context<Self>) {
         let Ingest { events, parked, trace, done } = call;
-        let stores = parked == WhenParked::Store && context.format() >= Format::BACKLOGS;
+        let stores = parked == WhenParked::Store && context.format() >= DataFormat::PARKED_EVENTS;
         let is_catching_up = self.is_catching_up();
         let open = events.len();
         let call = Call { answers: vec![None; open], open, done: Some(done), broken: BTreeSet::new(), _pass: pass };

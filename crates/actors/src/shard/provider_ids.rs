@@ -2,7 +2,7 @@
 //! some weeks later.
 
 use baton_customer::{AttemptOutcome, Command};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records;
@@ -17,7 +17,7 @@ pub(crate) fn row(context: &ShardContext, customer: &CustomerId, command: &Comma
     };
     let has_id = *outcome == AttemptOutcome::Accepted && !asked.answer.is_empty();
     let is_needed =
-        has_id && context.ports.courier.reports_by_id(&asked.provider) && context.format() >= Format::PROVIDER_IDS;
+        has_id && context.ports.courier.reports_by_id(&asked.provider) && context.format() >= DataFormat::PROVIDER_IDS;
     is_needed
         .then(|| records::provider_id_write(&asked.provider, &asked.answer, context.now(), &(customer.clone(), *send)))
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::{Command, Settings, TimerKey};
-use baton_model::kill_switch::Lifted;
+use baton_model::kill_switch::LiftedSwitch;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
@@ -59,9 +59,10 @@ impl ShardActor {
         let known = self.unheld.settings.replace(Arc::clone(&settings));
         let now = context.now();
         // On a test clock, several holds can begin and end at the same instants.
-        let count =
-            |settings: &Settings, one: &Lifted| settings.lifted_holds.iter().filter(|other| *other == one).count();
-        let is_new = |lifted: &&Lifted| match &known {
+        let count = |settings: &Settings, one: &LiftedSwitch| {
+            settings.lifted_holds.iter().filter(|other| *other == one).count()
+        };
+        let is_new = |lifted: &&LiftedSwitch| match &known {
             Some(known) => count(known, lifted) < count(&settings, lifted),
             None => now.duration_since(lifted.at) < ASKED_FOR,
         };

@@ -224,7 +224,7 @@ impl ShardActor {
             let items = self.writer.chain.iter_mut().flat_map(|chain| chain.items_mut(seq));
             let entries = items.flat_map(Item::take_feed).collect();
             batch.writes.extend(feed::batch_writes(
-                FeedPosition::of_batch(batch.epoch, seq),
+                FeedPosition::batch_start(batch.epoch, seq),
                 self.ports.clock.wall_now(),
                 entries,
             ));

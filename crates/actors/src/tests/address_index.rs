@@ -1,7 +1,7 @@
 //! The index of addresses follows decisions, and catches up with customers who were there before it.
 
-use baton_model::address::{Address, AddressKind};
-use baton_model::format::Format;
+use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::format::DataFormat;
 use baton_model::value::{Fields, Value};
 use baton_storage::records::{self, Indexed};
 
@@ -17,7 +17,7 @@ fn state(world: &World, emails: impl IntoIterator<Item = (String, Value)>) {
 }
 
 fn holders(world: &World, email: &str) -> Vec<String> {
-    let address = Address::new(AddressKind::Email, email).unwrap();
+    let address = LookupAddress::new(AddressKind::Email, email).unwrap();
     records::customers_with(&world.replica.rows(), &address, 10, false)
         .unwrap()
         .iter()
@@ -42,14 +42,14 @@ fn an_address_leads_to_whoever_has_it_now() {
 #[test]
 fn those_who_were_there_before_are_indexed_once_every_node_reads_that() {
     let world = World::new();
-    world.set_format(Format::KEYS);
+    world.set_format(DataFormat::KEYS);
     world.replica.write(&[records::indexed_write(None)]);
     world.change_leader();
     let email = |number| format!("{number}@example.org");
     state(&world, (0..600).map(|number| (format!("c{number}"), email(number).as_str().into())));
     assert_eq!((holders(&world, &email(0)).len(), records::indexed(&world.replica.rows()).unwrap()), (0, None));
 
-    world.set_format(Format::ADDRESS_INDEX);
+    world.set_format(DataFormat::ADDRESS_INDEX);
     until_indexed(&world);
     assert!((0..600).all(|number| holders(&world, &email(number)) == [format!("c{number}")]));
 }

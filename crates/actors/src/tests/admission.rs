@@ -1,7 +1,7 @@
 //! A send gets its provider slot first and its permit second.
 
 use baton_customer::Command;
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_model::text_id::Owner;
 
 use super::world::{DOCUMENTS, SLOTS, START, World, a_while, config, named};
@@ -85,7 +85,7 @@ fn a_send_that_is_cancelled_while_it_waits_is_not_attempted_and_frees_its_slot()
 fn a_customer_who_is_paused_while_a_send_waits_does_not_get_it() {
     let world = with_slots(0, DOCUMENTS);
     world.ingest(&[("ana", "m1")]);
-    let pause = Pause {
+    let pause = SendingPause {
         by: Owner::new("eve").unwrap(),
         reason: "a call".to_owned(),
         since: START.parse().unwrap(),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::replica::Leadership;
 use baton_storage::records;
@@ -135,7 +135,7 @@ fn the_next_leader_reaches_the_remaining_members() {
 #[test]
 fn a_schedule_reaches_all_customers_while_an_older_node_may_lead() {
     let world = World::new();
-    world.set_format(Format(7));
+    world.set_format(DataFormat(7));
     schedule_for_members(&world);
     until_everybody_has_looked(&world, 3);
     assert_eq!(invited(&world), CUSTOMERS);

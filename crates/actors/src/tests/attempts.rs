@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_customer::{Command, Waiting};
 use baton_journey::step::StepKind;
 use baton_model::ids::{DefinitionsVersion, Epoch};
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_model::text_id::{CustomerId, JourneyId, Owner};
 use baton_ports::attempts::{HeldAttempt, HeldElsewhere};
 use baton_ports::channel::Outcome;
@@ -144,7 +144,7 @@ fn a_send_that_is_held_and_goes_on_has_one_attempt_at_a_time() {
     attempted(&world);
     let by = Owner::new("eve").unwrap();
     let since = "2024-01-08T09:00:00Z".parse().unwrap();
-    command(&world, Command::Pause(Pause { by: by.clone(), reason: "a talk".to_owned(), since, until: None }));
+    command(&world, Command::Pause(SendingPause { by: by.clone(), reason: "a talk".to_owned(), since, until: None }));
     command(&world, Command::Resume { by, reason: "it is over".to_owned() });
     check_sent_once(&world);
 }

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use baton_customer::Input;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::events::{EventAnswer, RetryReason, WhenParked};
 use baton_storage::records;
@@ -67,7 +67,7 @@ fn a_publish_releases_them_with_the_time_at_which_they_came() {
 #[test]
 fn none_is_stored_while_a_node_cannot_read_that() {
     let world = damaged_world();
-    world.set_format(Format::KEYS);
+    world.set_format(DataFormat::KEYS);
     park(&world, "ana");
     assert_eq!(store(&world, "ana", 0..1), [retry(RetryReason::CustomerParked)]);
 }

@@ -1,6 +1,6 @@
 //! Customers of format 8 become base rows in the background, whatever happens to the leader meanwhile.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_storage::records::{self, CustomerScan, Detail};
 
 use super::world::World;
@@ -18,7 +18,7 @@ fn states(world: &World) -> Vec<String> {
 #[test]
 fn everybody_is_converted_and_stays_visible_while_leaders_change() {
     let world = World::new();
-    world.restart_at(Format(8));
+    world.restart_at(DataFormat(8));
     for number in 0..CUSTOMERS {
         world.ingest(&[(&format!("customer-{number}"), "first")]);
     }
@@ -27,7 +27,7 @@ fn everybody_is_converted_and_stays_visible_while_leaders_change() {
     let remaining = || records::unconverted(&world.replica.rows(), None, usize::MAX).unwrap().0.len();
     assert_eq!([before.len(), remaining()], [CUSTOMERS; 2]);
 
-    world.set_format(Format::BASE_ROWS);
+    world.set_format(DataFormat::BASE_ROWS);
     while let left @ 1.. = remaining() {
         world.until("more are converted", || remaining() < left);
         world.change_leader();
@@ -40,7 +40,7 @@ fn everybody_is_converted_and_stays_visible_while_leaders_change() {
 #[test]
 fn a_leader_whose_format_lags_adds_no_customer_that_scans_would_miss() {
     let world = World::new();
-    world.set_format(Format(8));
+    world.set_format(DataFormat(8));
     world.ingest(&[("ada", "first")]);
     assert_eq!(states(&world).len(), 1);
 }

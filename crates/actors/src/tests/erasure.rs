@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_customer::{Claim, Command, MergeCause, MergeStep};
-use baton_model::erasure::{Expiry, Kept, Tombstone};
+use baton_model::erasure::{RetainedState, RetentionExpiry, Tombstone};
 use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
@@ -67,7 +67,7 @@ fn tombstone(customer: &str) -> Tombstone {
         reason: "ticket 7".to_owned(),
         allowed: None,
         suppressed_at: None,
-        kept: Kept::default(),
+        kept: RetainedState::default(),
         addresses: Vec::new(),
         tokens: Vec::new(),
         expiry: None,
@@ -210,7 +210,7 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
 #[test]
 fn an_expiry_spares_a_customer_who_has_become_active_since_the_scan() {
     let world = World::with(config(), DOCUMENTS);
-    let expiry = Some(Expiry { cutoff: START.parse().unwrap(), is_first: true });
+    let expiry = Some(RetentionExpiry { cutoff: START.parse().unwrap(), is_first: true });
     accept(&world, vec![sign_up(FINN, "m1")]);
     let before = stored_kinds(&world, FINN);
 

@@ -1,6 +1,6 @@
 //! Figures have each decision once, whatever becomes of batches and leaders, and catch up with customers who were there before them.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_stats::{Depth, Measure};
 use baton_storage::records::{self, Counting, Figures, Whose};
 
@@ -39,14 +39,14 @@ fn what_is_not_applied_is_not_counted_and_the_next_leader_goes_on() {
 #[test]
 fn those_who_were_there_before_are_counted_while_others_come() {
     let world = World::new();
-    world.set_format(Format::SOURCES);
+    world.set_format(DataFormat::SOURCES);
     world.replica.write(&[records::counting_write(None)]);
     world.change_leader();
     meet(&world, 0..20);
     world.until_settled();
     assert_eq!((counted(&world, &Measure::Customers), records::counting(&world.replica.rows()).unwrap()), (0, None));
 
-    world.set_format(Format::FIGURES);
+    world.set_format(DataFormat::STATISTICS);
     let mut met = 20;
     while records::counting(&world.replica.rows()).unwrap() != Some(Counting::Everybody) {
         meet(&world, met..met + 1);

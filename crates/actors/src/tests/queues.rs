@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_ports::channel::Outcome;
 
 use super::world::{World, a_while, config, named};
@@ -103,10 +103,10 @@ fn receipts_are_read_from_disk_while_a_throttled_campaign_fills_its_memory() {
 #[test]
 fn sends_of_an_earlier_format_share_one_queue_and_go_out_under_the_next() {
     let world = world();
-    world.restart_at(Format(Format::OUTBOX_QUEUES.0 - 1));
+    world.restart_at(DataFormat(DataFormat::OUTBOX_QUEUES.0 - 1));
     hang_campaign(&world);
     happen(&world, "Tip", 1);
-    world.set_format(Format::OUTBOX_QUEUES);
+    world.set_format(DataFormat::OUTBOX_QUEUES);
     happen(&world, "Paid", 1);
     check_attempts(&world, [IN_FLIGHT_MAX, 0, 1]);
     check_all_sent(&world, [CAMPAIGN, 1, 1]);

@@ -10,18 +10,18 @@ use baton_customer::Settings;
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
 use baton_journey::text::Source;
-use baton_model::budget::Charge;
+use baton_model::budget::BudgetCharge;
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
 use baton_model::form_link::FormLink;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, NodeId, SendId, ShardId};
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::reason::Reason;
 use baton_model::send::Category;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::{ChannelId, CustomerId, EventName, MessageId, TopicId};
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
 use baton_ports::budgets::{BudgetError, Budgets};
 use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Renderer};
@@ -98,7 +98,7 @@ impl World {
     }
 
     /// Continues as a shard that has never been at a later format. Only before the first customer.
-    pub(super) fn restart_at(&self, format: Format) {
+    pub(super) fn restart_at(&self, format: DataFormat) {
         self.set_format(format);
         self.replica.write(&[baton_shard_protocol::entry::RowWrite { value: None, ..records::converted_write() }]);
         self.change_leader();
@@ -247,7 +247,7 @@ impl World {
     }
 
     /// The cluster writes that format from now on.
-    pub(super) fn set_format(&self, format: Format) {
+    pub(super) fn set_format(&self, format: DataFormat) {
         *self.settings.write().unwrap() = Arc::new(Settings { format, ..Settings::default() });
     }
 
@@ -293,8 +293,8 @@ pub(super) fn named(customer: &str, id: &str, name: &str) -> IngestEvent {
         timestamp: None,
         sent_at: None,
         historical: false,
-        properties: Packed::default(),
-        context: Packed::default(),
+        properties: EncodedFields::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     };
     IngestEvent { customer: CustomerId::new(customer).unwrap(), event }
@@ -366,11 +366,11 @@ struct Post(Arc<TestCourier>);
 struct Slot(Arc<TestCourier>, Arc<OwnedSemaphorePermit>);
 
 impl Courier for Post {
-    fn try_admit(&self, _: &Route) -> Option<Box<dyn Admission>> {
+    fn try_admit(&self, _: &DeliveryRoute) -> Option<Box<dyn Admission>> {
         Some(Box::new(Slot(self.0.clone(), self.0.slots.clone().try_acquire_owned().ok()?.into())))
     }
 
-    fn admit(&self, _: Route, _: usize, _: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
+    fn admit(&self, _: DeliveryRoute, _: usize, _: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
         let courier = self.0.clone();
         async move {
             vec![Box::new(Slot(courier.clone(), courier.slots.clone().acquire_owned().await.unwrap().into())) as _]
@@ -378,7 +378,7 @@ impl Courier for Post {
         .boxed()
     }
 
-    fn obstacle(&self, _: &Route) -> Obstacle {
+    fn obstacle(&self, _: &DeliveryRoute) -> Obstacle {
         Obstacle { provider: Some("post".to_owned()), reason: "busy".to_owned() }
     }
 
@@ -405,7 +405,7 @@ impl Admission for Slot {
         attempt.boxed()
     }
 
-    fn successor(&self, _: &Route) -> Option<Box<dyn Admission>> {
+    fn successor(&self, _: &DeliveryRoute) -> Option<Box<dyn Admission>> {
         Some(Box::new(Self(self.0.clone(), self.1.clone())))
     }
 }
@@ -484,11 +484,11 @@ impl UnsubscribeLinks for Plain {
 }
 
 impl Budgets for Plain {
-    fn take<'a>(&'a self, _: &'a Charge) -> BoxFuture<'a, Result<(), BudgetError>> {
+    fn take<'a>(&'a self, _: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>> {
         unreachable!("no journey of these tests has a budget")
     }
 
-    fn refund<'a>(&'a self, _: &'a Charge) -> BoxFuture<'a, ()> {
+    fn refund<'a>(&'a self, _: &'a BudgetCharge) -> BoxFuture<'a, ()> {
         unreachable!("nothing was taken")
     }
 }

@@ -9,7 +9,7 @@ use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
 use baton_control::system::topology::Topology;
 use baton_model::access::Role;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_net::PeerTls;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
@@ -38,7 +38,7 @@ impl KeyStore {
         callers.sort_by_key(|caller| Reverse(caller.last));
         let last_call = callers.first().map(|caller| caller.last);
         let callers = callers.into_iter().map(Into::into).collect();
-        if topology.keyring.is_closed {
+        if topology.keyring.is_secured {
             return Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers });
         }
         let mut found = obstacles(&self.guard, &topology, &reports, now);
@@ -58,7 +58,7 @@ impl KeyStore {
                 return Err(ClusterError::Refused { reason });
             }
             placing.change_keyring(|keyring| {
-                keyring.close();
+                keyring.secure();
                 Ok(())
             })
         };
@@ -89,10 +89,10 @@ impl KeyStore {
 /// What would lock a node or the admins out.
 fn obstacles(guard: &Guard, topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<String> {
     let mut found = Vec::new();
-    if topology.format() < Some(Format::KEYS) {
+    if topology.format() < Some(DataFormat::KEYS) {
         found.push(format!(
             "not every node supports data format {}: upgrade all nodes and remove `cluster.format_max`",
-            Format::KEYS
+            DataFormat::KEYS
         ));
     }
     for node in topology.nodes.keys() {
@@ -108,7 +108,7 @@ fn obstacles(guard: &Guard, topology: &Topology, reports: &Reports, now: Timesta
     if !keyring
         .keys
         .values()
-        .any(|key| key.has(Role::Admin) && !key.has_expired(now) && key.last_used >= Some(key.issued_at))
+        .any(|key| key.has_role(Role::Admin) && !key.has_expired(now) && key.last_used >= Some(key.issued_at))
     {
         found.push(
             "no admin API key has been used yet: create one with `baton key create NAME --role admin` and make a call \

@@ -7,7 +7,7 @@ use std::time::Duration;
 use baton_control::access::Guard;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::Call;
-use baton_model::access::{KeyError, Keyring};
+use baton_model::access::{Keyring, KeyringError};
 use baton_model::ids::NodeId;
 use baton_model::time::to_millis;
 use baton_ports::errors::ClusterError;
@@ -98,7 +98,7 @@ impl KeyStore {
     pub(crate) async fn change<T: Send>(
         &self,
         call: Call,
-        change: impl FnOnce(&mut Keyring) -> Result<T, KeyError> + Send,
+        change: impl FnOnce(&mut Keyring) -> Result<T, KeyringError> + Send,
     ) -> Result<T, ClusterError> {
         let changed = self.system.administer(call, |placing| placing.change_keyring(change)).await?;
         self.spread().await;
@@ -110,7 +110,7 @@ impl KeyStore {
 pub(super) fn with_uses(keyring: &Keyring, reports: &Reports) -> Keyring {
     let mut keyring = keyring.clone();
     for (name, at) in reports.values().flatten().flat_map(|report| &report.uses) {
-        keyring.note_use(name, to_millis(*at));
+        keyring.record_use(name, to_millis(*at));
     }
     keyring
 }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_control::suppression::Hasher;
 use baton_model::erasure::{ErasureId, Tombstone};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
@@ -58,7 +58,7 @@ impl BackupService {
             let known = tombstones.remove(&read.id);
             tombstones.insert(read.id, known.into_iter().fold(read, Tombstone::merged));
         }
-        self.system.check_format(Format::ERASURES)?;
+        self.system.check_format(DataFormat::ERASURES)?;
         if self.definitions.version() > DefinitionsVersion(0) {
             return Err(already_published(self.definitions.version()).into());
         }

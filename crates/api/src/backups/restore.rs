@@ -9,11 +9,11 @@ use std::sync::Arc;
 use baton_control::suppression::{Hasher, statement_of_opt_out};
 use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
-use baton_model::catch_up::Restoration;
-use baton_model::format::Format;
+use baton_model::catch_up::RestoreState;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
 use baton_model::kill_switch::KillSwitches;
-use baton_model::suppression::{self, Action, Record, Statement};
+use baton_model::suppression::{self, SuppressionAction, SuppressionRecord, SuppressionStatement};
 use baton_model::text_id::KeyName;
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
@@ -129,7 +129,7 @@ impl BackupService {
             });
         };
         rows.extend(requests.iter().map(merges::request_write));
-        self.system.check_format(Format::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
+        self.system.check_format(DataFormat::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
         // A cluster without documents has not been split.
         let share = Share::of(origin, number, rows, shard, self.system.topology().slots.count());
         let share = share.map_err(damaged)?;
@@ -178,13 +178,16 @@ impl BackupService {
             ));
         }
         let mut changes: Vec<_> = rows.into_iter().map(|row| RowWrite { key: row.key, value: None }.into()).collect();
-        for (_, Record { address, entries, .. }) in records {
-            for (address, suppression::Entry { cause, scope, is_active, at, id, by, detail, .. }) in
+        for (_, SuppressionRecord { address, entries, .. }) in records {
+            for (address, suppression::SuppressionEntry { cause, scope, is_active, at, id, by, detail, .. }) in
                 address.into_iter().cycle().zip(entries)
             {
-                let action =
-                    if is_active { Action::Suppress(cause, scope) } else { Action::Lift(vec![cause], Some(scope)) };
-                changes.push(hasher.change(Statement { address, action, at: Some(at), id, by, detail }));
+                let action = if is_active {
+                    SuppressionAction::Suppress(cause, scope)
+                } else {
+                    SuppressionAction::Lift(vec![cause], Some(scope))
+                };
+                changes.push(hasher.change(SuppressionStatement { address, action, at: Some(at), id, by, detail }));
             }
         }
         Ok(self.list.write(changes).await.map(drop)?)
@@ -222,7 +225,7 @@ impl BackupService {
     }
 
     /// Takes over the restore of the backed-up cluster, if the piece has it.
-    async fn inherit_restoration(&self, piece: &Piece, backed_up: Option<Restoration>) -> Result<(), ClusterError> {
+    async fn inherit_restoration(&self, piece: &Piece, backed_up: Option<RestoreState>) -> Result<(), ClusterError> {
         let Some(backed_up) = backed_up else { return Ok(()) };
         let inherit = |placing: &mut Placing| {
             placing.inherit_restoration(backed_up, piece.as_of.definitions_version);

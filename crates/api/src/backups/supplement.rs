@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_consensus::snapshot::SnapshotData;
 use baton_jobs::archive::pieces;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_worker::shards::ServedShard;
 
@@ -30,7 +30,7 @@ const ROWS_PER_PIECE: usize = 64;
 
 impl BackupService {
     pub(super) async fn read_supplement(&self, part: Part, since: Timestamp) -> Result<Pieces, ClusterError> {
-        self.system.check_format(Format::ARCHIVES).map_err(ClusterError::refused)?;
+        self.system.check_format(DataFormat::ARCHIVES).map_err(ClusterError::refused)?;
         let pieces = if let Part::Shard(shard) = part {
             let served = self.customers.served(shard).map_err(ClusterError::unavailable)?;
             let since = saturating_add(since, -CLOCK_SKEW_MAX);

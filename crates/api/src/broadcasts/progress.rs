@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_journey::journey::Journey;
-use baton_model::kill_switch::Scope;
-use baton_model::profile::Pause;
+use baton_model::kill_switch::KillSwitchScope;
+use baton_model::profile::SendingPause;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::JourneyId;
 use baton_rpc::deadline::Deadline;
@@ -54,9 +54,9 @@ impl JourneyService {
         self.broadcasts().await.into_iter().filter(|it| it.state == FINISHED).map(|it| it.id).collect()
     }
 
-    pub(super) fn pause_of(&self, id: &JourneyId) -> Option<Pause> {
+    pub(super) fn pause_of(&self, id: &JourneyId) -> Option<SendingPause> {
         let mut switches = self.system.kill_switches(self.clock.now()).into_iter();
-        switches.find(|switch| switch.scope == Scope::Journey(id.clone())).map(|switch| switch.hold)
+        switches.find(|switch| switch.scope == KillSwitchScope::Journey(id.clone())).map(|switch| switch.hold)
     }
 
     /// Of one journey, or of all if its id is empty.

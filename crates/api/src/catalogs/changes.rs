@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::text_id::{CatalogId, ItemId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{ReadError, item, item_count, item_count_write, item_counts, item_write};
@@ -46,7 +46,7 @@ pub(super) fn merge(
 ) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadError> {
     let mut uploaded = Uploaded { count: item_count(records, catalog)?, rejected: Vec::new() };
     let in_others = item_counts(records)?.iter().map(|(_, count)| count).sum::<u64>() - uploaded.count;
-    let mut changed = BTreeMap::<ItemId, Option<Packed>>::new();
+    let mut changed = BTreeMap::<ItemId, Option<EncodedFields>>::new();
     let mut entries = Vec::new();
     let mut writes = BTreeMap::new();
     let mut bytes = 0;
@@ -55,7 +55,7 @@ pub(super) fn merge(
         let before = changed.get(&id).cloned().map_or_else(|| item(records, catalog, &id), Ok)?;
         let after = after(before.as_ref(), change);
         let count = uploaded.count + u64::from(after.is_some()) - u64::from(before.is_some());
-        let weight = after.as_ref().map_or(0, Packed::weight);
+        let weight = after.as_ref().map_or(0, EncodedFields::weight);
         if weight > ITEM_WEIGHT_MAX {
             uploaded
                 .rejected
@@ -89,9 +89,9 @@ pub(super) fn merge(
     Ok((entries, uploaded))
 }
 
-fn after(before: Option<&Packed>, change: ItemChange) -> Option<Packed> {
+fn after(before: Option<&EncodedFields>, change: ItemChange) -> Option<EncodedFields> {
     let (mut fields, stated) = match change {
-        ItemChange::Merge(stated) => (before.map(Packed::to_fields).unwrap_or_default(), stated),
+        ItemChange::Merge(stated) => (before.map(EncodedFields::to_fields).unwrap_or_default(), stated),
         ItemChange::Replace(stated) => (Fields::new(), stated),
         ItemChange::Remove => return None,
     };
@@ -118,7 +118,7 @@ mod tests {
             ["a", "ab", "b", "y", "z"].into_iter().zip([ITEMS_MAX - 1, ITEMS_MAX, ITEMS_MAX, ITEMS_MAX, ITEMS_MAX])
         {
             let catalog = catalog.parse().unwrap();
-            let item = item_write(&catalog, &"x".parse().unwrap(), Some(&Packed::default()));
+            let item = item_write(&catalog, &"x".parse().unwrap(), Some(&EncodedFields::default()));
             rows.write(&[item_count_write(&catalog, count), item]).unwrap();
         }
         let put = |id: &str, price: i64| {

@@ -1,6 +1,6 @@
 //! The audit log, newest first.
 
-use baton_model::audit::{AuditRecord, Change};
+use baton_model::audit::{AuditChange, AuditRecord};
 use baton_ports::errors::ClusterError;
 use baton_rpc::page;
 use baton_rpc::status::Failure;
@@ -29,7 +29,7 @@ impl ClusterService {
 
 fn entry_to_pb(entry: AuditRecord) -> pb::AuditEntry {
     let AuditRecord { number, at, by, action, changes, refused } = entry;
-    let change = |Change { what, before, after }| pb::AuditChange { what, before, after };
+    let change = |AuditChange { what, before, after }| pb::AuditChange { what, before, after };
     pb::AuditEntry {
         number,
         at: Some(instant::to_pb(at)),

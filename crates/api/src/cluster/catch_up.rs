@@ -9,8 +9,8 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::audit::Call;
 use baton_customer::catch_up::{add_to_preview, is_behind};
 use baton_customer::{Customer, Environment, Permitted};
-use baton_model::catch_up::{CatchUp, Finish, OverdueMessages, Preview};
-use baton_model::permission::{Contact, Person, Recipient, may_contact};
+use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
@@ -37,7 +37,7 @@ impl ClusterService {
     ) -> Result<pb::ReleaseRestoreResponse, Failure> {
         let failed_at = request::instant("failure_time", request.failure_time)?
             .ok_or_else(|| wrong("failure_time", "is required"))?;
-        let finish = Finish { at: self.clock.now(), drop_before: Some(failed_at) };
+        let finish = CatchUpFinish { at: self.clock.now(), drop_before: Some(failed_at) };
         self.system.administer(Call::new("release", by), |placing| placing.release_restore(finish)).await?;
         Ok(pb::ReleaseRestoreResponse {})
     }
@@ -62,11 +62,12 @@ impl ClusterService {
                  for everything, or with the rebuild of a shard";
             return Err(ClusterError::refused(reason).into());
         }
-        let mut preview = Preview::default();
+        let mut preview = CatchUpPreview::default();
         for served in self.customers.led() {
             let Some(catch_up) = catch_up_of(served.shard) else { continue };
             let mut world = self.customers.world();
-            world.settings.catch_up = Some(CatchUp { finish: Some(Finish { at: world.at, drop_before }), ..catch_up });
+            world.settings.catch_up =
+                Some(CatchUpPhase { finish: Some(CatchUpFinish { at: world.at, drop_before }), ..catch_up });
             let list = Arc::clone(&self.list);
             let walk = move |records: &dyn Records| {
                 add_shard(records, &list, &world.environment(), &mut preview).map(|()| preview)
@@ -81,7 +82,7 @@ fn add_shard(
     records: &dyn Records,
     list: &SuppressionList,
     environment: &Environment<'_>,
-    preview: &mut Preview,
+    preview: &mut CatchUpPreview,
 ) -> Result<(), ReadError> {
     let mut add = |id: &CustomerId, numbers: Range<u64>| -> Result<(), ReadError> {
         let customer = load_customer(records, id)?.unwrap_or_else(|| Customer::new(id.clone()));
@@ -119,13 +120,17 @@ fn is_suppressed(
     let addresses = list.addresses(channel.kind, Some(destination), profile);
     let hasher = list.hasher().ok()?;
     let listed = list.group()?.read_blocking(|records| hasher.listed(records, &addresses)).ok()?.ok()?;
-    let contact = Contact { category: permitted.category, purpose: None, topic: permitted.topic.clone() };
-    let recipient = Recipient { channel, person: profile.map(|profile| Person { id, profile }), listed: &listed };
+    let contact = ContactIntent { category: permitted.category, purpose: None, topic: permitted.topic.clone() };
+    let recipient = ContactTarget {
+        channel,
+        person: profile.map(|profile| CustomerRecipient { id, profile }),
+        suppressions: &listed,
+    };
     Some(may_contact(&contact, recipient, taxonomy, &mut Vec::new()).is_err())
 }
 
-fn to_pb(preview: Preview) -> pb::CatchUpPreview {
-    let Preview { events, undated_events, skipped_customers, messages } = preview;
+fn to_pb(preview: CatchUpPreview) -> pb::CatchUpPreview {
+    let CatchUpPreview { events, undated_events, skipped_customers, messages } = preview;
     let messages = messages.into_iter().map(|((journey, step, channel), counted)| pb::OverdueMessages {
         journey: journey.to_string(),
         step: step.to_string(),

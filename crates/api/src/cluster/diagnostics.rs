@@ -7,7 +7,7 @@ use std::hash::{BuildHasher, RandomState};
 
 use baton_config::Config;
 use baton_model::ids::NodeId;
-use baton_model::redaction::{Pseudonym, redacted, renamed};
+use baton_model::redaction::{Pseudonym, redacted, replace_word};
 use baton_ports::clock::Clock;
 use baton_ports::routing::PeerNode;
 use baton_rpc::forward::Forwarder;
@@ -67,7 +67,7 @@ fn clean_line(line: &str, names: &RandomState) -> String {
     for value in fields.values_mut() {
         if let Value::String(text) = value {
             for name in Pseudonym::all_in(line).chain(customer.as_deref()) {
-                *text = renamed(text, name, &other_name(name));
+                *text = replace_word(text, name, &other_name(name));
             }
         }
         clean(value);

@@ -2,9 +2,9 @@
 
 use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
-use baton_model::catch_up::Finish;
-use baton_model::kill_switch::{KillSwitch, Scope};
-use baton_model::profile::Pause;
+use baton_model::catch_up::CatchUpFinish;
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
+use baton_model::profile::SendingPause;
 use baton_model::text_id::{ChannelId, JourneyId};
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
@@ -26,12 +26,12 @@ impl ClusterService {
         let pb::SetKillSwitchRequest { scope, off, reason, duration_ms, drop_before, .. } = request;
         let scope = match scope {
             Some(pb::set_kill_switch_request::Scope::Journey(id)) => {
-                Scope::Journey(JourneyId::new(&id).map_err(|error| wrong("journey", error))?)
+                KillSwitchScope::Journey(JourneyId::new(&id).map_err(|error| wrong("journey", error))?)
             }
             Some(pb::set_kill_switch_request::Scope::Channel(id)) => {
-                Scope::Channel(ChannelId::new(&id).map_err(|error| wrong("channel", error))?)
+                KillSwitchScope::Channel(ChannelId::new(&id).map_err(|error| wrong("channel", error))?)
             }
-            Some(pb::set_kill_switch_request::Scope::Everything(true)) => Scope::Everything,
+            Some(pb::set_kill_switch_request::Scope::Everything(true)) => KillSwitchScope::Everything,
             _ => return Err(wrong("scope", "is required: specify a journey, a channel or `everything`").into()),
         };
         let on = if off { None } else { Some(because(reason, duration_ms)?) };
@@ -40,7 +40,7 @@ impl ClusterService {
         let now = self.clock.now();
         let off = if on.is_some() { "" } else { " --off" };
         let call = Call::new(format!("kill-switch {scope}{off}"), by);
-        let hold = on.map(|(reason, duration)| Pause {
+        let hold = on.map(|(reason, duration)| SendingPause {
             by: owner,
             reason,
             since: now,
@@ -51,7 +51,10 @@ impl ClusterService {
             if let Some(reason) = unknown {
                 return Err(ClusterError::Refused { reason });
             }
-            placing.finish_catch_up(scope == Scope::Everything && hold.is_none(), Finish { at: now, drop_before })?;
+            placing.finish_catch_up(
+                scope == KillSwitchScope::Everything && hold.is_none(),
+                CatchUpFinish { at: now, drop_before },
+            )?;
             placing.set_kill_switch(&scope, hold, now);
             Ok(())
         };
@@ -64,20 +67,20 @@ impl ClusterService {
     }
 
     /// Why a switch would hold nothing.
-    fn unknown(&self, scope: &Scope) -> Option<String> {
+    fn unknown(&self, scope: &KillSwitchScope) -> Option<String> {
         let definitions = self.definitions.newest();
         let current = definitions.current();
         let known = match scope {
-            Scope::Everything => true,
-            Scope::Journey(journey) => current.knows(journey),
-            Scope::Channel(channel) => current.taxonomy.channels.contains_key(channel),
+            KillSwitchScope::Everything => true,
+            KillSwitchScope::Journey(journey) => current.knows(journey),
+            KillSwitchScope::Channel(channel) => current.taxonomy.channels.contains_key(channel),
         };
         (!known).then(|| format!("{scope} does not exist: run `baton list` to see the published documents"))
     }
 }
 
 pub(super) fn to_pb(switch: &KillSwitch) -> pb::KillSwitch {
-    let Pause { by, reason, since, until } = &switch.hold;
+    let SendingPause { by, reason, since, until } = &switch.hold;
     pb::KillSwitch {
         scope: switch.scope.to_string(),
         by: by.to_string(),

@@ -3,7 +3,7 @@
 use baton_control::system::audit::Call;
 use baton_control::system::placing::rebuilding::RebuildPlan;
 use baton_jobs::rebuilds::is_replay_pending;
-use baton_model::catch_up::Finish;
+use baton_model::catch_up::CatchUpFinish;
 use baton_model::ids::ShardId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
@@ -50,7 +50,7 @@ impl ClusterService {
     ) -> Result<pb::ReleaseShardResponse, Failure> {
         let shard = ShardId(request.shard);
         let finish =
-            Finish { at: self.clock.now(), drop_before: request::instant("drop_before", request.drop_before)? };
+            CatchUpFinish { at: self.clock.now(), drop_before: request::instant("drop_before", request.drop_before)? };
         if is_replay_pending(&self.system.topology(), shard) {
             let reason = format!("shard {shard} is still applying the known erasures: see `baton cluster jobs`");
             return Err(ClusterError::unavailable(reason).into());

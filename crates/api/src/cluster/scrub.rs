@@ -2,7 +2,7 @@
 
 use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_rpc::actor::Actor;
 
 use baton_rpc::status::Failure;
@@ -17,7 +17,7 @@ impl ClusterService {
     pub(super) async fn start_scrub_here(&self, by: &Actor) -> Result<pb::Scrub, Failure> {
         let call = Call::new("scrub", by);
         let now = self.clock.now();
-        self.system.check_format(Format::ERASURES)?;
+        self.system.check_format(DataFormat::ERASURES)?;
         let start = |placing: &mut Placing| {
             placing.start_scrub(now);
             Ok(to_pb(&placing.topology.scrubs, now).unwrap_or_default())

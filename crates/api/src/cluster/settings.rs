@@ -2,7 +2,7 @@
 
 use baton_control::system::audit::Call;
 use baton_control::system::placing::requests::SettingsChange;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
@@ -78,10 +78,10 @@ impl ClusterService {
             return Err(wrong("fallback_zone", "nothing to change: specify at least one setting").into());
         }
         if erase_days.or(visitor_days).or(silent_days).is_some() {
-            self.system.check_format(Format::ERASURES)?;
+            self.system.check_format(DataFormat::ERASURES)?;
         }
         if change.merge.is_some() || change.merge_blocked_ids.is_some() {
-            self.system.check_format(Format::MERGES)?;
+            self.system.check_format(DataFormat::MERGES)?;
         }
         let call = Call::new("settings", by);
         let definitions = &self.definitions;

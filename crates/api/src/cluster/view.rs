@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_control::system::audit;
 use baton_control::system::topology::Topology;
 use baton_delivery::provider_health::FailingProvider;
-use baton_model::catch_up::CatchUp;
+use baton_model::catch_up::CatchUpPhase;
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::balancer::Balancer;
 use baton_placement::observed::{ObservedState, RaftGroup};
@@ -199,7 +199,7 @@ fn count(len: usize) -> u64 {
     u64::try_from(len).unwrap_or(u64::MAX)
 }
 
-fn catch_up_to_pb(catch_up: CatchUp) -> pb::CatchUp {
+fn catch_up_to_pb(catch_up: CatchUpPhase) -> pb::CatchUp {
     pb::CatchUp {
         backup_time: Some(instant::to_pb(catch_up.backup_at)),
         start_time: Some(instant::to_pb(catch_up.since)),

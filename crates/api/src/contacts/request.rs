@@ -2,10 +2,10 @@
 
 use baton_customer::ImportedConsent;
 use baton_journey::definitions::Definitions;
-use baton_model::address::{Address, AddressKind, is_email};
+use baton_model::address::{AddressKind, LookupAddress, is_email};
 use baton_model::printable::one_line;
 use baton_model::profile::Subscription;
-use baton_model::suppression::Cause;
+use baton_model::suppression::SuppressionCause;
 use baton_model::taxonomy::Taxonomy;
 use baton_rpc::request::{RequestError, instant, wrong};
 use baton_wire::pb::v1 as pb;
@@ -15,9 +15,9 @@ const SOURCE_CHARS_MAX: usize = 200;
 
 /// A contact without its id and traits, whose problems must not prevent an opt-out.
 pub(super) struct Contact {
-    pub(super) email: Address,
+    pub(super) email: LookupAddress,
     pub(super) is_subscribed: bool,
-    pub(super) opt_outs: Vec<Cause>,
+    pub(super) opt_outs: Vec<SuppressionCause>,
     pub(super) update_time: Option<Timestamp>,
     pub(super) consent_time: Option<Timestamp>,
     pub(super) opt_out_time: Option<Timestamp>,
@@ -25,8 +25,8 @@ pub(super) struct Contact {
 
 impl Contact {
     pub(super) fn parse(contact: &pb::Contact) -> Result<Self, RequestError> {
-        let email = Address::new(AddressKind::Email, &contact.email).filter(|email| is_email(email.as_str()));
-        let causes = [Cause::Unsubscribe, Cause::Complaint, Cause::Bounce];
+        let email = LookupAddress::new(AddressKind::Email, &contact.email).filter(|email| is_email(email.as_str()));
+        let causes = [SuppressionCause::Unsubscribe, SuppressionCause::Complaint, SuppressionCause::Bounce];
         let opt_outs: Vec<_> =
             causes.into_iter().filter(|cause| contact.opt_outs.iter().any(|name| name == cause.name())).collect();
         if opt_outs.len() < contact.opt_outs.len() {

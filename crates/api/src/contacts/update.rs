@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 
 use baton_control::suppression::imports::ImportEffect;
 use baton_customer::ImportedConsent;
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
-use baton_model::permission::{self, Listed, Person, Recipient, may_contact};
+use baton_model::permission::{self, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::profile::Profile;
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
-use baton_model::suppression::Cause;
+use baton_model::suppression::SuppressionCause;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_model::time::to_millis;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::errors::ClusterError;
 use baton_ports::events::Events as _;
 use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
@@ -81,7 +81,7 @@ impl ContactService {
                         &contact,
                         request.contacts[index].declined && has_only_imported_consent(&profile, &request.purposes),
                     )
-                    .and_then(|email| self.opt_out(email, Cause::Unsubscribe, &contact, request));
+                    .and_then(|email| self.opt_out(email, SuppressionCause::Unsubscribe, &contact, request));
                     match self.apply_traits(&mut profile, &contact, &request.contacts[index].traits_json, now) {
                         Ok(traits) => {
                             updates.push(Update { index, customer, contact, exists, profile: *profile, traits });
@@ -118,7 +118,7 @@ impl ContactService {
             .values()
             .find(|channel| channel.kind == ChannelKind::Email)
             .cloned()
-            .unwrap_or_else(|| Channel::of_kind(ChannelKind::Email));
+            .unwrap_or_else(|| Channel::placeholder(ChannelKind::Email));
         let addresses = updates.iter().map(|update| self.0.list.addresses_of(&channel, &update.profile)).collect();
         let listed = self.0.list.listed(addresses).await.map_err(ClusterError::from)?;
         let mut events = Vec::new();
@@ -189,12 +189,12 @@ impl ContactService {
         let is_address = |name: &str| {
             AddressKind::ALL
                 .into_iter()
-                .any(|kind| kind.name() == name && Address::in_traits(kind, &profile.traits).is_some())
+                .any(|kind| kind.name() == name && LookupAddress::from_traits(kind, &profile.traits).is_some())
         };
         traits.retain(|name, value| {
             *value != Value::Null && profile.traits.get(name) != Some(value) && !is_address(name)
         });
-        profile.state_traits(&traits, contact.update_time.map_or(now, |time| to_millis(time).min(now)));
+        profile.update_traits(&traits, contact.update_time.map_or(now, |time| to_millis(time).min(now)));
         traits.retain(|name, value| profile.traits.get(name) == Some(value));
 
         let canonical =
@@ -245,16 +245,19 @@ impl Update {
         &self,
         consent: &ImportedConsent,
         channel: &Channel,
-        listed: &Listed,
+        listed: &RecipientSuppressions,
         taxonomy: &Taxonomy,
     ) -> Vec<bool> {
-        let recipient =
-            Recipient { channel, person: Some(Person { id: &self.customer, profile: &self.profile }), listed };
+        let recipient = ContactTarget {
+            channel,
+            person: Some(CustomerRecipient { id: &self.customer, profile: &self.profile }),
+            suppressions: listed,
+        };
         let topics = consent.topics.iter().cloned().map(Some).chain(consent.topics.is_empty().then_some(None));
         let mut permitted = Vec::new();
         for topic in topics {
             for purpose in &consent.purposes {
-                let contact = permission::Contact {
+                let contact = permission::ContactIntent {
                     category: Category::Marketing,
                     purpose: Some(purpose.clone()),
                     topic: topic.clone(),
@@ -275,7 +278,7 @@ impl Update {
             timestamp: self.contact.update_time,
             sent_at: None,
             historical: true,
-            properties: Packed::default(),
+            properties: EncodedFields::default(),
             context: consent.to_context(),
             traits: self.traits,
         };
@@ -286,8 +289,8 @@ impl Update {
 /// The customer's address, if the contact has opted out under another one, or takes back an imported consent.
 fn address_to_unsubscribe<'p>(profile: &'p Profile, contact: &Contact, has_declined: bool) -> Option<&'p str> {
     let email = profile.traits.get("email")?.as_str()?;
-    let has_moved = Address::new(AddressKind::Email, email).as_ref() != Some(&contact.email);
-    let has_opted_out = contact.opt_outs.iter().any(|cause| *cause != Cause::Bounce);
+    let has_moved = LookupAddress::new(AddressKind::Email, email).as_ref() != Some(&contact.email);
+    let has_opted_out = contact.opt_outs.iter().any(|cause| *cause != SuppressionCause::Bounce);
 
     ((has_moved && has_opted_out) || (has_declined && !has_opted_out)).then_some(email)
 }
@@ -295,7 +298,7 @@ fn address_to_unsubscribe<'p>(profile: &'p Profile, contact: &Contact, has_decli
 /// Whether the customer consents to one of the purposes, or to any if none is named, and has stated nothing themselves.
 fn has_only_imported_consent(profile: &Profile, purposes: &[String]) -> bool {
     profile.consents.keys().any(|id| purposes.is_empty() || purposes.contains(&id.to_string()))
-        && profile.consents.values().all(|consent| consent.authority == permission::Authority::Undated)
+        && profile.consents.values().all(|consent| consent.authority == permission::StatementBasis::Undated)
 }
 
 fn stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Result<Stored, ReadError> {

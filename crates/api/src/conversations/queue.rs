@@ -1,7 +1,7 @@
 //! The queue: each leader reads the indexes of its shards, and loads only the customers of one page.
 
-use baton_model::conversation::{ConversationState, QueueEntry};
-use baton_model::format::Format;
+use baton_model::conversation::{ConversationQueueEntry, ConversationState};
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_rpc::actor::Actor;
@@ -45,7 +45,7 @@ impl ConversationService {
         let forwarder = &self.messages.forwarder;
         let deadline = forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
         let query = QueueQuery::parse(request.get_ref(), by)?;
-        self.messages.system.check_format(Format::CONVERSATIONS)?;
+        self.messages.system.check_format(DataFormat::CONVERSATIONS)?;
         let merge = |pages: Vec<pb::ListConversationsResponse>| {
             let mut all = pb::ListConversationsResponse {
                 agent: by.to_string(),
@@ -131,7 +131,7 @@ impl QueueQuery {
     }
 
     fn scan(&self, records: &dyn Records) -> Result<Vec<QueuePosition>, ReadError> {
-        let matches = |entry: &QueueEntry| {
+        let matches = |entry: &ConversationQueueEntry| {
             (self.team.is_none() || self.team == entry.team)
                 && self
                     .owner
@@ -159,7 +159,7 @@ fn load(records: &dyn Records, positions: Vec<QueuePosition>) -> Result<Vec<pb::
 }
 
 fn position_of(conversation: &pb::Conversation) -> Option<QueuePosition> {
-    let entry = QueueEntry {
+    let entry = ConversationQueueEntry {
         state: ConversationState::ALL.into_iter().find(|state| state.name() == conversation.state)?,
         since: instant::from_pb(conversation.state_time?).ok()?,
         owner: None,

@@ -3,8 +3,8 @@
 use baton_model::conversation::{CHANNEL_TYPES, WHATSAPP_WINDOW, channel_type_of, is_automatic};
 use baton_model::email_reply::{message_ids, reply_subject};
 use baton_model::history::StoredEvent;
-use baton_model::permission::{Contact, Person, Recipient, may_contact};
-use baton_model::send::Send;
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
+use baton_model::send::OutboundMessage;
 use baton_model::taxonomy::ChannelKind;
 use baton_ports::errors::ClusterError;
 use baton_rpc::status::Failure;
@@ -41,10 +41,10 @@ impl ConversationService {
                 .read(move |records, hasher| hasher.listed(records, &addresses))
                 .await
                 .map_err(ClusterError::from)?;
-            let recipient = Recipient {
+            let recipient = ContactTarget {
                 channel,
-                person: Some(Person { id: &customer.id, profile: &customer.profile }),
-                listed: &listed,
+                person: Some(CustomerRecipient { id: &customer.id, profile: &customer.profile }),
+                suppressions: &listed,
             };
             let has_window = channel.kind == ChannelKind::Whatsapp;
             let window_end = conversation
@@ -52,7 +52,7 @@ impl ConversationService {
                 .as_ref()
                 .filter(|(_, phone)| has_window && *phone == address)
                 .map(|(at, _)| *at + WHATSAPP_WINDOW);
-            let refusal = match may_contact(&Contact::TRANSACTIONAL, recipient, taxonomy, &mut Vec::new()) {
+            let refusal = match may_contact(&ContactIntent::TRANSACTIONAL, recipient, taxonomy, &mut Vec::new()) {
                 Err(reason) => reason.to_string(),
                 Ok(()) if has_window && window_end <= Some(self.messages.clock.now()) => {
                     "WhatsApp allows a reply only within 24 hours of the customer's last message there".to_owned()
@@ -113,7 +113,7 @@ fn last_received<'c>(customer: &'c ConversationView, channel_type: &str) -> Opti
     received.max_by_key(|event| (event.occurred_at, event.number))
 }
 
-fn last_sent<'c>(customer: &'c ConversationView, channel: &str) -> Option<&'c Send> {
+fn last_sent<'c>(customer: &'c ConversationView, channel: &str) -> Option<&'c OutboundMessage> {
     let sent = customer.sends.iter().filter(|send| {
         send.kind.channel.as_str() == channel
             && send.kind.is_to_customer()

@@ -1,9 +1,9 @@
 //! The thread of a conversation, which is put together from the customer's events and messages.
 
 use baton_model::conversation::{AgentAction, CHANNEL_TYPES, channel_type_of, is_automatic, is_cancellable, labels_of};
-use baton_model::email_reply::own_text;
+use baton_model::email_reply::strip_quotations;
 use baton_model::history::StoredEvent;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
 use baton_rpc::page;
 use baton_rpc::status::Failure;
@@ -59,7 +59,7 @@ impl ConversationService {
     /// All entries in order, without the texts of journeys' messages.
     fn entries(&self, customer: &ConversationView, conversation: &pb::Conversation) -> Vec<pb::ThreadEntry> {
         let library = self.messages.definitions.newest();
-        let sent = |send: &Send| {
+        let sent = |send: &OutboundMessage| {
             let channel_type = library.current().taxonomy.channels.get(&send.kind.channel)?.kind.name();
             let at = send.counted_at().filter(|_| {
                 CHANNEL_TYPES.contains(&channel_type) && send.kind.is_to_customer() && !send.kind.is_reply()
@@ -95,14 +95,14 @@ fn entry_of(customer: &ConversationView, event: &StoredEvent) -> pb::ThreadEntry
         ..Default::default()
     };
     let written = property("text");
-    let kind = match AgentAction::of(&event.name, &event.context) {
+    let kind = match AgentAction::from_event(&event.name, &event.context) {
         Some(AgentAction::Take) => "taken",
         Some(AgentAction::Release) => "released",
         Some(AgentAction::Reply) => "reply",
         Some(AgentAction::Note) => "note",
         Some(AgentAction::Close) => "closed",
         None => {
-            let text = own_text(&written);
+            let text = strip_quotations(&written);
             return pb::ThreadEntry {
                 r#type: "received".to_owned(),
                 channel_type: channel_type_of(event).unwrap_or_default().to_owned(),

@@ -6,7 +6,7 @@ use baton_customer::{Customer, Waiting, was_unsigned};
 use baton_model::conversation::{AgentAction, Conversation, channel_type_of};
 use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_model::value::Fields;
 use baton_wire::message;
@@ -18,7 +18,7 @@ pub(super) struct ConversationView {
     pub(super) conversation: Conversation,
     /// The customer's messages and the agents' actions, in the order of their arrival.
     pub(super) events: Vec<Arc<StoredEvent>>,
-    pub(super) sends: Vec<Send>,
+    pub(super) sends: Vec<OutboundMessage>,
     /// What the `escalate` step shows.
     pub(super) payload: Option<Fields>,
 }
@@ -30,7 +30,7 @@ impl ConversationView {
         // Anybody can send an unsigned event.
         let is_part = |event: &&Arc<StoredEvent>| {
             (channel_type_of(event).is_some() && !was_unsigned(event))
-                || AgentAction::of(&event.name, &event.context).is_some()
+                || AgentAction::from_event(&event.name, &event.context).is_some()
         };
         let mut events: Vec<_> = customer.history().all().filter(is_part).cloned().collect();
         events.sort_by_key(|event| event.number);

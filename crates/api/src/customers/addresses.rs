@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use baton_control::suppression::SuppressionList;
 use baton_governance::destination;
-use baton_model::address::{Address, AddressKind};
-use baton_model::format::Format;
+use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::format::DataFormat;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
@@ -56,7 +56,7 @@ impl Holders {
 
 impl CustomerService {
     /// For this node itself: any number of addresses.
-    pub(crate) async fn find_all(&self, addresses: Vec<Address>) -> Result<Vec<Holders>, String> {
+    pub(crate) async fn find_all(&self, addresses: Vec<LookupAddress>) -> Result<Vec<Holders>, String> {
         let mut all = Vec::with_capacity(addresses.len());
         for some in addresses.chunks(PAGE_SIZE_MAX) {
             let found = self.holders(some, false, Deadline::after(OWN_CALL_MAX)).await;
@@ -68,7 +68,7 @@ impl CustomerService {
     /// The holders of at most one page of addresses.
     pub(crate) async fn holders(
         &self,
-        addresses: &[Address],
+        addresses: &[LookupAddress],
         include_former: bool,
         deadline: Deadline,
     ) -> Result<Vec<Holders>, Failure> {
@@ -103,10 +103,10 @@ impl CustomerService {
 
     async fn find_here(
         &self,
-        addresses: Vec<Address>,
+        addresses: Vec<LookupAddress>,
         include_former: bool,
     ) -> Result<pb::FindCustomersResponse, Failure> {
-        self.system.check_format(Format::ADDRESS_INDEX)?;
+        self.system.check_format(DataFormat::ADDRESS_INDEX)?;
         let led = self.customers.led();
         let mut all = vec![Holders::default(); addresses.len()];
         let addresses: Arc<Vec<_>> =
@@ -135,13 +135,13 @@ impl CustomerService {
 
 /// An address as it was asked for, with its canonical form and the other spellings under which the index may have that.
 struct Lookup {
-    written: Address,
+    written: LookupAddress,
     canonical: Option<CanonicalAddress>,
-    spellings: Vec<Address>,
+    spellings: Vec<LookupAddress>,
 }
 
 impl Lookup {
-    fn new(written: Address, list: &SuppressionList) -> Self {
+    fn new(written: LookupAddress, list: &SuppressionList) -> Self {
         let kind = if written.kind() == AddressKind::Email { ChannelKind::Email } else { ChannelKind::Sms };
         let canonical = list.destination(kind, written.as_str(), &Fields::new()).map(|destination| destination.address);
         // The index drops the `+`, so digits that cannot be completed may begin with a country code.
@@ -168,7 +168,8 @@ impl Lookup {
         for spelling in &self.spellings {
             for customer in customers_with(records, spelling, Holders::MAX, false)? {
                 // The same national digits are another number in another country.
-                let theirs = list.destination_of(&Channel::of_kind(canonical.kind), &profile_of(records, &customer)?);
+                let theirs =
+                    list.destination_of(&Channel::placeholder(canonical.kind), &profile_of(records, &customer)?);
                 holders.extend(
                     theirs.is_some_and(|theirs| destination::is_same(&theirs.address, canonical)).then_some(customer),
                 );
@@ -178,12 +179,12 @@ impl Lookup {
     }
 }
 
-fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<Address>, RequestError> {
+fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<LookupAddress>, RequestError> {
     check_workspace(request.workspace)?;
     let address = |(place, address): (usize, &pb::Address)| {
         let read = address.address.as_ref().and_then(|written| match written {
-            Written::Email(text) => Address::new(AddressKind::Email, text),
-            Written::Phone(text) => Address::new(AddressKind::Phone, text),
+            Written::Email(text) => LookupAddress::new(AddressKind::Email, text),
+            Written::Phone(text) => LookupAddress::new(AddressKind::Phone, text),
         });
         read.ok_or_else(|| {
             wrong(
@@ -197,7 +198,7 @@ fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<Address>, RequestErro
     request.addresses.iter().enumerate().map(address).collect()
 }
 
-fn to_pb(address: &Address) -> pb::Address {
+fn to_pb(address: &LookupAddress) -> pb::Address {
     let written = match address.kind() {
         AddressKind::Email => Written::Email(address.as_str().to_owned()),
         // Whoever reads it takes that away again, and no zeros of the number itself.

@@ -3,7 +3,7 @@
 use baton_control::system::audit::Call;
 use baton_model::event::{Event, SUPPORT};
 use baton_model::profile::{ALL_TOPICS, Profile, Subscription};
-use baton_model::suppression::{Action, Statement};
+use baton_model::suppression::{SuppressionAction, SuppressionStatement};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::ClusterError;
@@ -57,12 +57,17 @@ impl CustomerService {
     }
 
     /// An unsubscribe also goes on the suppression list, where it applies to every customer with the same address.
-    fn list_entries(&self, request: &pb::UpdateContactRequest, profile: &Profile, by: &Actor) -> Vec<Statement> {
+    fn list_entries(
+        &self,
+        request: &pb::UpdateContactRequest,
+        profile: &Profile,
+        by: &Actor,
+    ) -> Vec<SuppressionStatement> {
         let Some(Change::Unsubscribe(topic)) = &request.change else { return Vec::new() };
         let entry = |kind: ChannelKind| {
-            Some(Statement {
-                address: self.list.destination_of(&Channel::of_kind(kind), profile)?.address,
-                action: Action::of_subscription(&topic.parse().ok()?, Subscription::Unsubscribed),
+            Some(SuppressionStatement {
+                address: self.list.destination_of(&Channel::placeholder(kind), profile)?.address,
+                action: SuppressionAction::from_subscription(&topic.parse().ok()?, Subscription::Unsubscribed),
                 at: None,
                 id: request.request_id.clone(),
                 by: by.to_string(),

@@ -11,11 +11,11 @@ use std::time::Duration;
 
 use baton_customer::{Command, MergeCause, MergeStep};
 use baton_jobs::rebuilds::copy_tombstone;
-use baton_model::address::{Address, AddressKind};
-use baton_model::erasure::{Expiry, HashedAddress, Kept, Tombstone};
+use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::erasure::{HashedAddress, RetainedState, RetentionExpiry, Tombstone};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::ALL_TOPICS;
-use baton_model::suppression::Destination;
+use baton_model::suppression::DestinationAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_model::time::{saturating_add, to_millis};
@@ -62,7 +62,7 @@ impl CustomerService {
             Box::pin(self.refuse_address(&customer)).await?;
             Box::pin(self.claim_stored_visitors(&customer)).await?;
         }
-        let response = self.erase_id(request, by.owner()?, &customer, None, &Kept::default(), None).await?;
+        let response = self.erase_id(request, by.owner()?, &customer, None, &RetainedState::default(), None).await?;
         if !is_preview && !self.wait_for_requests(&customer, None).await? {
             return Err(ClusterError::unavailable(
                 "the customer is erased, but their other ids are still being erased",
@@ -102,8 +102,8 @@ impl CustomerService {
     /// Erasing another customer's address as if it were an id would give a receipt while that customer remains.
     async fn refuse_address(&self, customer: &CustomerId) -> Result<(), Failure> {
         let address = match customer.as_str() {
-            email if email.contains('@') => Address::new(AddressKind::Email, email),
-            phone if phone.starts_with('+') => Address::new(AddressKind::Phone, phone),
+            email if email.contains('@') => LookupAddress::new(AddressKind::Email, email),
+            phone if phone.starts_with('+') => LookupAddress::new(AddressKind::Phone, phone),
             _ => return Ok(()),
         };
         let id = customer.clone();
@@ -159,7 +159,7 @@ impl CustomerService {
         by: Owner,
         customer: &CustomerId,
         alias_of: Option<CustomerId>,
-        inherited: &Kept,
+        inherited: &RetainedState,
         cutoff: Option<Timestamp>,
     ) -> Result<pb::EraseCustomerResponse, Failure> {
         let reason = note(request.reason)?;
@@ -189,7 +189,7 @@ impl CustomerService {
         let tokens = found.addresses.iter().filter(|(kind, _)| *kind == ChannelKind::Push);
         let tokens = tokens.map(|(_, token)| hasher.token(token).0).collect();
         let kept = found.opt_outs;
-        let expiry = cutoff.map(|cutoff| Expiry { cutoff, is_first: found.tombstone.is_none() });
+        let expiry = cutoff.map(|cutoff| RetentionExpiry { cutoff, is_first: found.tombstone.is_none() });
         let allowed = expiry.map(|_| (now, by.clone()));
         let new =
             Tombstone { id, erased_at: now, by, reason, allowed, suppressed_at: None, kept, addresses, tokens, expiry };
@@ -263,15 +263,20 @@ impl CustomerService {
     /// One channel for each place in a profile that can hold an address.
     pub(super) fn address_channels(&self) -> Vec<Channel> {
         let kinds = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp];
-        let usual = kinds.into_iter().map(Channel::of_kind);
+        let usual = kinds.into_iter().map(Channel::placeholder);
         let library = self.definitions.newest();
         let chats = library.current().taxonomy.channels.values().filter(|channel| channel.kind == ChannelKind::Chat);
         usual.chain(chats.cloned()).collect()
     }
 
     /// Where a message to the address goes, without the numbers of other countries that have the same national digits.
-    pub(super) fn own_destination(&self, kind: ChannelKind, written: &str, country: &Fields) -> Option<Destination> {
-        Some(Destination { national_digits: Vec::new(), ..self.list.destination(kind, written, country)? })
+    pub(super) fn own_destination(
+        &self,
+        kind: ChannelKind,
+        written: &str,
+        country: &Fields,
+    ) -> Option<DestinationAddress> {
+        Some(DestinationAddress { national_digits: Vec::new(), ..self.list.destination(kind, written, country)? })
     }
 
     async fn erasure_of(&self, customer: &CustomerId) -> Result<pb::Erasure, Failure> {

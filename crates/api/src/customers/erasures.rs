@@ -4,7 +4,7 @@
 use baton_consensus::group::Group;
 use baton_control::suppression::Hasher;
 use baton_model::erasure::{ErasureId, Tombstone};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::initial_slots;
 use baton_ports::errors::ClusterError;
@@ -67,8 +67,8 @@ impl CustomerService {
             let (erasures, last) = self.customers.served(shard)?.read(read).await?;
             let last = last.unwrap_or(ErasureId { slot: Slot(end - 1), hash: u128::MAX });
             let next = slot_after(last);
-            let token =
-                (next.0 < Slot::COUNT).then(|| page::token(LIST, &format!("{} {last}", next.shard(initial_count))));
+            let token = (next.0 < Slot::COUNT)
+                .then(|| page::token(LIST, &format!("{} {last}", next.initial_shard(initial_count))));
             Ok(pb::ListErasuresResponse { erasures, next_page_token: token.unwrap_or_default() })
         };
         self.forwarder.ask_leader(shard, request, here, there).await
@@ -76,7 +76,7 @@ impl CustomerService {
 
     /// Fails unless the cluster can erase customers.
     pub(super) fn erasure_view(&self) -> Result<ErasureView, Failure> {
-        self.system.check_format(Format::ERASURES)?;
+        self.system.check_format(DataFormat::ERASURES)?;
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
         Ok(ErasureView { hasher, list: self.list.group(), scrubs: self.system.topology().scrubs.clone() })
     }

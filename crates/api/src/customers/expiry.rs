@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_jobs::today;
 use baton_model::confirmation::SIGN_UP_PREFIX;
-use baton_model::erasure::{Kept, Retention};
+use baton_model::erasure::{CustomerRetention, RetainedState};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
@@ -34,7 +34,7 @@ const REQUESTER: &str = "retention";
 impl CustomerService {
     pub(crate) fn retention_job(self: &Arc<Self>) -> Job {
         let occasion = |this: &Self, served: &ServedShard| {
-            let Retention { visitor_days, silent_days } = this.system.topology().retention;
+            let CustomerRetention { visitor_days, silent_days } = this.system.topology().retention;
             let is_wanted = !served.handle.status().catching_up;
             is_wanted.then(|| format!("{} {visitor_days} {silent_days}", today(&this.customers)))
         };
@@ -44,9 +44,9 @@ impl CustomerService {
     }
 
     /// Stops when the settings change. A customer who cannot be read or erased does not keep the others from it.
-    async fn scan(&self, served: &ServedShard, retention: Retention) -> Result<(), Failure> {
+    async fn scan(&self, served: &ServedShard, retention: CustomerRetention) -> Result<(), Failure> {
         // Without a retention, only the range of pending sign-ups is read.
-        let reads_all = retention != Retention::default();
+        let reads_all = retention != CustomerRetention::default();
         let mut after = SIGN_UP_PREFIX.parse().ok().filter(|_| !reads_all);
         let mut result = Ok(());
         let is_wanted = || self.system.topology().retention == retention;
@@ -76,12 +76,24 @@ impl CustomerService {
         result
     }
 
-    async fn expire(&self, customer: &CustomerId, retention: Retention, cutoff: Timestamp) -> Result<(), Failure> {
-        let days = retention.days_of(customer).unwrap_or_default();
+    async fn expire(
+        &self,
+        customer: &CustomerId,
+        retention: CustomerRetention,
+        cutoff: Timestamp,
+    ) -> Result<(), Failure> {
+        let days = retention.days_for(customer).unwrap_or_default();
         let reason = format!("no activity for {days} {}", if days == 1 { "day" } else { "days" });
         let request = pb::EraseCustomerRequest { reason, ..Default::default() };
-        self.erase_id(request, Actor::component(REQUESTER).owner()?, customer, None, &Kept::default(), Some(cutoff))
-            .await
-            .map(drop)
+        self.erase_id(
+            request,
+            Actor::component(REQUESTER).owner()?,
+            customer,
+            None,
+            &RetainedState::default(),
+            Some(cutoff),
+        )
+        .await
+        .map(drop)
     }
 }

@@ -6,10 +6,10 @@ use baton_customer::Customer;
 use baton_jobs::unknown;
 use baton_journey::journey::Trigger;
 use baton_journey::library::Library;
-use baton_model::attempted::Attempted;
-use baton_model::decision::{Check, DecisionRecord, Verdict};
+use baton_model::attempt_summary::AttemptSummary;
+use baton_model::decision::{CheckRecord, DecisionOutcome, DecisionRecord};
 use baton_model::ids::{EnrolmentId, SendId};
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
@@ -48,9 +48,9 @@ enum ExplainSubject {
 #[derive(Default)]
 struct Explanation {
     /// The send itself, when one was asked for.
-    send: Option<Send>,
+    send: Option<OutboundMessage>,
     /// The attempts at it, oldest first.
-    attempts: Vec<Attempted>,
+    attempts: Vec<AttemptSummary>,
     /// Every record about the subject, oldest first.
     records: Vec<DecisionRecord>,
     /// Whether the customer is in the segment, when one was asked for.
@@ -58,7 +58,7 @@ struct Explanation {
     /// Since when.
     member_since: Option<Timestamp>,
     /// What the segment's rule says of the customer now, or, when nothing was decided about the journey, what its entry would.
-    checks: Vec<Check>,
+    checks: Vec<CheckRecord>,
     /// The first inputs of the customer are no longer kept, and what followed from them is missing.
     begins_late: bool,
     /// Where the customer is in the journey that was asked for: the newest of several enrolments.
@@ -170,8 +170,9 @@ impl CustomerService {
         let read = move |rows: &dyn Records| inputs(rows, &key, u64::MAX, usize::MAX);
         let rows = self.customers.read_at(level, &id, read).await?.answer;
         // Earlier releases stored these refusals.
-        let is_entry =
-            |record: &&DecisionRecord| matches!(record.verdict, Verdict::Entered(_) | Verdict::EntryRefused { .. });
+        let is_entry = |record: &&DecisionRecord| {
+            matches!(record.verdict, DecisionOutcome::Entered(_) | DecisionOutcome::EntryRefused { .. })
+        };
         let decided: BTreeSet<_> = records.iter().filter(is_entry).map(|record| record.input).collect();
         let world = self.customers.world();
         let derive = move || {
@@ -191,7 +192,7 @@ impl CustomerService {
         &self,
         mut customer: Customer,
         subject: ExplainSubject,
-        send: Option<Send>,
+        send: Option<OutboundMessage>,
         was_there: bool,
     ) -> Result<Looked, AskError> {
         let world = self.customers.world();
@@ -237,7 +238,8 @@ impl CustomerService {
         }
         records.extend(kept.into_iter().filter(|record| record.at <= until));
         records.retain(|record| is_about(record, subject));
-        let entered = |record: &&DecisionRecord| matches!(record.verdict, Verdict::Segment { entered: true, .. });
+        let entered =
+            |record: &&DecisionRecord| matches!(record.verdict, DecisionOutcome::Segment { entered: true, .. });
         let member_since = records.last().filter(entered).map(|record| record.at);
         let member = segment_of(subject).map(|_| member_since.is_some());
         let stay = stay(&records);
@@ -251,7 +253,7 @@ impl CustomerService {
 
 /// What can be said of a customer beside the decisions.
 struct Looked {
-    checks: Vec<Check>,
+    checks: Vec<CheckRecord>,
     expires: Option<Timestamp>,
     zone: TimeZone,
     at: Timestamp,
@@ -264,10 +266,10 @@ fn stay(records: &[DecisionRecord]) -> Option<Stay> {
         let Some(enrolled) = record.verdict.enrolled() else { continue };
         let known = live.entry(enrolled.enrolment).or_default();
         let step = match &record.verdict {
-            Verdict::Entered(_) => None,
-            Verdict::StepLeft { to, .. } => to.clone(),
-            Verdict::Followed { to, .. } => Some(to.clone()),
-            Verdict::Exited { .. } => {
+            DecisionOutcome::Entered(_) => None,
+            DecisionOutcome::StepLeft { to, .. } => to.clone(),
+            DecisionOutcome::Followed { to, .. } => Some(to.clone()),
+            DecisionOutcome::Exited { .. } => {
                 *known = None;
                 continue;
             }
@@ -298,7 +300,9 @@ fn records_about(
 }
 
 fn is_trigger_of(entry: &DecisionRecord, earlier: &DecisionRecord, library: &Library) -> bool {
-    let (Verdict::Entered(enrolled), Verdict::Segment { segment, entered }) = (&entry.verdict, &earlier.verdict) else {
+    let (DecisionOutcome::Entered(enrolled), DecisionOutcome::Segment { segment, entered }) =
+        (&entry.verdict, &earlier.verdict)
+    else {
         return false;
     };
     let trigger = Trigger::Segment { segment: segment.clone(), entered: *entered };
@@ -313,9 +317,9 @@ fn segment_of(subject: &ExplainSubject) -> Option<&SegmentId> {
 
 fn is_about(record: &DecisionRecord, subject: &ExplainSubject) -> bool {
     match (&record.verdict, subject) {
-        (Verdict::Send { send, .. }, ExplainSubject::Send(about)) => send == about,
-        (Verdict::Segment { segment, .. }, ExplainSubject::Segment(about)) => segment == about,
-        (Verdict::EntryRefused { journey, .. }, ExplainSubject::Journey(about)) => journey == about,
+        (DecisionOutcome::Send { send, .. }, ExplainSubject::Send(about)) => send == about,
+        (DecisionOutcome::Segment { segment, .. }, ExplainSubject::Segment(about)) => segment == about,
+        (DecisionOutcome::EntryRefused { journey, .. }, ExplainSubject::Journey(about)) => journey == about,
         (verdict, ExplainSubject::Journey(about)) => verdict.enrolled().is_some_and(|one| one.journey == *about),
         _ => false,
     }

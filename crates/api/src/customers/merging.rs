@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_customer::{Command, Customer, MergeCause, MergeStep, Piece, why_not_merged};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::AskError;
@@ -38,7 +38,7 @@ impl CustomerService {
         let cause = MergeCause::Operator { by: by.owner()?, reason: note(request.reason)? };
         let secondary =
             CustomerId::new(request.from_customer_id.trim()).map_err(|error| wrong("from_customer_id", error))?;
-        self.system.check_format(Format::MERGES)?;
+        self.system.check_format(DataFormat::MERGES)?;
         let known = self.customers.customer(&primary).await?;
         let identity = known.sections().identity;
         // The ids are equal if `customer_id` named an alias of the other.

@@ -1,7 +1,7 @@
 //! What is known of a customer now.
 
 use baton_customer::{Claim, Customer, Enrolment, MergeCause, Parked, Waiting};
-use baton_model::cap_use::CapUse;
+use baton_model::cap_usage::CapUsage;
 use baton_model::text_id::CustomerId;
 use baton_model::time::zone_name;
 use baton_rpc::status::Failure;
@@ -86,7 +86,7 @@ fn alias(Claim { secondary, at, cause, .. }: &Claim, in_progress: bool) -> pb::A
     pb::Alias { customer_id: secondary.to_string(), time: Some(instant::to_pb(*at)), by, reason, in_progress }
 }
 
-fn cap_use(CapUse { policy, scope, used, limit }: CapUse) -> pb::CapUse {
+fn cap_use(CapUsage { policy, scope, used, limit }: CapUsage) -> pb::CapUse {
     pb::CapUse { policy: policy.to_string(), used, limit, scope }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_model::value::Value;
@@ -80,7 +80,7 @@ impl CustomerService {
             return Err(wrong("trait_names", format!("name at most {TRAITS_MAX} traits")).into());
         }
         if !request.trait_names.is_empty() {
-            self.system.check_format(Format::MEMBER_TRAITS)?;
+            self.system.check_format(DataFormat::MEMBER_TRAITS)?;
         }
         let list = page::by_shard(format!("members {segment}"), &self.customers.system.topology().slots);
         let after = places::after(&list, &request.page_token)?;

@@ -2,7 +2,7 @@
 
 use baton_customer::{Asked, AttemptOutcome, HistoryRow, Input, MergeCause, MergeStep, why_not_merged};
 use baton_model::history::StoredEvent;
-use baton_model::identity::origin;
+use baton_model::identity::merged_from;
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use baton_model::tracking::MACHINE_MARKS;
@@ -168,7 +168,7 @@ fn merge_step(step: &MergeStep) -> String {
 }
 
 fn of_event(customer: &CustomerId, event: &StoredEvent, traits: &Fields) -> pb::TimelineEntry {
-    let sent_as = origin(&event.context).map(|id| format!(" (as {id})")).unwrap_or_default();
+    let sent_as = merged_from(&event.context).map(|id| format!(" (as {id})")).unwrap_or_default();
     pb::TimelineEntry {
         event: Some(stored_event::with_traits(customer, event, traits)),
         summary: summary::event(event, traits) + &sent_as,

@@ -166,7 +166,7 @@ impl Look {
         let channel = self.channel(channel.as_ref(), sample.channels.first(), known.texts.subject.is_some())?;
         let is_mail = channel.map_or(known.texts.subject.is_some(), |channel| channel.kind == ChannelKind::Email);
         let profile = customer.sections().profile;
-        let language = language.or_else(|| Language::of(profile).filter(|_| sample.to.is_none()));
+        let language = language.or_else(|| Language::from_profile(profile).filter(|_| sample.to.is_none()));
         let to = sample.to.or_else(|| Some(channel?.address(profile)?.into_owned())).unwrap_or_default();
         let id = Value::from(customer.id().as_str());
         let mut message =

@@ -2,7 +2,7 @@
 
 use baton_control::definitions::requests::ApplyRequest;
 use baton_journey::changes::{RollOutError, roll_out};
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_model::text_id::JourneyId;
 use baton_rpc::actor::Actor;
 use baton_rpc::request::{check_workspace, wrong};
@@ -32,7 +32,7 @@ impl DefinitionService {
         let library = self.definitions.newest();
         let compiled = library.current().journeys.get(&id).ok_or_else(|| no_journey(&library, &id))?;
         let edited = Some(library.current().version);
-        let published = self.definitions.view(Kind::Journey.name().to_owned(), journey, edited).await?;
+        let published = self.definitions.view(DocumentKind::Journey.name().to_owned(), journey, edited).await?;
         let text =
             roll_out(&published.text, compiled, &experiment, &variant, keep_control).map_err(|error| match error {
                 RollOutError::UnknownExperiment(_) => wrong("experiment", error),

@@ -1,10 +1,10 @@
 //! Test messages. The node that leads the customer's shard renders one; the leader of the system group, which keeps the audit log, sends it.
 
 use baton_control::system::audit::Call;
-use baton_model::audit::Change;
+use baton_model::audit::AuditChange;
 use baton_model::ids::{Epoch, SendId};
-use baton_model::permission::Contact;
-use baton_model::queue::Route;
+use baton_model::permission::ContactIntent;
+use baton_model::queue::DeliveryRoute;
 use baton_model::redaction::Masked;
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
@@ -93,7 +93,7 @@ impl DefinitionService {
             }
             _ => format!("{:?}", Masked(&to)),
         };
-        let change = Change {
+        let change = AuditChange {
             what: format!("{channel} to {recipient}"),
             before: String::new(),
             after: format!("rendered for {}", customer.pseudonym()),
@@ -113,9 +113,9 @@ impl DefinitionService {
             attempted_at: self.clock.wall_now(),
             message,
         };
-        let screening = Screening { journey: None, destination, contact: Contact::TRANSACTIONAL, profile: None };
+        let screening = Screening { journey: None, destination, contact: ContactIntent::TRANSACTIONAL, profile: None };
         let courier = self.courier.clone();
-        let route = Route::urgent(channel, known.map(|known| known.providers).unwrap_or_default());
+        let route = DeliveryRoute::urgent(channel, known.map(|known| known.providers).unwrap_or_default());
         // What has begun ends, also if nobody waits for it any more.
         let attempt = tokio::spawn(async move {
             let Some(mut admission) = courier.admit(route.clone(), 1, BRIEFLY).await.pop() else {

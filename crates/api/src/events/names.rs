@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use baton_model::event::{Event, EventKind};
 use baton_model::event_names::{EventNames, NAMES_MAX};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::EventName;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_ports::errors::AskError;
 use baton_storage::records::event_names;
 use baton_worker::customers::LocalCustomers;
@@ -20,7 +20,7 @@ const WAIT_PER_BYTE: Duration = Duration::from_micros(300);
 const STORE_EVERY: Duration = Duration::from_secs(5);
 
 /// What is counted of an event: its name, properties and traits.
-pub(super) type Names = (EventName, Packed, Packed);
+pub(super) type Names = (EventName, EncodedFields, EncodedFields);
 
 /// The counts of a node that are not stored yet.
 #[derive(Default)]
@@ -41,7 +41,8 @@ struct Pending {
 
 pub(super) fn names_of(event: &Event) -> Names {
     // The traits of a `group` call describe the group.
-    let traits = if event.kind == EventKind::Group { Packed::default() } else { Packed::from(&event.traits) };
+    let traits =
+        if event.kind == EventKind::Group { EncodedFields::default() } else { EncodedFields::from(&event.traits) };
     (event.name.clone(), event.properties.clone(), traits)
 }
 
@@ -83,7 +84,7 @@ impl NameCounter {
     pub(crate) async fn flush(&self, customers: &LocalCustomers) -> Option<u32> {
         let _storing = self.storing.write().await;
         let is_idle = self.pending().names.usage.is_empty();
-        if is_idle || customers.system.format() < Format::EVENT_NAMES || customers.readiness.disk_is_low() {
+        if is_idle || customers.system.format() < DataFormat::EVENT_NAMES || customers.readiness.disk_is_low() {
             return None;
         }
         let Pending { names, shard, .. } = std::mem::take(&mut *self.pending());

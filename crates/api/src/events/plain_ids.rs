@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::identity::VISITOR_PREFIX;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
@@ -69,7 +69,7 @@ impl LocalEvents {
 
     fn may_have_plain_ids(&self) -> bool {
         let topology = self.customers.system.topology();
-        topology.format() >= Some(Format::PERSONAL_OPT_OUTS)
+        topology.format() >= Some(DataFormat::PERSONAL_OPT_OUTS)
             && (!topology.merge.was_never_off || topology.restoration.is_some())
     }
 

@@ -1,10 +1,10 @@
 //! Ingests one event for a call about a customer, and reports a refusal as an error of that call.
 
 use baton_model::event::{Event, EventKind};
-use baton_model::permission::{Preference, Statement};
+use baton_model::permission::{Preference, PreferenceStatement};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::errors::AskError;
 use baton_ports::events::{EventAnswer, Events, IngestEvent, WhenParked};
 
@@ -56,7 +56,7 @@ pub(crate) fn field_of(path: &str) -> &'static str {
 }
 
 /// The historical event that states an opt-out.
-pub(crate) fn opt_out_event(opt_out: &Statement) -> Event {
+pub(crate) fn opt_out_event(opt_out: &PreferenceStatement) -> Event {
     let (name, subject, status) = match &opt_out.value {
         Preference::Consent(purpose, _) => ("Consent Changed", ("purpose", purpose.as_str()), "denied"),
         Preference::Subscription(topic, _) => ("Subscription Changed", ("topic", topic.as_str()), "unsubscribed"),
@@ -72,7 +72,7 @@ pub(crate) fn opt_out_event(opt_out: &Statement) -> Event {
         sent_at: None,
         historical: true,
         properties: properties.into_iter().map(|(name, text)| (name.to_owned(), Value::from(text))).collect(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     }
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use baton_control::access::{Guard, hash};
 use baton_delivery::links::Links;
-use baton_model::access::{KeyHash, Principal, Refusal, Role};
-use baton_model::format::Format;
+use baton_model::access::{AccessError, KeyHash, Principal, Role};
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
 use baton_ports::clock::Clock;
@@ -53,11 +53,11 @@ impl InboxKeys {
     ) -> Result<(String, Timestamp), AskError> {
         let not_yet = || AskError::NotYet { reason: "the cluster has no signing key yet: try again".to_owned() };
         let end = self.clock.wall_now().saturating_add(lifetime).unwrap_or(Timestamp::MAX);
-        let (kind, issuer) = match issuer.filter(|_| self.links.system.check_format(Format::ISSUED_INBOX_KEYS).is_ok())
-        {
-            Some(secret) => (ISSUED_KIND, hash(secret).0),
-            None => (KIND, Vec::new()),
-        };
+        let (kind, issuer) =
+            match issuer.filter(|_| self.links.system.check_format(DataFormat::ISSUED_INBOX_KEYS).is_ok()) {
+                Some(secret) => (ISSUED_KIND, hash(secret).0),
+                None => (KIND, Vec::new()),
+            };
         let issued_at =
             if self.has_issue_times() { format!("\0{}", self.clock.now().as_millisecond()) } else { String::new() };
         let contents =
@@ -81,8 +81,8 @@ impl InboxKeys {
         }
         let has_links = match issuer.map(|secret| self.guard.admit_issuer(secret)) {
             None => true,
-            Some(Ok(issuer)) => matches!(issuer, Principal::Key(key) if key.has(Role::Ingest)),
-            Some(Err(Refusal::OutOfTouch)) => return Err(InboxKeyError::OutOfTouch),
+            Some(Ok(issuer)) => matches!(issuer, Principal::Key(key) if key.has_role(Role::Ingest)),
+            Some(Err(AccessError::StaleKeyring)) => return Err(InboxKeyError::OutOfTouch),
             Some(Err(_)) => return Err(InboxKeyError::Revoked),
         };
         let mut texts = str::from_utf8(customer).map_err(|_| InboxKeyError::Unknown)?.split('\0');
@@ -96,6 +96,6 @@ impl InboxKeys {
     }
 
     fn has_issue_times(&self) -> bool {
-        self.links.system.format() >= Format::PERSONAL_OPT_OUTS
+        self.links.system.format() >= DataFormat::PERSONAL_OPT_OUTS
     }
 }

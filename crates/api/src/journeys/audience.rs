@@ -11,7 +11,7 @@ use std::sync::Arc;
 use baton_control::definitions::requests::ApplyRequest;
 use baton_customer::{Environment, SegmentQuery};
 use baton_journey::journey::Journey;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::slots::SlotTable;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
@@ -127,7 +127,7 @@ impl JourneyService {
         let (asked, found) = parse(request.get_ref(), &list, slots).map_err(Failure::from)?;
         let AudienceRequest { shard, position, .. } = asked;
         if !request.get_ref().files.is_empty() {
-            self.system.check_format(Format::BROADCASTS).map_err(Failure::from)?;
+            self.system.check_format(DataFormat::BROADCASTS).map_err(Failure::from)?;
         }
         let here = |pb::GetAudienceRequest { files, .. }| async move {
             let world = self.world_of(&files).await?;
@@ -142,7 +142,7 @@ impl JourneyService {
             for (counts, more) in all.iter_mut().zip(counts) {
                 add_counts(counts, more.into_iter().map(|(reason, sum)| count(reason, &sum)));
             }
-            if self.system.format() < Format::CAMPAIGNS {
+            if self.system.format() < DataFormat::CAMPAIGNS {
                 all[MISSING..].iter_mut().for_each(Vec::clear);
             }
             let searched_shards = position + u32::from(after.is_none());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::decision::Tally;
+use baton_model::decision::JourneyCounts;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::SendState;
 use baton_model::text_id::{JourneyId, StepId};
@@ -34,16 +34,17 @@ struct Gauges {
 struct Sums {
     steps: BTreeMap<(String, u64, String), u64>,
     /// With the number of pending messages.
-    versions: BTreeMap<(String, u64), (Tally, u64)>,
+    versions: BTreeMap<(String, u64), (JourneyCounts, u64)>,
     is_adopting: bool,
 }
 
 impl From<Sums> for pb::GetStatsResponse {
     fn from(Sums { steps, versions, is_adopting }: Sums) -> Self {
         let step = |((journey, version, step), live)| pb::StepStats { journey, version, step, live };
-        let version = |((journey, version), (Tally { entered, sent, goals, exited }, pending_message_count))| {
-            pb::VersionStats { journey, version, entered, sent, goals, exited, pending_message_count }
-        };
+        let version =
+            |((journey, version), (JourneyCounts { entered, sent, goals, exited }, pending_message_count))| {
+                pb::VersionStats { journey, version, entered, sent, goals, exited, pending_message_count }
+            };
         Self {
             is_adopting,
             steps: steps.into_iter().map(step).collect(),
@@ -71,7 +72,7 @@ impl JourneyService {
                     part.versions
                 {
                     let (tally, pending) = sums.versions.entry((journey, version)).or_default();
-                    *tally += Tally { entered, sent, goals, exited };
+                    *tally += JourneyCounts { entered, sent, goals, exited };
                     *pending += pending_message_count;
                 }
             }

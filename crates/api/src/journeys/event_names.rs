@@ -1,6 +1,6 @@
 //! The names of the events, properties and traits that have arrived on any node.
 
-use baton_model::event_names::{EventNames, Usage};
+use baton_model::event_names::{EventNames, NameUsage};
 use baton_rpc::deadline::Deadline;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
@@ -47,11 +47,11 @@ pub(crate) fn from_pb(listed: pb::ListEventNamesResponse) -> EventNames {
     let mut all =
         EventNames { started_at: at(listed.start_time), dropped_at: at(listed.drop_time), ..EventNames::default() };
     for pb::CountedName { event, field, types, count, last_time } in listed.names {
-        let types = types.iter().fold(0, |all, name| all | Usage::type_named(name));
+        let types = types.iter().fold(0, |all, name| all | NameUsage::type_bit(name));
         all.usage
             .entry(event)
             .or_default()
-            .insert(field, Usage { count, last_at: at(last_time).unwrap_or_default(), types });
+            .insert(field, NameUsage { count, last_at: at(last_time).unwrap_or_default(), types });
     }
     all
 }

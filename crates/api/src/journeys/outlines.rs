@@ -8,7 +8,7 @@ use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_journey::step::{Step, StepKind};
 use baton_model::ids::DefinitionsVersion;
-use baton_model::kill_switch::{KillSwitch, Scope};
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::text_id::JourneyId;
 use baton_ports::errors::AskError;
 use baton_rpc::request::{check_workspace, optional};
@@ -99,7 +99,8 @@ fn outline(
     switches: &[KillSwitch],
     now: Timestamp,
 ) -> pb::Journey {
-    let switch = switches.iter().find(|switch| matches!(&switch.scope, Scope::Journey(id) if *id == journey.id));
+    let switch =
+        switches.iter().find(|switch| matches!(&switch.scope, KillSwitchScope::Journey(id) if *id == journey.id));
     let state = match newest.journeys.get(&journey.id) {
         None => "deleted",
         Some(_) if switch.is_some() => "held",

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_customer::{Command, Customer, Environment};
 use baton_journey::library::Library;
-use baton_model::decision::{SendFate, Verdict};
+use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::record_store::Records;
@@ -73,10 +73,10 @@ fn preview_of(customer: &mut Customer, environment: &Environment<'_>, preview: &
             *count(preview.entry(journey.to_string()).or_default()) += 1;
         };
         match &record.verdict {
-            Verdict::Followed { enrolled, .. } => of(&enrolled.journey, |preview| &mut preview.r#move),
-            Verdict::Exited { enrolled, .. } => of(&enrolled.journey, |preview| &mut preview.exit),
-            Verdict::Entered(enrolled) => of(&enrolled.journey, |preview| &mut preview.enter),
-            Verdict::Send { enrolled, fate: SendFate::Released, .. } => {
+            DecisionOutcome::Followed { enrolled, .. } => of(&enrolled.journey, |preview| &mut preview.r#move),
+            DecisionOutcome::Exited { enrolled, .. } => of(&enrolled.journey, |preview| &mut preview.exit),
+            DecisionOutcome::Entered(enrolled) => of(&enrolled.journey, |preview| &mut preview.enter),
+            DecisionOutcome::Send { enrolled, fate: SendStatusChange::Released, .. } => {
                 of(&enrolled.journey, |preview| &mut preview.send);
             }
             _ => {}

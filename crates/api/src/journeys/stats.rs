@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use baton_jobs::results::participants::{Participants, selection};
 use baton_jobs::results::{experiments, verdicts};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{ChannelId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::AskError;
@@ -80,7 +80,7 @@ impl JourneyService {
     async fn stats_here(&self, mut query: Query, limit_experiments: bool) -> Result<pb::StatsResponse, Failure> {
         let is_sliced = query.segment.is_some() || query.channel.is_some() || query.by.segment || query.by.channel;
         let is_newer = is_sliced || query.combined || limit_experiments;
-        self.system.check_format(if is_newer { Format::ANALYTICS } else { Format::FIGURES })?;
+        self.system.check_format(if is_newer { DataFormat::ANALYTICS } else { DataFormat::STATISTICS })?;
         let library = self.definitions.newest();
         let journey =
             OptionFuture::from(query.journey.clone().map(|id| self.journey_at(id, query.version))).await.transpose()?;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest, Consequences, Outdated};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::deadline::Deadline;
@@ -19,7 +19,7 @@ impl JourneyService {
     /// What publishing would do, with all warnings.
     pub(crate) async fn dry_run(&self, mut request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
         request.dry_run = true;
-        if self.system.format() >= Format::EVENT_NAMES {
+        if self.system.format() >= DataFormat::EVENT_NAMES {
             request.arrived =
                 Box::pin(self.event_names(Deadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
         }

@@ -4,11 +4,13 @@ use baton_control::suppression::{BY_LINK, BY_PAGE};
 use baton_customer::Input;
 use baton_governance::Provenance;
 use baton_model::address::AddressHash;
-use baton_model::erasure::OptOut;
+use baton_model::erasure::RetainedOptOut;
 use baton_model::permission::Preference;
-use baton_model::profile::{Profile, Stated, Subscription};
-use baton_model::send::{MessageStatus, Send};
-use baton_model::suppression::{Action, CanonicalAddress, Cause, Scope, Statement};
+use baton_model::profile::{Profile, StatedFact, Subscription};
+use baton_model::send::{MessageStatus, OutboundMessage};
+use baton_model::suppression::{
+    CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement,
+};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_model::value::Fields;
@@ -29,7 +31,7 @@ impl MessageService {
     pub(super) async fn suppress_reported(
         &self,
         profile: &Profile,
-        send: &Send,
+        send: &OutboundMessage,
         report: &OutcomeReport,
     ) -> Result<(), AskError> {
         // The page has told the list itself, and knows the scope better.
@@ -44,7 +46,7 @@ impl MessageService {
         let Some(channel) = channel.map_err(AskError::internal)?.filter(|_| self.list.exists()) else { return Ok(()) };
 
         let current =
-            channel.address(profile).filter(|address| send.went_to.is_none_or(|it| it == AddressHash::of(address)));
+            channel.address(profile).filter(|address| send.went_to.is_none_or(|it| it == AddressHash::new(address)));
         let rendered = self.render_inputs(&report.customer, send.id).await?;
         let mut traits = Fields::new();
         if send.kind.is_to_customer() {
@@ -72,14 +74,15 @@ impl MessageService {
     pub(super) async fn suppress(
         &self,
         address: CanonicalAddress,
-        send: &Send,
+        send: &OutboundMessage,
         report: &OutcomeReport,
     ) -> Result<(), AskError> {
         let Some(action) = action(send.kind.topic.as_ref(), report.status) else { return Ok(()) };
         let id = format!("message {}", send.id);
         let by = "report".to_owned();
         let detail = report.detail.clone();
-        let stated = self.list.state(vec![Statement { address, action, at: report.at, id, by, detail }]).await;
+        let stated =
+            self.list.state(vec![SuppressionStatement { address, action, at: report.at, id, by, detail }]).await;
         stated.map(drop).map_err(|error| AskError::unavailable(self.customers.shard_of(&report.customer), error))
     }
 
@@ -99,14 +102,14 @@ impl MessageService {
             // The tombstone keeps this for the id's return. For an allowed id that has not returned, it would create a customer.
             let all = Preference::Subscription(ChannelKind::Email.all_topics(), Subscription::Unsubscribed);
             let opt_out =
-                Stated::new(all, report.at.unwrap_or_else(|| self.clock.now()), format!("message {}", report.send));
+                StatedFact::new(all, report.at.unwrap_or_else(|| self.clock.now()), format!("message {}", report.send));
             match self.events.ingest_one(&report.customer, opt_out_event(&opt_out), WhenParked::Store).await {
                 Ok(_) | Err(AskError::Invalid { .. }) => {}
                 Err(error) => return Err(error),
             }
         }
         let statement = |written: &String| {
-            Some(Statement {
+            Some(SuppressionStatement {
                 address: self.list.destination(ChannelKind::Email, written, &Fields::new())?.address,
                 action: action.clone(),
                 at: report.at,
@@ -115,13 +118,21 @@ impl MessageService {
                 detail: String::new(),
             })
         };
-        let named: Vec<Statement> = report.origin.recipients.iter().filter_map(statement).collect();
+        let named: Vec<SuppressionStatement> = report.origin.recipients.iter().filter_map(statement).collect();
         if !named.is_empty() {
             return self.list.state_concealed(named).await.map_err(unavailable);
         }
         // It is not known which address the report is about. Marketing can stop at all of them, but receipts must not.
-        let Action::Suppress(cause @ (Cause::Complaint | Cause::Unsubscribe), _) = action else { return Err(missing) };
-        let opt_out = OptOut { cause, scope: Scope::Marketing, at: report.at.unwrap_or_else(|| self.clock.now()) };
+        let SuppressionAction::Suppress(cause @ (SuppressionCause::Complaint | SuppressionCause::Unsubscribe), _) =
+            action
+        else {
+            return Err(missing);
+        };
+        let opt_out = RetainedOptOut {
+            cause,
+            scope: SuppressionScope::Marketing,
+            at: report.at.unwrap_or_else(|| self.clock.now()),
+        };
         tombstone.tokens.clear();
         tombstone.addresses.retain(|address| address.is_current);
         for address in &mut tombstone.addresses {
@@ -141,7 +152,7 @@ impl MessageService {
         let id = customer.clone();
         let is_it = move |traits: Fields| {
             let profile = Profile { traits, ..Profile::default() };
-            channel.address(&profile).filter(|address| AddressHash::of(address) == went_to).map(Into::into)
+            channel.address(&profile).filter(|address| AddressHash::new(address) == went_to).map(Into::into)
         };
         let search = self.customers.read(customer, move |records| {
             let mut inputs = inputs(records, &id, u64::MAX, INPUTS_MAX)?.into_iter();
@@ -157,13 +168,16 @@ impl MessageService {
     }
 }
 
-fn action(topic: Option<&TopicId>, status: MessageStatus) -> Option<Action> {
+fn action(topic: Option<&TopicId>, status: MessageStatus) -> Option<SuppressionAction> {
     Some(match status {
-        MessageStatus::Bounced => Action::Suppress(Cause::Bounce, Scope::Everything),
-        MessageStatus::Complained => Action::Suppress(Cause::Complaint, Scope::Everything),
-        MessageStatus::Unsubscribed => {
-            Action::Suppress(Cause::Unsubscribe, topic.cloned().map_or(Scope::Marketing, Scope::Topic))
+        MessageStatus::Bounced => SuppressionAction::Suppress(SuppressionCause::Bounce, SuppressionScope::Everything),
+        MessageStatus::Complained => {
+            SuppressionAction::Suppress(SuppressionCause::Complaint, SuppressionScope::Everything)
         }
+        MessageStatus::Unsubscribed => SuppressionAction::Suppress(
+            SuppressionCause::Unsubscribe,
+            topic.cloned().map_or(SuppressionScope::Marketing, SuppressionScope::Topic),
+        ),
         _ => return None,
     })
 }

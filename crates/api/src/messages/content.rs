@@ -5,9 +5,9 @@ use baton_actors::rendering;
 use baton_customer::replay::{PermitThen, permit_then};
 use baton_customer::{Customer, HttpCall, Permitted, RenderInputs, Settings, was_attempted};
 use baton_journey::definitions::Definitions;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::permission::Contact;
+use baton_model::permission::ContactIntent;
 use baton_model::send::SendState;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -77,7 +77,7 @@ impl MessageService {
     pub(crate) async fn stored_content(
         &self,
         customer: &CustomerId,
-        record: &baton_model::send::Send,
+        record: &baton_model::send::OutboundMessage,
     ) -> Option<pb::MessageContent> {
         let inputs = self.render_inputs(customer, record.id).await.ok()??;
         let kind = inputs.channel_kind;
@@ -102,7 +102,7 @@ impl MessageService {
         let cluster = self.customers.cluster;
         let send = recorded.rename_sends(customer, cluster, &settings, send);
         // The message is older than stored render inputs, so its template was never corrected.
-        let settings = Settings { format: settings.format.min(Format::RENDER_INPUTS), ..settings };
+        let settings = Settings { format: settings.format.min(DataFormat::RENDER_INPUTS), ..settings };
         let live = move || permit_then(recorded, send, versions, cluster, &settings);
         let permit = blocking(live).await?;
         permit.map_err(|_| AskError::Invalid {
@@ -140,7 +140,7 @@ impl MessageService {
                 .extend(items.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?);
         }
         let sender = self.providers.sender(&permitted.channel, &permitted.providers);
-        let contact = Contact { category: permitted.category, purpose: None, topic: permitted.topic.clone() };
+        let contact = ContactIntent { category: permitted.category, purpose: None, topic: permitted.topic.clone() };
         let mut message = if let Some(HttpCall { method, url, headers, body }) = permitted.call {
             Rendered::Request(Request { method, url, headers, body })
         } else {

@@ -2,10 +2,10 @@
 
 use baton_actors::Waiting;
 use baton_governance::Ledger;
-use baton_model::attempted::Attempted;
-use baton_model::format::Format;
+use baton_model::attempt_summary::AttemptSummary;
+use baton_model::format::DataFormat;
 use baton_model::ids::{SendId, ShardId};
-use baton_model::send::{MessageStatus, Send as SendRecord, SendState};
+use baton_model::send::{MessageStatus, OutboundMessage as SendRecord, SendState};
 use baton_model::slots::SlotTable;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use baton_ports::errors::AskError;
@@ -59,7 +59,7 @@ pub(crate) struct SendView {
     customer: CustomerId,
     found: Found,
     /// Oldest first.
-    pub(crate) attempts: Vec<Attempted>,
+    pub(crate) attempts: Vec<AttemptSummary>,
 }
 
 impl SendView {
@@ -124,7 +124,7 @@ impl MessageService {
             Some(MessagePlace::ByTime(..)) => true,
             Some(MessagePlace::ById(..)) => false,
             // Else whoever leads the shard by then may not know where the next page begins.
-            None => self.system.topology().format() >= Some(Format::MESSAGES_BY_TIME),
+            None => self.system.topology().format() >= Some(DataFormat::MESSAGES_BY_TIME),
         };
         let sends = self.sends_of(customer, &filter, by_time).await?;
         Ok(cut(sends, filter.limit, if by_time { place_by_time } else { place_by_id }))
@@ -224,7 +224,7 @@ pub(crate) fn matching(ledger: &Ledger, filter: &MessageFilter) -> Vec<Found> {
         let journey = filter.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey);
         let channel = filter.channel.as_ref().is_none_or(|channel| *channel == send.kind.channel);
         let state = filter.state.as_ref().is_none_or(|state| *state == send.state.name());
-        journey && channel && (state || report.is_some_and(|status| send.reached(status).is_some()))
+        journey && channel && (state || report.is_some_and(|status| send.reached_at(status).is_some()))
     };
     ledger.sends().iter().filter(wanted).map(|send| found(ledger, send)).collect()
 }
@@ -267,12 +267,12 @@ fn place_by_time(view: &SendView) -> MessagePlace {
 }
 
 /// Why a send waits for admission. That is not stored, so it is taken from what the queues here last reported.
-pub(crate) fn why_waiting(waiting: &[Waiting], send: &SendRecord, now: Timestamp) -> Option<Attempted> {
+pub(crate) fn why_waiting(waiting: &[Waiting], send: &SendRecord, now: Timestamp) -> Option<AttemptSummary> {
     let is_its = |it: &&Waiting| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
     let obstacle = &waiting.iter().find(is_its).filter(|_| matches!(send.state, SendState::Released { .. }))?.obstacle;
     let provider = obstacle.provider.clone().unwrap_or_default();
     let answer = obstacle.reason.clone();
-    Some(Attempted { at: now, provider, outcome: Attempted::NOT_ASKED, answer, times: 1 })
+    Some(AttemptSummary { at: now, provider, outcome: AttemptSummary::NOT_ASKED, response: answer, count: 1 })
 }
 
 /// The list and everything that narrows it: a token is good for nothing else.

@@ -5,9 +5,9 @@ use std::time::Duration;
 use baton_control::suppression::new_id;
 use baton_control::suppression::statement_of_opt_out;
 use baton_governance::destination;
-use baton_model::format::Format;
-use baton_model::opt_out::{Number, OptOut};
-use baton_model::suppression::{Action, Cause, Scope, Statement};
+use baton_model::format::DataFormat;
+use baton_model::opt_out::{NumberOptOut, OptOutNumber};
+use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::Owner;
 use baton_model::value::Fields;
@@ -31,7 +31,7 @@ const READ_BACK_MAX: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OptOutRequest {
     /// Which.
-    pub number: Number,
+    pub number: OptOutNumber,
     /// Stop, or start.
     pub is_stopped: bool,
     /// When; `None` is now.
@@ -73,7 +73,7 @@ impl MessageService {
         self.list.destination(ChannelKind::Sms, &phone, &Fields::new()).and_then(|it| it.corrected).unwrap_or(phone)
     }
 
-    async fn read_opt_out(&self, number: Number) -> Result<Option<OptOut>, ClusterError> {
+    async fn read_opt_out(&self, number: OptOutNumber) -> Result<Option<NumberOptOut>, ClusterError> {
         let of_system = self.opt_out_of_system(number.clone()).await?;
         if !self.list.exists() {
             return Ok(of_system);
@@ -83,22 +83,22 @@ impl MessageService {
         if let Some(said) = of_system {
             record.apply(&statement_of_opt_out(&number, said), self.clock.now());
         }
-        let entry = record.entry(Cause::Stop, &Scope::Everything);
-        Ok(entry.map(|entry| OptOut { is_stopped: entry.is_active, at: entry.at, by: entry.by.clone() }))
+        let entry = record.entry(SuppressionCause::Stop, &SuppressionScope::Everything);
+        Ok(entry.map(|entry| NumberOptOut { is_stopped: entry.is_active, at: entry.at, by: entry.by.clone() }))
     }
 
-    async fn write_opt_out(&self, request: OptOutRequest, actor: &Actor) -> Result<(OptOut, bool), ClusterError> {
-        self.system.check_format(Format::OPT_OUTS).map_err(ClusterError::refused)?;
+    async fn write_opt_out(&self, request: OptOutRequest, actor: &Actor) -> Result<(NumberOptOut, bool), ClusterError> {
+        self.system.check_format(DataFormat::OPT_OUTS).map_err(ClusterError::refused)?;
         if !self.list.exists() {
             return self.write_to_system(request).await;
         }
         let OptOutRequest { number, is_stopped, at, by, id } = request;
         let address = destination::international(number.kind(), number.digits());
-        let action = Action::of_keyword(is_stopped);
+        let action = SuppressionAction::from_keyword(is_stopped);
         let id = id.unwrap_or_else(new_id);
         let by = by.to_string();
-        let stated = OptOut { is_stopped, at: at.unwrap_or_else(|| self.clock.now()), by: by.clone() };
-        let statement = Statement { address: address.clone(), action, at, id, by, detail: String::new() };
+        let stated = NumberOptOut { is_stopped, at: at.unwrap_or_else(|| self.clock.now()), by: by.clone() };
+        let statement = SuppressionStatement { address: address.clone(), action, at, id, by, detail: String::new() };
         self.list.audit_lifts(std::slice::from_ref(&statement), Some(actor)).await?;
         let is_turned = self.list.state(vec![statement]).await?.contains(&true);
         if !is_stopped {
@@ -109,15 +109,15 @@ impl MessageService {
         Ok((said.unwrap_or(stated), is_turned))
     }
 
-    async fn opt_out_of_system(&self, number: Number) -> Result<Option<OptOut>, ClusterError> {
+    async fn opt_out_of_system(&self, number: OptOutNumber) -> Result<Option<NumberOptOut>, ClusterError> {
         self.system.read(move |records| opt_out(records, &number)).await.map_err(ClusterError::unavailable)
     }
 
-    async fn write_to_system(&self, request: OptOutRequest) -> Result<(OptOut, bool), ClusterError> {
+    async fn write_to_system(&self, request: OptOutRequest) -> Result<(NumberOptOut, bool), ClusterError> {
         let OptOutRequest { number, is_stopped, at, by, .. } = request;
         let mut writer = self.system.writer().await.map_err(ClusterError::unavailable)?;
         if self.system.read_topology().await.map_err(ClusterError::unavailable)?.format()
-            >= Some(Format::SUPPRESSION_LIST)
+            >= Some(DataFormat::SUPPRESSION_LIST)
         {
             return Err(ClusterError::unavailable("the cluster's data format has just changed"));
         }
@@ -127,23 +127,23 @@ impl MessageService {
         if let Some(later) = known.as_ref().filter(|known| at.is_some_and(|at| known.at.as_second() > at.as_second())) {
             return Ok((later.clone(), false));
         }
-        let said = OptOut { is_stopped, at: at.map_or(now, |at| at.min(now)), by: by.to_string() };
+        let said = NumberOptOut { is_stopped, at: at.map_or(now, |at| at.min(now)), by: by.to_string() };
         let version = writer.version();
         writer.write(vec![opt_out_write(&number, &said)], version).await.map_err(ClusterError::unavailable)?;
         Ok((said, known.is_some_and(|known| known.is_stopped) != is_stopped))
     }
 }
 
-fn number(workspace: u32, channel_type: &str, phone: &str) -> Result<Number, RequestError> {
+fn number(workspace: u32, channel_type: &str, phone: &str) -> Result<OptOutNumber, RequestError> {
     check_workspace(workspace)?;
     let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == channel_type);
     let kind = kind.ok_or_else(|| {
         wrong("channel_type", "must be a channel type that uses phone numbers: expected `sms` or `whatsapp`")
     })?;
-    Number::new(kind, phone)
+    OptOutNumber::new(kind, phone)
         .ok_or_else(|| wrong("phone", "contains no digits: expected a phone number such as `+4915112345678`"))
 }
 
-fn to_pb(OptOut { is_stopped, at, by }: OptOut) -> pb::OptOut {
+fn to_pb(NumberOptOut { is_stopped, at, by }: NumberOptOut) -> pb::OptOut {
     pb::OptOut { stopped: is_stopped, time: Some(instant::to_pb(at)), by }
 }

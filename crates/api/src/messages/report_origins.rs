@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_customer::Input;
-use baton_model::send::{MessageStatus, Send};
+use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::tracking::MACHINE_MARKS;
 use baton_model::value::Fields;
@@ -21,7 +21,7 @@ impl MessageService {
     pub(super) async fn without_copies(
         &self,
         report: OutcomeReport,
-        send: &Send,
+        send: &OutboundMessage,
     ) -> Result<Option<OutcomeReport>, AskError> {
         let named = &report.origin.recipients;
         let suppresses = matches!(report.status, MessageStatus::Bounced | MessageStatus::Complained);
@@ -62,7 +62,7 @@ impl MessageService {
         Ok(is_own.then_some(report))
     }
 
-    async fn may_have_copies(&self, send: &Send) -> Result<bool, AskError> {
+    async fn may_have_copies(&self, send: &OutboundMessage) -> Result<bool, AskError> {
         let kind = send.kind.clone();
         let found = self.definitions.blocking(move |library, _| {
             let template = library.version(kind.version).and_then(|set| set.templates.get(&kind.template));
@@ -75,7 +75,7 @@ impl MessageService {
     pub(super) async fn with_machine_mark(
         &self,
         mut report: OutcomeReport,
-        send: &Send,
+        send: &OutboundMessage,
     ) -> Result<Option<OutcomeReport>, AskError> {
         let at = report.at.unwrap_or_else(|| self.clock.now());
         let mut is_machine =

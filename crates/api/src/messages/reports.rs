@@ -2,13 +2,13 @@
 
 use baton_customer::{Command, was_attempted};
 use baton_delivery::reputation::Stream;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::printable::one_line;
 use baton_model::profile::{Profile, Subscription};
 use baton_model::send::{MessageStatus, SendState};
 use baton_model::text_id::CustomerId;
-use baton_model::tracking::{Origin, link_name};
+use baton_model::tracking::{ReportOrigin, link_name};
 use baton_ports::errors::AskError;
 use baton_rpc::request::{self, RequestError, wrong};
 use baton_wire::message;
@@ -38,13 +38,13 @@ pub struct OutcomeReport {
     /// What the provider said, for reading.
     pub detail: String,
     /// Who caused it.
-    pub origin: Origin,
+    pub origin: ReportOrigin,
 }
 
 impl OutcomeReport {
     /// Something that has just happened, without details.
     pub fn new(customer: CustomerId, send: SendId, status: MessageStatus) -> Self {
-        Self { customer, send, status, at: None, detail: String::new(), origin: Origin::default() }
+        Self { customer, send, status, at: None, detail: String::new(), origin: ReportOrigin::default() }
     }
 }
 
@@ -52,7 +52,7 @@ impl MessageService {
     /// Takes a report about a send that was attempted. The same report twice changes nothing.
     pub(super) async fn report(&self, report: OutcomeReport) -> Result<(), AskError> {
         if matches!(report.status, MessageStatus::Undelivered | MessageStatus::Unsubscribed) {
-            self.system.check_format(Format::PROVIDER_OUTCOMES)?;
+            self.system.check_format(DataFormat::PROVIDER_OUTCOMES)?;
         }
         let known = match self.customers.customer(&report.customer).await {
             Err(missing @ AskError::NotFound { .. }) => return self.report_after_erasure(&report, missing).await,
@@ -69,10 +69,10 @@ impl MessageService {
             return Ok(());
         }
         // A mail is opened, and its link to unsubscribe is followed, any number of times, and each report would be kept.
-        let is_known = record.reached(status).is_some_and(|first| at.is_none_or(|at| first <= at));
+        let is_known = record.reached_at(status).is_some_and(|first| at.is_none_or(|at| first <= at));
         let aliases = known.sections().identity.aliases.iter().map(|alias| &alias.secondary);
         let link = link_name(&detail, &aliases.chain([known.id()]).collect::<Vec<_>>())
-            .filter(|_| status == MessageStatus::Clicked && self.system.format() >= Format::ANALYTICS);
+            .filter(|_| status == MessageStatus::Clicked && self.system.format() >= DataFormat::ANALYTICS);
         let is_known =
             is_known && link.is_none_or(|link| known.sections().enrolments.analytics.has_clicked(send, &link));
         let subscription = known.sections().profile.subscription(record.kind.topic.as_ref());
@@ -90,7 +90,7 @@ impl MessageService {
             record.kind.channel.clone(),
             of_journey.filter(|_| !record.kind.is_to_customer()).unwrap_or(record.kind.category),
         );
-        let sent_at = record.counted_at().filter(|_| record.reached(status).is_none());
+        let sent_at = record.counted_at().filter(|_| record.reached_at(status).is_none());
         let attempted = was_attempted(&record.state) || self.is_attempt_known(&customer, record.clone()).await?;
         if attempted {
             let profile = Profile::clone(known.sections().profile);
@@ -116,7 +116,7 @@ pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> 
         status: parse_outcome(outcome)?,
         at: request::instant("time", time)?,
         detail: one_line(&detail, DETAIL_CHARS_MAX),
-        origin: Origin { recipients, user_agent, is_machine: machine },
+        origin: ReportOrigin { recipients, user_agent, is_machine: machine },
     })
 }
 

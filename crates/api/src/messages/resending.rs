@@ -2,9 +2,9 @@
 
 use baton_customer::replay::carried;
 use baton_customer::{Carried, Command, Customer, Input, RenderInputs};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::send::{Send as SendRecord, SendState};
+use baton_model::send::{OutboundMessage as SendRecord, SendState};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::AskError;
 use baton_rpc::actor::Actor;
@@ -76,8 +76,8 @@ impl MessageService {
         let send = send_id(&message_id)?;
         let by = by.owner()?;
         let reason = note(reason)?;
-        let again = send.again(&request_id);
-        self.system.check_format(Format::SUPPORT_ACTS)?;
+        let again = send.for_resend(&request_id);
+        self.system.check_format(DataFormat::SUPPORT_ACTIONS)?;
         let known = self.customers.customer(&customer).await?;
         let ledger = known.sections().ledger;
         let Some(record) = ledger.get(send) else {
@@ -102,7 +102,7 @@ impl MessageService {
         failed: SendRecord,
         by: Owner,
     ) -> Result<pb::RetryMessageResponse, AskError> {
-        self.system.check_format(Format::FAILED_RETRIES)?;
+        self.system.check_format(DataFormat::FAILED_RETRIES)?;
         let customer = known.id().clone();
         let last = known.sections().ledger.last_retry(failed.id).unwrap_or(failed);
         if last.may_arrive() {

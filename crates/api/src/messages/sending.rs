@@ -9,10 +9,10 @@ use baton_jobs::unknown;
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::{JOURNEY_STARTED, Journey, STARTED_JOURNEY, Trigger};
 use baton_journey::step::StepKind;
-use baton_model::decision::{Cause, Verdict};
+use baton_model::decision::{DecisionCause, DecisionOutcome};
 use baton_model::event::Event;
 use baton_model::ids::EnrolmentId;
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::{CorrelationKey, CustomerId, MessageId, TemplateId};
 use baton_model::value::Value;
 use baton_ports::errors::AskError;
@@ -70,7 +70,7 @@ impl Start {
             return without_message("pending", "");
         };
         let Sections { enrolments, identity, ledger, .. } = customer.sections();
-        let with_message = |send: &Send| {
+        let with_message = |send: &OutboundMessage| {
             let pb::Message { id, state, reason, .. } = message::to_pb(&self.customer, send);
             pb::SendMessageResponse { message_id: id, state, reason, duplicate: false }
         };
@@ -79,13 +79,13 @@ impl Start {
         let ids = identity.aliases.iter().map(|alias| &alias.secondary).chain([&self.customer]);
         let runs = enrolments.runs.get(journey, key);
         let own: Vec<_> = ids.filter_map(|id| Some(EnrolmentId::derive(id, journey, key, runs?.last))).collect();
-        let sends = own.iter().flat_map(|enrolment| ledger.sends().of_enrolment(*enrolment));
+        let sends = own.iter().flat_map(|enrolment| ledger.sends().for_enrolment(*enrolment));
         let sends = sends.filter(|send| !ledger.is_requested(send.id));
         if let Some(send) = sends.min_by_key(|send| (send.decided_at, !send.may_arrive(), send.id)) {
             return Ok(with_message(&send));
         }
         // The decision records also know refusals, journeys that were renamed, and messages that have left the ledger.
-        let cause = Cause::Event(self.event.clone());
+        let cause = DecisionCause::Event(self.event.clone());
         let mut exit = None;
         for record in decision_records(records, &self.customer) {
             let record = record?;
@@ -94,18 +94,18 @@ impl Start {
                 continue;
             }
             match record.verdict {
-                Verdict::Send { send, .. } => {
+                DecisionOutcome::Send { send, .. } => {
                     let forgotten =
                         pb::SendMessageResponse { message_id: send.to_string(), ..without_message("unknown", "")? };
                     return Ok(ledger.get(send).as_ref().map_or(forgotten, with_message));
                 }
-                Verdict::EntryRefused { reason, .. }
-                | Verdict::NoSend { reason, .. }
-                | Verdict::BoundReached { reason } => {
+                DecisionOutcome::EntryRefused { reason, .. }
+                | DecisionOutcome::NoSend { reason, .. }
+                | DecisionOutcome::BoundReached { reason } => {
                     return without_message("not_sent", reason.name());
                 }
-                Verdict::Exited { reason, .. } => exit = Some(reason),
-                Verdict::Entered(_) => break,
+                DecisionOutcome::Exited { reason, .. } => exit = Some(reason),
+                DecisionOutcome::Entered(_) => break,
                 _ => {}
             }
         }

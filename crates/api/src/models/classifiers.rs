@@ -10,7 +10,7 @@ use baton_learning::classifier::embedding::{self, ExampleSums, Similarity};
 use baton_learning::classifier::{Example, Labelling, is_clearly_better, train};
 use baton_learning::fit::Quality;
 use baton_learning::{Fit, Table};
-use baton_model::email_reply::own_text;
+use baton_model::email_reply::strip_quotations;
 use baton_ports::errors::AskError;
 use baton_rpc::request::{RequestError, wrong};
 use baton_rpc::status::Failure;
@@ -91,7 +91,7 @@ impl ModelService {
         let classifier = self.classifier(&request.id)?;
         let labeller = Labeller::of(self.store(), &request.id, &classifier.labelling).await?;
         let result = labeller
-            .label(&[own_text(&request.text)], Some(&self.embeddings), Instant::now())
+            .label(&[strip_quotations(&request.text)], Some(&self.embeddings), Instant::now())
             .await
             .pop()
             .unwrap_or_default();
@@ -145,7 +145,10 @@ fn examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Exa
         if names.len() > LABELS_MAX {
             return Err(bad(format!("there are more than {LABELS_MAX} labels: combine some")));
         }
-        examples.push(Example { labels, text: Some(own_text(&text)).filter(|own| !own.is_empty()).unwrap_or(text) });
+        examples.push(Example {
+            labels,
+            text: Some(strip_quotations(&text)).filter(|own| !own.is_empty()).unwrap_or(text),
+        });
     }
     if examples.len() * names.len() > WORK_MAX {
         return Err(wrong(

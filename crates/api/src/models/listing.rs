@@ -27,7 +27,7 @@ impl ModelService {
             models.push(pb::Model {
                 id: model.id.to_string(),
                 kind: model.kind().to_owned(),
-                every: text(model.every().map(|every| every.short())),
+                every: text(model.every().map(|every| every.short_form())),
                 is_automatic: model.is_automatic(),
                 fits: fits.iter().filter_map(|(view, document)| Some(summary(view, document.fit()?))).collect(),
                 proposal: open.map_or(0, |proposal| proposal.number),

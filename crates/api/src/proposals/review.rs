@@ -6,7 +6,7 @@ use baton_control::definitions::requests::DocumentView;
 use baton_jobs::results::activity::Activity;
 use baton_jobs::results::earnings::journey_insight;
 use baton_jobs::review::{Backend, Evidence, JourneyResults, RECENT_DAYS, UNUSED_DAYS};
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::journey::Journey;
 use baton_model::send::Category;
 use baton_rpc::deadline::Deadline;
@@ -46,7 +46,7 @@ impl ProposalService {
         let month = rows(RECENT_DAYS).await?;
         let budgets = self.insights.budgets(&ever).await?;
         let mut journeys = Vec::new();
-        for document in views.into_iter().filter(|view| view.kind == Kind::Journey.name()) {
+        for document in views.into_iter().filter(|view| view.kind == DocumentKind::Journey.name()) {
             let Some(journey) = library.current().journeys.get(document.id.as_str()) else { continue };
             if journey.category == Category::Transactional || journey.valid.has_ended(calendar.now, &calendar.zone) {
                 continue;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
-use baton_model::source::{Leftover, Loss, SourceCounts};
+use baton_model::source::{RecordLoss, SkippedItem, SourceCounts};
 use baton_model::text_id::SourceId;
 use baton_source::SignatureError;
 use baton_storage::records::scrubs::{ScrubId, Scrubs};
@@ -31,7 +31,7 @@ pub struct SeenOfSource {
     /// Of requests.
     pub counts: SourceCounts,
     /// The latest items that did not become events.
-    pub leftovers: Vec<Leftover>,
+    pub leftovers: Vec<SkippedItem>,
     /// The last scrub that had started when they arrived.
     pub scrub: Option<ScrubId>,
     /// How long the latest events took to be stored.
@@ -61,7 +61,7 @@ pub struct SeenOfPartition {
     /// The offset after the last record.
     pub end: Option<u64>,
     /// Records that the broker deleted before they were read.
-    pub loss: Option<Loss>,
+    pub loss: Option<RecordLoss>,
     /// Why it is not read on.
     pub problem: Option<String>,
 }

@@ -4,12 +4,14 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::address::Address;
+use baton_model::address::LookupAddress;
 use baton_model::event::EventWarning;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_model::reason::ReasonCode;
-use baton_model::source::{Found, Leftover, LeftoverKind, Mark, Payload, SourceCounts};
+use baton_model::source::{
+    PartitionWatermark, ResolvedCustomers, SkippedItem, SkippedItemKind, SourceCounts, SourcePayload,
+};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::events::{EventAnswer, IngestEvent};
@@ -38,7 +40,7 @@ const REASON_CHARS_MAX: usize = 400;
 pub struct Batch {
     /// The source of the payloads.
     pub source: Arc<Source>,
-    payloads: Vec<Payload>,
+    payloads: Vec<SourcePayload>,
     /// Each with its place among those of its payload.
     drafts: Vec<(usize, u32, Draft)>,
     /// Not answered for good yet.
@@ -65,7 +67,7 @@ pub(crate) struct Addressed {
 
 impl Batch {
     /// Maps as many of the first payloads as make a batch, and none from the offset `until` on.
-    pub fn map(source: &Arc<Source>, waiting: &mut VecDeque<Payload>, until: u64, format: Format) -> Self {
+    pub fn map(source: &Arc<Source>, waiting: &mut VecDeque<SourcePayload>, until: u64, format: DataFormat) -> Self {
         let mut batch = Self {
             source: Arc::clone(source),
             payloads: Vec::new(),
@@ -104,20 +106,24 @@ impl Batch {
     }
 
     /// The mark of a partition after these records.
-    pub fn mark(&self, earlier: Option<Mark>) -> Option<Mark> {
-        self.payloads.iter().fold(earlier, |mark, record| Some(Mark::after(mark, record.stamp())))
+    pub fn mark(&self, earlier: Option<PartitionWatermark>) -> Option<PartitionWatermark> {
+        self.payloads.iter().fold(earlier, |mark, record| Some(PartitionWatermark::after(mark, record.stamp())))
     }
 
     /// Gives each draft its customer. Whom `found` has is not looked up again, and who is looked up is added to it.
-    pub async fn address(&mut self, calls: &OwnCalls, found: &mut Found) -> Result<(), String> {
+    pub async fn address(&mut self, calls: &OwnCalls, found: &mut ResolvedCustomers) -> Result<(), String> {
         self.address_with(&calls.customers, found).await
     }
 
-    pub(super) async fn address_with(&mut self, finder: &CustomerService, found: &mut Found) -> Result<(), String> {
+    pub(super) async fn address_with(
+        &mut self,
+        finder: &CustomerService,
+        found: &mut ResolvedCustomers,
+    ) -> Result<(), String> {
         let is_new = |(payload, number, _): &&(usize, u32, Draft)| {
             !found.contains_key(&(self.payloads[*payload].offset, *number))
         };
-        let asked: BTreeSet<&Address> =
+        let asked: BTreeSet<&LookupAddress> =
             self.drafts.iter().filter(is_new).flat_map(|(.., draft)| draft.addresses()).collect();
         let mut customers = look_up(finder, asked.into_iter().cloned().collect()).await?;
         for (payload, number, draft) in std::mem::take(&mut self.drafts) {
@@ -198,18 +204,18 @@ impl Batch {
     /// What has become of the payloads.
     pub fn counts(&self) -> SourceCounts {
         let count = |kind| self.left.iter().filter(|(_, left)| left.kind == kind).count() as u64;
-        let unmatched = count(LeftoverKind::Unmatched);
-        let set_aside = count(LeftoverKind::SetAside);
+        let unmatched = count(SkippedItemKind::Unmatched);
+        let set_aside = count(SkippedItemKind::SetAside);
         SourceCounts { payloads: self.payloads.len() as u64, events: self.durable, unmatched, set_aside }
     }
 
     /// The last few of each kind of what is no event.
-    pub fn leftovers(&self, at: Timestamp, are_records: bool) -> Vec<Leftover> {
+    pub fn leftovers(&self, at: Timestamp, are_records: bool) -> Vec<SkippedItem> {
         let mut last = Vec::new();
-        for kind in [LeftoverKind::Unmatched, LeftoverKind::SetAside] {
+        for kind in [SkippedItemKind::Unmatched, SkippedItemKind::SetAside] {
             let mut alike: Vec<_> = self.left.iter().filter(|(_, left)| left.kind == kind).collect();
             alike.sort_by_key(|(payload, _)| *payload);
-            last.extend(alike.split_off(alike.len().saturating_sub(Leftover::KEPT)));
+            last.extend(alike.split_off(alike.len().saturating_sub(SkippedItem::SAMPLES_MAX)));
         }
         let leftover = |(payload, Left { kind, place, reason }): &(usize, Left)| {
             let is_erased = self.erased.contains(payload);
@@ -220,7 +226,7 @@ impl Batch {
             excerpt.extend((body.len() > EXCERPT_BYTES_MAX).then_some('…'));
             let offset = are_records.then_some(payload.offset);
             let reason = one_line(reason, REASON_CHARS_MAX);
-            Leftover { kind: *kind, at, offset, reason, excerpt }
+            SkippedItem { kind: *kind, at, offset, reason, excerpt }
         };
         last.into_iter().map(leftover).collect()
     }
@@ -230,7 +236,7 @@ impl Batch {
     }
 
     fn set_aside(&mut self, payload: usize, place: ItemPlace, reason: String) {
-        self.left.push((payload, Left { kind: LeftoverKind::SetAside, place, reason }));
+        self.left.push((payload, Left { kind: SkippedItemKind::SetAside, place, reason }));
     }
 
     /// Tells operators of fields that an event has lost.
@@ -242,7 +248,7 @@ impl Batch {
     }
 }
 
-async fn look_up(finder: &CustomerService, addresses: Vec<Address>) -> Result<Customers, String> {
+async fn look_up(finder: &CustomerService, addresses: Vec<LookupAddress>) -> Result<Customers, String> {
     let began = Instant::now();
     loop {
         match finder.find_all(addresses.clone()).await {

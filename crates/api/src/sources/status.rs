@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::source::{Leftover, LeftoverKind, Progress, SourceCounts};
+use baton_model::source::{PartitionProgress, SkippedItem, SkippedItemKind, SourceCounts};
 use baton_model::text_id::SourceId;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
@@ -17,7 +17,7 @@ use baton_wire::pb::v1 as pb;
 use super::{SourceService, named};
 
 /// The rows of a partition.
-type Kept = (Progress, Vec<Leftover>);
+type Kept = (PartitionProgress, Vec<SkippedItem>);
 
 impl SourceService {
     /// What this node knows of the published sources; of one that is named, with its leftovers.
@@ -87,8 +87,8 @@ impl SourceService {
     }
 }
 
-fn leftover(partition: Option<u32>, Leftover { kind, at, offset, reason, excerpt }: Leftover) -> pb::Leftover {
-    let set_aside = kind == LeftoverKind::SetAside;
+fn leftover(partition: Option<u32>, SkippedItem { kind, at, offset, reason, excerpt }: SkippedItem) -> pb::Leftover {
+    let set_aside = kind == SkippedItemKind::SetAside;
     let time = Some(instant::to_pb(at));
     pb::Leftover { set_aside, reason, time, partition, offset, excerpt }
 }
@@ -97,7 +97,7 @@ fn leftover(partition: Option<u32>, Leftover { kind, at, offset, reason, excerpt
 fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, records::ReadError> {
     let mut all = records::all_progress(rows)?;
     all.retain(|progress| only.is_none_or(|only| *only == progress.partition.source));
-    let with_leftovers = |progress: Progress| {
+    let with_leftovers = |progress: PartitionProgress| {
         let leftovers = only.map(|_| records::leftovers(rows, &progress.partition)).transpose()?;
         Ok((progress, leftovers.unwrap_or_default()))
     };
@@ -150,7 +150,7 @@ fn in_order(mut status: pb::SourceStatus) -> pb::SourceStatus {
     status.leftovers.retain(|leftover| {
         let left = &mut left[usize::from(leftover.set_aside)];
         *left -= 1;
-        *left < Leftover::KEPT
+        *left < SkippedItem::SAMPLES_MAX
     });
     status
 }

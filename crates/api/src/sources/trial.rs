@@ -7,7 +7,7 @@ use baton_control::definitions::source_ids;
 use baton_journey::definitions::Definitions;
 use baton_journey::nearest::one_of;
 use baton_model::event::Event;
-use baton_model::source::{Found, LeftoverKind, Payload};
+use baton_model::source::{ResolvedCustomers, SkippedItemKind, SourcePayload};
 use baton_model::text_id::SourceId;
 use baton_ports::errors::AskError;
 use baton_ports::events::IngestEvent;
@@ -35,7 +35,7 @@ impl SourceService {
         }
         let headers = headers.into_iter().map(|(name, value)| (name.to_ascii_lowercase(), value)).collect();
         let source = optional("source", &source, SourceId::new)?;
-        let payload = Payload { headers, key, body: body.into(), ..Payload::default() };
+        let payload = SourcePayload { headers, key, body: body.into(), ..SourcePayload::default() };
         let definitions = if files.is_empty() {
             Arc::clone(self.definitions.newest().current())
         } else {
@@ -48,17 +48,20 @@ impl SourceService {
         let source = definitions.event_source(source.id.as_str()).unwrap_or(source);
         let name = Scheme::name_of(None, Signed { url: "", headers: &payload.headers, body: &payload.body });
         let id = source.id.clone();
-        let mut waiting = VecDeque::from([Payload { name, ..payload }]);
+        let mut waiting = VecDeque::from([SourcePayload { name, ..payload }]);
         let format = self.system.format();
         let mut batch = blocking(move || Batch::map(&source, &mut waiting, u64::MAX, format)).await?;
-        batch.address_with(&self.finder, &mut Found::new()).await.map_err(|reason| AskError::NotYet { reason })?;
+        batch
+            .address_with(&self.finder, &mut ResolvedCustomers::new())
+            .await
+            .map_err(|reason| AskError::NotYet { reason })?;
         let event = |Addressed { gaps, event: IngestEvent { customer, event }, .. }| {
             let left_out = gaps.into_iter().map(|gap: Gap| format!("{} is omitted: {}", gap.field, gap.reason));
             let notes = left_out.chain(self.oddities(&event, &definitions)).collect();
             pb::TriedEvent { event: Some(CustomerEvent { customer, event }.into()), notes }
         };
         let leftover = |(_, Left { kind, reason, .. })| pb::Leftover {
-            set_aside: kind == LeftoverKind::SetAside,
+            set_aside: kind == SkippedItemKind::SetAside,
             reason,
             ..pb::Leftover::default()
         };

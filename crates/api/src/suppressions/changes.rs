@@ -2,8 +2,10 @@
 
 use baton_control::suppression::audit::describe;
 use baton_control::suppression::new_id;
-use baton_model::audit::Change;
-use baton_model::suppression::{Action, Cause, Destination, Record, Scope, Statement};
+use baton_model::audit::AuditChange;
+use baton_model::suppression::{
+    DestinationAddress, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope, SuppressionStatement,
+};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
@@ -26,9 +28,9 @@ pub(super) struct NewSuppression {
     /// Whose.
     pub(super) address: WrittenAddress,
     /// Why.
-    pub(super) cause: Cause,
+    pub(super) cause: SuppressionCause,
     /// Which messages.
-    pub(super) scope: Scope,
+    pub(super) scope: SuppressionScope,
     /// When; `None` is now.
     pub(super) at: Option<Timestamp>,
     /// Identifies the statement; `None` for a new one.
@@ -43,9 +45,9 @@ pub(super) struct LiftRequest {
     /// Whose.
     pub(super) address: WrittenAddress,
     /// Only those with this cause.
-    pub(super) cause: Option<Cause>,
+    pub(super) cause: Option<SuppressionCause>,
     /// Only those with this scope.
-    pub(super) scope: Option<Scope>,
+    pub(super) scope: Option<SuppressionScope>,
     /// A customer who has the address and may not be found by it.
     pub(super) customer: Option<CustomerId>,
     /// Identifies the request; `None` for a new one.
@@ -74,17 +76,18 @@ impl SuppressionService {
         let id = id.unwrap_or_else(new_id);
         let mut addresses: Vec<_> = destinations.iter().map(|destination| destination.address.clone()).collect();
         // A number may also be listed by the digits that were written. Others with the same national digits are other people's.
-        let own = destinations.into_iter().map(|one| Destination { national_digits: Vec::new(), ..one });
+        let own = destinations.into_iter().map(|one| DestinationAddress { national_digits: Vec::new(), ..one });
         let found = self
             .list
             .read(move |records, hasher| own.map(|one| hasher.records(records, &one)).collect::<Result<Vec<_>, _>>());
-        let found: Vec<Record> = found.await?.into_iter().flatten().collect();
+        let found: Vec<SuppressionRecord> = found.await?.into_iter().flatten().collect();
         check_narrow_lift(&found, cause, scope.as_ref())?;
         addresses.extend(found.into_iter().filter_map(|record| record.address));
         addresses.sort();
         addresses.dedup();
-        let action = Action::Lift(cause.map_or_else(|| Cause::ALL.to_vec(), |cause| vec![cause]), scope);
-        let statement = |address| Statement {
+        let action =
+            SuppressionAction::Lift(cause.map_or_else(|| SuppressionCause::ALL.to_vec(), |cause| vec![cause]), scope);
+        let statement = |address| SuppressionStatement {
             address,
             action: action.clone(),
             at: None,
@@ -92,7 +95,7 @@ impl SuppressionService {
             by: by.to_string(),
             detail: reason.clone(),
         };
-        let statements: Vec<Statement> = addresses.iter().cloned().map(statement).collect();
+        let statements: Vec<SuppressionStatement> = addresses.iter().cloned().map(statement).collect();
         self.audit_list("lift", &by, self.audited(&statements).await?).await?;
         let is_turned = self.list.state(statements).await?.contains(&true);
         for address in addresses {
@@ -107,9 +110,9 @@ impl SuppressionService {
         entry: NewSuppression,
         usual_id: &str,
         by: &Actor,
-    ) -> Result<Vec<Statement>, String> {
+    ) -> Result<Vec<SuppressionStatement>, String> {
         let NewSuppression { address: written, cause, scope, at, id, detail } = entry;
-        let is_valid = |Destination { address, .. }: &Destination| match address.kind {
+        let is_valid = |DestinationAddress { address, .. }: &DestinationAddress| match address.kind {
             ChannelKind::Email => {
                 let is_part = |part: &str| !matches!(part, "" | "*") && !part.contains([' ', ',', ';', ':', '@']);
                 address.text.split_once('@').is_some_and(|(local, domain)| is_part(local) && is_part(domain))
@@ -122,9 +125,9 @@ impl SuppressionService {
             let instead = "expected one email address, or one phone number with `+` and a country code";
             return Err(format!("`{}` is not a valid address: {instead}", written.text));
         }
-        let action = Action::Suppress(cause, scope);
+        let action = SuppressionAction::Suppress(cause, scope);
         let id = id.unwrap_or_else(|| usual_id.to_owned());
-        let statement = |Destination { address, .. }| Statement {
+        let statement = |DestinationAddress { address, .. }| SuppressionStatement {
             address,
             action: action.clone(),
             at,
@@ -135,7 +138,7 @@ impl SuppressionService {
         Ok(destinations.into_iter().map(statement).collect())
     }
 
-    async fn audited(&self, statements: &[Statement]) -> Result<Vec<Change>, ClusterError> {
+    async fn audited(&self, statements: &[SuppressionStatement]) -> Result<Vec<AuditChange>, ClusterError> {
         let mut changes = Vec::new();
         for statement in statements {
             changes.push(audited(statement, &self.list.reference(&statement.address).await?));
@@ -157,12 +160,20 @@ impl SuppressionService {
 }
 
 /// A lifted unsubscribe from one topic counts as a subscription to it, which would override an unsubscribe from all topics that stays listed.
-fn check_narrow_lift(records: &[Record], cause: Option<Cause>, scope: Option<&Scope>) -> Result<(), ClusterError> {
-    let Some(Scope::Topic(topic)) = scope.filter(|_| cause.is_none_or(|cause| cause == Cause::Unsubscribe)) else {
+fn check_narrow_lift(
+    records: &[SuppressionRecord],
+    cause: Option<SuppressionCause>,
+    scope: Option<&SuppressionScope>,
+) -> Result<(), ClusterError> {
+    let Some(SuppressionScope::Topic(topic)) =
+        scope.filter(|_| cause.is_none_or(|cause| cause == SuppressionCause::Unsubscribe))
+    else {
         return Ok(());
     };
     let mut active = records.iter().flat_map(|record| &record.entries).filter(|entry| entry.is_active);
-    let wider = active.find(|entry| entry.cause == Cause::Unsubscribe && !matches!(entry.scope, Scope::Topic(_)));
+    let wider = active.find(|entry| {
+        entry.cause == SuppressionCause::Unsubscribe && !matches!(entry.scope, SuppressionScope::Topic(_))
+    });
     wider.map_or(Ok(()), |entry| {
         let reason = format!(
             "the address has also unsubscribed from {scope}, which includes `{topic}`: lift the scope `{scope}` first, or send \
@@ -173,9 +184,12 @@ fn check_narrow_lift(records: &[Record], cause: Option<Cause>, scope: Option<&Sc
     })
 }
 
-fn audited(Statement { address, action, detail, .. }: &Statement, reference: &str) -> Change {
+fn audited(
+    SuppressionStatement { address, action, detail, .. }: &SuppressionStatement,
+    reference: &str,
+) -> AuditChange {
     let detail = detail.replace(&address.text, reference);
     let done = describe(action);
     let after = if detail.is_empty() { done } else { format!("{done}: {detail}") };
-    Change { what: format!("{} {reference}", address.kind.name()), before: String::new(), after }
+    AuditChange { what: format!("{} {reference}", address.kind.name()), before: String::new(), after }
 }

@@ -1,10 +1,10 @@
 //! Imports entries into the suppression list, and undoes imports.
 
 use baton_control::suppression::imports::{ImportEffect, Undone};
-use baton_model::audit::Change;
-use baton_model::format::Format;
+use baton_model::audit::AuditChange;
+use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
-use baton_model::suppression::Scope;
+use baton_model::suppression::SuppressionScope;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
 use baton_rpc::page;
@@ -60,14 +60,14 @@ impl SuppressionService {
         by: &Actor,
     ) -> Result<pb::UndoSuppressionImportResponse, Failure> {
         check_workspace(request.workspace)?;
-        self.system.check_format(Format::CONTACT_IMPORTS)?;
+        self.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         let name = import_name(&request.name)?;
         let reason = note(request.reason)?;
         let verb = format!("undo {name}");
         let after =
             page::place(&verb, &request.page_token)?.map(|key| key.parse().map_err(|_| page::invalid())).transpose()?;
         if after.is_none() {
-            self.audit_list(&verb, by, vec![Change { what: name.clone(), before: String::new(), after: reason }])
+            self.audit_list(&verb, by, vec![AuditChange { what: name.clone(), before: String::new(), after: reason }])
                 .await?;
         }
         let Undone { removed, kept, next } =
@@ -76,8 +76,8 @@ impl SuppressionService {
         Ok(pb::UndoSuppressionImportResponse { removed, kept, next_page_token })
     }
 
-    fn unknown_topic(&self, scope: &Scope) -> Option<String> {
-        let Scope::Topic(topic) = scope else { return None };
+    fn unknown_topic(&self, scope: &SuppressionScope) -> Option<String> {
+        let SuppressionScope::Topic(topic) = scope else { return None };
         let library = self.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         let is_known = taxonomy.topics.contains_key(topic) || taxonomy.is_topic_on_channel(topic.as_str());

@@ -1,6 +1,6 @@
 //! Pages of the suppression list, in the order of its keys.
 
-use baton_model::suppression::{Cause, Record};
+use baton_model::suppression::{SuppressionCause, SuppressionRecord};
 use baton_model::taxonomy::ChannelKind;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
@@ -23,7 +23,7 @@ const ENTRIES_MAX: usize = 2_000;
 #[derive(Clone, Copy)]
 struct Filter {
     kind: Option<ChannelKind>,
-    cause: Option<Cause>,
+    cause: Option<SuppressionCause>,
     includes_lifted: bool,
 }
 
@@ -78,7 +78,7 @@ fn scan(
     filter: Filter,
     after: Option<u128>,
     limit: usize,
-) -> Result<(Vec<Record>, Option<u128>), ReadError> {
+) -> Result<(Vec<SuppressionRecord>, Option<u128>), ReadError> {
     let mut found = Vec::new();
     let mut entries = 0;
     let mut last = None;
@@ -94,7 +94,7 @@ fn scan(
 }
 
 /// The record with only the entries that match; `None` if none does.
-fn matching(mut record: Record, filter: Filter) -> Option<Record> {
+fn matching(mut record: SuppressionRecord, filter: Filter) -> Option<SuppressionRecord> {
     record.entries.retain(|entry| {
         (entry.is_active || filter.includes_lifted) && filter.cause.is_none_or(|cause| cause == entry.cause)
     });

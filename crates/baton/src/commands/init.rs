@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use baton_ctl::{Answer, Exit, Failure};
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::schema::json_schema;
 use serde_json::json;
 
@@ -35,7 +35,7 @@ impl InitProject {
             let message = format!("{} already contains files", documents.display());
             return Err(Failure::new(Exit::Refused, message, "name another directory, as in `baton init example`"));
         }
-        let schema = json_schema(&Kind::ALL);
+        let schema = json_schema(&DocumentKind::ALL);
         let mut created = Vec::new();
         let mut kept = Vec::new();
         for (name, text) in FILES.into_iter().chain([("baton.schema.json", schema.as_str())]) {

@@ -3,21 +3,22 @@
 use std::io::{self, Write};
 
 use baton_ctl::{Exit, Failure};
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::schema::json_schema;
 
 /// Print the JSON Schema of the documents.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Schema {
     /// Kind of document to describe [default: all kinds]
-    #[arg(ignore_case = true, value_parser = Kind::ALL.map(Kind::name))]
+    #[arg(ignore_case = true, value_parser = DocumentKind::ALL.map(DocumentKind::name))]
     kind: Option<String>,
 }
 
 impl Schema {
     pub(crate) fn run(self) -> Result<Exit, Failure> {
-        let is_wanted = |kind: &Kind| self.kind.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(kind.name()));
-        let kinds: Vec<Kind> = Kind::ALL.into_iter().filter(is_wanted).collect();
+        let is_wanted =
+            |kind: &DocumentKind| self.kind.as_ref().is_none_or(|name| name.eq_ignore_ascii_case(kind.name()));
+        let kinds: Vec<DocumentKind> = DocumentKind::ALL.into_iter().filter(is_wanted).collect();
         let schema = json_schema(&kinds);
         let reordered = if let [kind] = kinds.as_slice() { with_first(&schema, kind.name()) } else { None };
         match io::stdout().lock().write_all(reordered.unwrap_or(schema).as_bytes()) {

@@ -3,7 +3,7 @@
 use std::thread;
 use std::time::Duration;
 
-use baton_model::source::{Payload, Stamp};
+use baton_model::source::{RecordStamp, SourcePayload};
 use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetched, Partition, Reading};
 use bytes::Bytes;
 use futures::FutureExt;
@@ -48,7 +48,7 @@ impl Partition for KafkaPartition {
 }
 
 /// The first record at or after an offset. The client must report the end of the partition.
-pub(super) fn first(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResult<Option<Stamp>> {
+pub(super) fn first(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResult<Option<RecordStamp>> {
     assign(client, topic, partition, from)?;
     for _ in 0..ANSWER_MAX.as_millis() / FETCH_WAIT.as_millis() {
         match client.consumer.poll(FETCH_WAIT) {
@@ -88,7 +88,7 @@ fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched
 }
 
 /// The records that are there, or the first that comes within a moment.
-fn fetch(client: &Client, was_interrupted: &mut bool) -> KafkaResult<Vec<Payload>> {
+fn fetch(client: &Client, was_interrupted: &mut bool) -> KafkaResult<Vec<SourcePayload>> {
     let mut records = Vec::new();
     let mut bytes = 0;
     while records.len() < FETCH_RECORDS_MAX && bytes < FETCH_BYTES_MAX {
@@ -114,13 +114,13 @@ fn is_transient(error: &KafkaError) -> bool {
     matches!(error, KafkaError::MessageConsumption(BrokerTransportFailure | Resolve | GroupAuthorizationFailed))
 }
 
-fn record(message: &BorrowedMessage<'_>) -> Payload {
+fn record(message: &BorrowedMessage<'_>) -> SourcePayload {
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
     let headers =
         message.headers().into_iter().flat_map(|headers| (0..headers.count()).filter_map(|at| headers.try_get(at)));
     let headers = headers.filter_map(|header| Some((header.key.to_ascii_lowercase(), text(header.value?))));
     let millis = message.timestamp().to_millis().filter(|millis| *millis > 0);
-    Payload {
+    SourcePayload {
         offset: message.offset().cast_unsigned(),
         name: format!("{}:{}:{}@{}", message.topic(), message.partition(), message.offset(), millis.unwrap_or(0)),
         at: millis.and_then(|millis| Timestamp::from_millisecond(millis).ok()),

@@ -9,7 +9,7 @@ use async_nats::jetstream::Message;
 use async_nats::jetstream::consumer::pull;
 use async_nats::jetstream::message::Acker;
 use async_nats::jetstream::stream::Stream;
-use baton_model::source::Payload;
+use baton_model::source::SourcePayload;
 use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetched, Partition};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
@@ -111,7 +111,7 @@ impl NatsPartition {
     }
 
     /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.
-    fn take(&mut self, message: Message) -> Result<Option<Payload>, BrokerError> {
+    fn take(&mut self, message: Message) -> Result<Option<SourcePayload>, BrokerError> {
         let info = message.info().map_err(|error| failed("received a message without stream metadata", error))?;
         self.delivered += 1;
         if info.consumer_sequence != self.delivered || info.delivered > 1 {
@@ -132,7 +132,7 @@ impl NatsPartition {
         });
         let at = Timestamp::from_nanosecond(nanos).ok();
         let key = Some(message.subject.to_string());
-        Ok(Some(Payload { offset, name, at, headers: headers.collect(), key, body: message.payload }))
+        Ok(Some(SourcePayload { offset, name, at, headers: headers.collect(), key, body: message.payload }))
     }
 }
 

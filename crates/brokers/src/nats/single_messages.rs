@@ -10,7 +10,7 @@ use async_nats::jetstream::response::Response;
 use async_nats::jetstream::stream::{RawMessage, Stream};
 use async_nats::jetstream::{self, Context, ErrorCode};
 use base64::prelude::{BASE64_STANDARD, Engine};
-use baton_model::source::Payload;
+use baton_model::source::SourcePayload;
 use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, Fetched, Partition};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -94,7 +94,7 @@ impl SingleMessages {
     fn take(
         &mut self,
         RawMessage { subject, sequence, payload, headers, time }: RawMessage,
-    ) -> Result<Payload, BrokerError> {
+    ) -> Result<SourcePayload, BrokerError> {
         let decode = |text| BASE64_STANDARD.decode(text).map_err(|error| failed("cannot decode a message", error));
         let block = decode(headers.unwrap_or_default())?;
         self.next = sequence + 1;
@@ -110,7 +110,7 @@ impl SingleMessages {
         }
         let nanos = time.unix_timestamp_nanos();
         let name = super::record_name(&self.stream.cached_info().config.name, sequence, nanos);
-        Ok(Payload {
+        Ok(SourcePayload {
             offset: sequence,
             name,
             at: Timestamp::from_nanosecond(nanos).ok(),

@@ -26,7 +26,7 @@ fn routes() -> Routes {
 }
 
 fn shard_of(customer: &str, count: u32) -> u32 {
-    Slot::of(WorkspaceId(0), &CustomerId::new(customer).unwrap()).shard(count).0
+    Slot::for_customer(WorkspaceId(0), &CustomerId::new(customer).unwrap()).initial_shard(count).0
 }
 
 fn hint(shard: u32, address: &str, epoch: u64) -> Hint {

@@ -144,5 +144,5 @@ pub(super) fn events(set: &str, count: usize) -> Vec<pb::Event> {
 }
 
 fn shard_of(customer: &str) -> u32 {
-    Slot::of(WorkspaceId(0), &CustomerId::new(customer).unwrap()).shard(SHARDS).0
+    Slot::for_customer(WorkspaceId(0), &CustomerId::new(customer).unwrap()).initial_shard(SHARDS).0
 }

@@ -1,7 +1,7 @@
 //! The kinds of steps that the editor can add, and the form of a step.
 
 use baton_journey::text::edit::NotEditable;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use maud::{Markup, html};
 use serde_json::{Value, json};
 
@@ -43,7 +43,7 @@ pub(super) fn in_words(step: &Value) -> String {
     let details = ["/for", "/until/local_time", "/event", "/channel", "/channels/0", "/add", "/who", ""];
     match details.iter().find_map(|pointer| step[kind].pointer(pointer)?.as_str()).filter(|detail| !detail.is_empty()) {
         Some(detail) if step[kind]["for"].is_string() => {
-            format!("{label} · {}", detail.parse::<Span>().map_or(detail.to_owned(), |span| span.words()))
+            format!("{label} · {}", detail.parse::<CalendarSpan>().map_or(detail.to_owned(), |span| span.in_words()))
         }
         Some(detail) => format!("{label} · {detail}"),
         None => label,

@@ -1,6 +1,6 @@
 //! One proposal: its reason, changes, evidence and effect, with the form that approves or rejects it.
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{APPROVED, OPEN, OUTDATED, is_fit};
 use maud::{Markup, html};
@@ -80,7 +80,7 @@ pub(crate) fn is_late(details: &pb::ProposalDetails) -> bool {
     // A leader of an earlier release sends no codes, so any of its warnings may be this one.
     let lacks_codes = details.warning_details.len() < details.warnings.len();
     let has_broadcast = || details.changes.iter().any(|change| broadcast::time(&change.text).is_some());
-    details.warning_details.iter().any(|warning| warning.code == Code::BroadcastLate.as_str())
+    details.warning_details.iter().any(|warning| warning.code == DiagnosticCode::BroadcastLate.as_str())
         || (lacks_codes && has_broadcast())
 }
 

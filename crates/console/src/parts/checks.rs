@@ -1,6 +1,6 @@
 //! The checks behind a decision, each with what it saw.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_wire::explain;
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
@@ -49,7 +49,7 @@ fn name(check: &pb::Check) -> String {
 }
 
 fn saw(check: &pb::Check) -> Markup {
-    let detail = check.detail.parse::<Span>().map_or_else(|_| check.detail.clone(), |span| span.words());
+    let detail = check.detail.parse::<CalendarSpan>().map_or_else(|_| check.detail.clone(), |span| span.in_words());
     let rules: Vec<String> = check.explain.iter().flat_map(explain::deciding).map(explain::words).collect();
     html! {
         @if let Some((_, policy)) = check.name.split_once(' ') { code { bdi { (policy) } } " " }

@@ -47,7 +47,7 @@ impl Guard {
                 "this cluster is unsecured: any client that can reach it can read and change all data; run \
                  `baton cluster secure` to require TLS and API keys"
             );
-            if system.watch_topology().wait_for(|topology| topology.keyring.is_closed).await.is_err() {
+            if system.watch_topology().wait_for(|topology| topology.keyring.is_secured).await.is_err() {
                 return;
             }
             tracing::info!("this cluster is secured: calls require TLS and an API key");

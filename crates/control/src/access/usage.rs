@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use baton_model::access::{Keyring, Need, Principal, Transport};
+use baton_model::access::{AccessRequirement, CallerTransport, Keyring, Principal};
 use baton_model::ids::NodeId;
 use baton_model::text_id::KeyName;
 use baton_ports::gatekeeper::Visit;
@@ -66,7 +66,8 @@ impl Usage {
         } else {
             false
         };
-        let outlasts_closing = visit.method.need == Need::Nothing || (has_key && visit.transport == Transport::Tls);
+        let outlasts_closing = visit.method.requirement == AccessRequirement::Nothing
+            || (has_key && visit.transport == CallerTransport::Tls);
         let Some(from) = visit.from.filter(|_| !outlasts_closing) else { return };
         self.open_callers.insert((from, visit.method.path, has_key), now);
         if self.open_callers.len() > OPEN_CALLERS_MAX

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ShardId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
@@ -50,7 +50,7 @@ pub async fn schedule(
         let topology = system.topology();
         let now = clock.now();
         let is_recent = complete_at.is_some_and(|at| now.duration_since(at).abs() < POLL_IDLE_EVERY);
-        if system.format() < Format::ERASURES || (is_recent && topology.scrubs.running().is_none()) {
+        if system.format() < DataFormat::ERASURES || (is_recent && topology.scrubs.running().is_none()) {
             continue;
         }
         let away = system.away(&topology);

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_rpc::actor::Actor;
 use baton_rpc::peer::channels::PeerChannels;
@@ -30,7 +30,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 const NAME: &str = "upgrade";
 
 /// Runs on the leader of the system group. `own` is the newest that this node reads.
-pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: Format) {
+pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: DataFormat) {
     loop {
         sleep(ASK_EVERY).await;
 
@@ -63,13 +63,13 @@ pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: Format) {
 )]
 pub struct FormatError {
     /// The cluster's.
-    pub cluster: Format,
+    pub cluster: DataFormat,
     /// The newest that this node reads.
-    pub own: Format,
+    pub own: DataFormat,
 }
 
 /// A node that does not read what its cluster writes does not start: it would lose what it is sent.
-pub fn check(system: &SystemGroup, own: Format) -> Result<(), FormatError> {
+pub fn check(system: &SystemGroup, own: DataFormat) -> Result<(), FormatError> {
     match system.topology().format() {
         Some(cluster) if cluster > own => Err(FormatError { cluster, own }),
         _ => Ok(()),
@@ -77,10 +77,15 @@ pub fn check(system: &SystemGroup, own: Format) -> Result<(), FormatError> {
 }
 
 /// The newest format that every node reads; `None` if one of them does not answer.
-async fn common(system: &SystemGroup, peers: &PeerChannels, topology: &Topology, own: Format) -> Option<Format> {
+async fn common(
+    system: &SystemGroup,
+    peers: &PeerChannels,
+    topology: &Topology,
+    own: DataFormat,
+) -> Option<DataFormat> {
     let others = topology.nodes.values().filter(|node| node.node != system.node());
     let asked =
         others.map(async |node| Some(read_clock(peers, node.node, &node.peer_address, ANSWER_MAX).await.ok()?.format));
-    let formats: Option<Vec<Format>> = join_all(asked).await.into_iter().collect();
+    let formats: Option<Vec<DataFormat>> = join_all(asked).await.into_iter().collect();
     formats?.into_iter().chain([own]).min()
 }

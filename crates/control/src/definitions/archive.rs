@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use baton_journey::definitions::Deletions;
 use baton_journey::digest::Digest;
-use baton_journey::document::{Document, Kind};
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::journey::Journey;
 use baton_journey::library::{Archive, Library, LoadError, Version};
@@ -79,7 +79,7 @@ impl StoredVersions {
             let StepKind::Message(message) = &step.kind else { continue };
             let template = &message.template;
             let edits = |records: &dyn Records| {
-                let rows = revisions(records, Kind::Template.name(), template.as_str(), since..=last);
+                let rows = revisions(records, DocumentKind::Template.name(), template.as_str(), since..=last);
                 rows.map(|row| Ok(row?.version)).collect::<Result<Vec<_>, Unusable>>()
             };
             for version in self.read(edits)?.into_iter().chain([since]) {
@@ -119,7 +119,7 @@ fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) ->
     for (kind, id) in differing(records, version, base.definitions.version)? {
         let row = revision_at(records, &kind, &id, version)?;
         note_deletion(&mut deletions, &kind, &id, row.as_ref());
-        match Kind::named(&kind) {
+        match DocumentKind::from_name(&kind) {
             Some(kind) => removed.push((kind, id)),
             None => others.push((kind, id, row.clone())),
         }
@@ -167,26 +167,34 @@ fn differing(
         if revisions(records, &kind, &id, between.clone()).next().transpose()?.is_some() {
             changed.push((kind, id));
         } else if matches!(
-            Kind::named(&kind),
-            Some(Kind::Journey | Kind::Segment | Kind::Policy | Kind::Measure | Kind::Score | Kind::Revenue)
+            DocumentKind::from_name(&kind),
+            Some(
+                DocumentKind::Journey
+                    | DocumentKind::Segment
+                    | DocumentKind::Policy
+                    | DocumentKind::Measure
+                    | DocumentKind::Score
+                    | DocumentKind::Revenue
+            )
         ) {
             with_rules.push((kind, id));
-        } else if kind == Kind::Template.name() {
+        } else if kind == DocumentKind::Template.name() {
             templates.push((kind, id));
         }
     }
-    if changed.iter().any(|(kind, _)| kind == Kind::Brand.name()) {
+    if changed.iter().any(|(kind, _)| kind == DocumentKind::Brand.name()) {
         changed.append(&mut templates);
     }
-    if changed.iter().any(|(kind, _)| kind == Kind::Channel.name() || kind == Kind::Revenue.name()) {
+    if changed.iter().any(|(kind, _)| kind == DocumentKind::Channel.name() || kind == DocumentKind::Revenue.name()) {
         changed.append(&mut with_rules);
     }
-    let is_score = |kind: &str| kind == Kind::Score.name();
+    let is_score = |kind: &str| kind == DocumentKind::Score.name();
     let is_fit_of_score = |(kind, id): &(String, String)| {
-        kind == Kind::Fit.name() && with_rules.iter().any(|(kind, score)| is_score(kind) && score == id)
+        kind == DocumentKind::Fit.name() && with_rules.iter().any(|(kind, score)| is_score(kind) && score == id)
     };
     if changed.iter().any(|name| is_score(&name.0) || is_fit_of_score(name)) {
-        changed.extend(with_rules.into_iter().filter(|(kind, _)| is_score(kind) || kind == Kind::Segment.name()));
+        changed
+            .extend(with_rules.into_iter().filter(|(kind, _)| is_score(kind) || kind == DocumentKind::Segment.name()));
     }
     Ok(changed)
 }
@@ -194,7 +202,7 @@ fn differing(
 /// Updates what is known of a journey's deletion from its newest row of a kind.
 fn note_deletion(deletions: &mut Arc<Deletions>, kind: &str, id: &str, row: Option<&PublishedDocument>) {
     let is_exit = kind == JOURNEY_EXIT;
-    let Some(id) = JourneyId::new(id).ok().filter(|_| is_exit || kind == Kind::Journey.name()) else { return };
+    let Some(id) = JourneyId::new(id).ok().filter(|_| is_exit || kind == DocumentKind::Journey.name()) else { return };
     let version = row.filter(|row| row.is_deletion()).map(|row| row.version);
     let known = if is_exit { &deletions.exit_before } else { &deletions.deleted };
     if known.get(&id).copied() != version {
@@ -214,7 +222,7 @@ fn journey_versions(
 ) -> Result<Vec<(DefinitionsVersion, Timestamp)>, Unusable> {
     let mut versions = Vec::new();
     let mut later = None;
-    for row in revisions(records, Kind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
+    for row in revisions(records, DocumentKind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
         let digest = if row.is_deletion() { None } else { Some(Digest::of(&parsed(std::slice::from_ref(&row))?)) };
         if digest.is_some() && digest == later {
@@ -235,7 +243,7 @@ fn immediate_since(
     newest: DefinitionsVersion,
 ) -> Result<Option<Timestamp>, Unusable> {
     let mut since = None;
-    for row in revisions(records, Kind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
+    for row in revisions(records, DocumentKind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
         if !parsed(std::slice::from_ref(&row))?.iter().any(Document::is_immediate) {
             break;

@@ -1,8 +1,8 @@
 //! What a set changes of the published documents, whether it would overwrite what its author has not seen, and the rows that publish it.
 
-use baton_journey::document::{Document, Kind, SCHEMA_VERSION};
+use baton_journey::document::{Document, DocumentKind, SCHEMA_VERSION};
 use baton_journey::text::Source;
-use baton_model::audit::Change;
+use baton_model::audit::AuditChange;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
 use baton_shard_protocol::entry::RowWrite;
@@ -34,7 +34,7 @@ impl DefinitionStore {
             }
         }
         let published = self.views().await?;
-        let change = |kind: Kind, id: &str, text: &str| {
+        let change = |kind: DocumentKind, id: &str, text: &str| {
             let before = published.iter().find(|view| view.kind == kind.name() && view.id == id).cloned();
             let users = checked
                 .compiled
@@ -74,12 +74,12 @@ impl DefinitionStore {
 }
 
 /// As the audit log tells it.
-pub(super) fn for_audit(change: &DocumentChange, next: DefinitionsVersion, exit: bool) -> Change {
+pub(super) fn for_audit(change: &DocumentChange, next: DefinitionsVersion, exit: bool) -> AuditChange {
     let before = change.before.as_ref().map_or_else(String::new, |before| format!("as of version {}", before.version));
     let after = match (change.text.is_empty(), change.name.starts_with("Journey/")) {
         (false, _) => format!("as of version {next}"),
         (true, false) => format!("deleted in version {next}"),
         (true, true) => format!("deleted in version {next}, enrolments {}", if exit { "exit" } else { "finish" }),
     };
-    Change { what: change.name.clone(), before, after }
+    AuditChange { what: change.name.clone(), before, after }
 }

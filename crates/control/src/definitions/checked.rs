@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_config::check::DAYS_MAX;
 use baton_journey::definitions::Definitions;
-use baton_journey::document::{Document, Kind, overlay};
+use baton_journey::document::{Document, DocumentKind, overlay};
 use baton_journey::error::DocumentError;
 use baton_journey::parse::parse_all;
 use baton_journey::publish::{
@@ -15,10 +15,10 @@ use baton_journey::publish::{
 use baton_journey::references::Name;
 use baton_journey::text::Source;
 use baton_journey::text::path::Path;
-use baton_model::diagnostic::Code;
-use baton_model::format::Format;
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::kill_switch::Scope;
+use baton_model::kill_switch::KillSwitchScope;
 use baton_model::text_id::JourneyId;
 use baton_ports::errors::{DefinitionsError, DocumentFault};
 use baton_templates::TemplateSet;
@@ -87,19 +87,19 @@ impl DefinitionStore {
         definitions.assume_published(before, now);
         let mut exited: BTreeSet<_> = deleted
             .iter()
-            .filter(|(kind, _)| request.exit && *kind == Kind::Journey)
+            .filter(|(kind, _)| request.exit && *kind == DocumentKind::Journey)
             .map(|(_, id)| id.clone())
             .collect();
-        if format >= Format::CAMPAIGNS {
+        if format >= DataFormat::CAMPAIGNS {
             let cancelled = states::advance(definitions, before, request, &deleted, now);
             exited.extend(cancelled.iter().filter(|_| !request.let_finish).map(ToString::to_string));
         }
         let states = states::rows(before, definitions);
 
         let mut examined = changed.clone();
-        let asked_for = whole
-            .iter()
-            .find(|it| it.kind == Kind::Journey && request.examined.as_ref().is_some_and(|id| id.as_str() == it.id));
+        let asked_for = whole.iter().find(|it| {
+            it.kind == DocumentKind::Journey && request.examined.as_ref().is_some_and(|id| id.as_str() == it.id)
+        });
         if let Some(journey) = asked_for {
             examined = overlay(examined, vec![journey.clone()]);
             submitted = overlay(submitted, vec![journey.clone()]);
@@ -118,7 +118,7 @@ impl DefinitionStore {
             kept.iter().map(|fit| format!("Fit/{} loses its weights, but keeps what a guardrail has stopped", fit.id));
         let mut removals: Vec<_> = stops.chain(baton_journey::sync::emptied_lists(before, set)).collect();
         removals.extend(self.item_warnings(&deleted).await?);
-        warnings.extend(removals.into_iter().map(|text| DocumentFault::general(Code::DataRemoved, text)));
+        warnings.extend(removals.into_iter().map(|text| DocumentFault::general(DiagnosticCode::DataRemoved, text)));
         let paused = &self.paused_journeys(now);
         let mut consequences =
             Change { before, next: &compiled, whole: &whole, submitted: &submitted, changed: &changed, paused, now }
@@ -129,7 +129,9 @@ impl DefinitionStore {
 
     fn paused_journeys(&self, now: Timestamp) -> Vec<JourneyId> {
         let switches = self.system.kill_switches(now).into_iter();
-        switches.filter_map(|switch| if let Scope::Journey(id) = switch.scope { Some(id) } else { None }).collect()
+        switches
+            .filter_map(|switch| if let KillSwitchScope::Journey(id) = switch.scope { Some(id) } else { None })
+            .collect()
     }
 }
 
@@ -164,7 +166,7 @@ fn check_changes(
     before: &Definitions,
     whole: &[Document],
     changed: &[Document],
-    format: Format,
+    format: DataFormat,
 ) -> Result<(), DefinitionsError> {
     let Compiled { definitions, templates, .. } = compiled;
     if !templates.errors().is_empty() {
@@ -196,7 +198,8 @@ fn keep_stops(deleted: &mut Vec<Name>, before: &Definitions) -> Result<Vec<Docum
     let mut sources = Vec::new();
     for (_, split) in before.journeys.values().flat_map(|journey| journey.splits()) {
         if let Some(fit) = split.fit(before).filter(|fit| !split.stops(Some(fit)).is_empty())
-            && let Some(place) = deleted.iter().position(|(kind, id)| *kind == Kind::Fit && id == fit.id.as_str())
+            && let Some(place) =
+                deleted.iter().position(|(kind, id)| *kind == DocumentKind::Fit && id == fit.id.as_str())
         {
             deleted.remove(place);
             sources.push(Source::new("fit.yaml", &fit.without_weights(before.version.0).text()));
@@ -212,16 +215,16 @@ fn take_fits(documents: &mut Vec<Document>) -> Vec<DocumentFault> {
             "Fit/{} is ignored, because Baton writes fits itself: use `baton model restore` to go back to one",
             document.id
         );
-        fault(&document.diagnostic(Code::Ignored, &Path::root(), message))
+        fault(&document.diagnostic(DiagnosticCode::Ignored, &Path::root(), message))
     };
-    documents.extract_if(.., |document| document.kind == Kind::Fit).map(warning).collect()
+    documents.extract_if(.., |document| document.kind == DocumentKind::Fit).map(warning).collect()
 }
 
 /// The ids of the sources of events in files that were checked.
 pub fn source_ids(files: &[DocumentFile]) -> Vec<String> {
     let files: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
     let documents = parse_all(&files).unwrap_or_default().into_iter();
-    documents.filter(|document| document.kind == Kind::Source).map(|document| document.id).collect()
+    documents.filter(|document| document.kind == DocumentKind::Source).map(|document| document.id).collect()
 }
 
 /// Of the changes, those that are new or say something else than what is published, and how many are not.

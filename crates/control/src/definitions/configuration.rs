@@ -1,8 +1,8 @@
 //! Warnings about documents that do not work as this node is configured.
 
-use baton_journey::document::{Document, Kind};
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::text::path::Path;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentFault;
 
 use super::{Compiled, DefinitionStore, fault};
@@ -11,11 +11,12 @@ impl DefinitionStore {
     pub(super) fn configuration_warnings(&self, compiled: &Compiled, whole: &[Document]) -> Vec<DocumentFault> {
         let Compiled { definitions, templates, .. } = compiled;
         let mut warnings = Vec::new();
-        let mut warn = |kind: Kind, id: &str, message: String| {
+        let mut warn = |kind: DocumentKind, id: &str, message: String| {
             let document = whole.iter().find(|document| document.kind == kind && document.id == id);
-            warnings.extend(
-                document.map(|document| fault(&document.diagnostic(Code::NotConfigured, &Path::root(), message))),
-            );
+            warnings
+                .extend(document.map(|document| {
+                    fault(&document.diagnostic(DiagnosticCode::NotConfigured, &Path::root(), message))
+                }));
         };
         if !self.has_links {
             let until = "until `public.url` is configured on the nodes";
@@ -23,7 +24,7 @@ impl DefinitionStore {
                 definitions.templates.keys().filter(|id| templates.prints_link(id)).map(ToString::to_string).collect();
             if let Some(first) = failing.first() {
                 warn(
-                    Kind::Template,
+                    DocumentKind::Template,
                     first,
                     format!(
                         "`unsubscribe_url` is used by `{}`: these messages will fail {until}",
@@ -32,14 +33,14 @@ impl DefinitionStore {
                 );
             }
             for (id, _) in definitions.templates.iter().filter(|(_, template)| template.tracking.is_some()) {
-                warn(Kind::Template, id.as_str(), format!("`{id}` will not be tracked {until}"));
+                warn(DocumentKind::Template, id.as_str(), format!("`{id}` will not be tracked {until}"));
             }
             for (id, journey) in &definitions.journeys {
                 for (step, _) in
                     journey.messages().filter(|(_, message)| message.ask.is_some() || message.confirm.is_some())
                 {
                     warn(
-                        Kind::Journey,
+                        DocumentKind::Journey,
                         id.as_str(),
                         format!("`{id}/{step}` has no links to answer or confirm {until}"),
                     );
@@ -48,7 +49,7 @@ impl DefinitionStore {
         }
         for (id, sync) in definitions.syncs.iter().filter(|(_, sync)| !self.providers.contains(&sync.target.provider)) {
             warn(
-                Kind::Sync,
+                DocumentKind::Sync,
                 id.as_str(),
                 format!(
                     "sync `{id}` will fail, because provider `{}` is not configured: add it to `delivery.providers`, or set `to` to one of `{}`",
@@ -59,7 +60,7 @@ impl DefinitionStore {
         }
         for (id, source) in &definitions.event_sources {
             if let Some(message) = self.credentials.warning(source) {
-                warn(Kind::Source, id.as_str(), message);
+                warn(DocumentKind::Source, id.as_str(), message);
             }
         }
         warnings

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 
 use baton_journey::definitions::Definitions;
-use baton_journey::document::{Document, Kind};
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::journey::{Journey, RunningPolicy};
 use baton_journey::publish::{broadcast_warnings, likely_mistakes};
 use baton_journey::references::{Name, Users};
 use baton_journey::step::message::Message;
 use baton_journey::text::path::Path;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::plural::agreeing;
 use baton_model::send::Category;
 use baton_model::taxonomy::ChannelKind;
@@ -43,31 +43,31 @@ impl Change<'_> {
         let next = &*self.next.definitions;
         let mut warnings = broadcast_warnings(self.submitted, self.before, next, self.now);
         let changed: BTreeSet<_> =
-            self.changed.iter().filter(|it| it.kind == Kind::Journey).map(|it| it.id.as_str()).collect();
+            self.changed.iter().filter(|it| it.kind == DocumentKind::Journey).map(|it| it.id.as_str()).collect();
         let mut affected = BTreeSet::new();
         for document in self.changed {
             let journeys = self.dependants(document);
             let others: Vec<_> = journeys.difference(&changed).copied().collect();
             // The author of a journey's own template knows which journey that is.
-            let is_obvious = document.kind == Kind::Template && journeys.len() == 1 && changed.is_empty();
+            let is_obvious = document.kind == DocumentKind::Template && journeys.len() == 1 && changed.is_empty();
             if !others.is_empty() && !is_obvious {
                 let message = format!(
                     "this change also affects the {} `{}`",
                     agreeing(others.len(), "journey", "journeys"),
                     others.join("`, `")
                 );
-                warnings.push(document.diagnostic(Code::AffectsOthers, &Path::root(), message));
+                warnings.push(document.diagnostic(DiagnosticCode::AffectsOthers, &Path::root(), message));
             }
             affected.extend(others);
         }
         let mut outdated = Vec::new();
         let edited = self.edited_templates();
-        for document in self.whole.iter().filter(|document| document.kind == Kind::Journey) {
+        for document in self.whole.iter().filter(|document| document.kind == DocumentKind::Journey) {
             let id = document.id.as_str();
             let is_broadcast = next.journeys.get(id).is_some_and(|journey| journey.entry.broadcast().is_some());
             if is_broadcast && changed.contains(id) && self.paused.iter().any(|paused| paused.as_str() == id) {
                 warnings.push(document.diagnostic(
-                    Code::BroadcastPaused,
+                    DiagnosticCode::BroadcastPaused,
                     &Path::root(),
                     "this broadcast sends nothing until you resume it",
                 ));
@@ -83,7 +83,7 @@ impl Change<'_> {
             warnings: warnings
                 .iter()
                 .map(fault)
-                .chain(rebuilds.map(|text| DocumentFault::general(Code::UnfittedScore, text)))
+                .chain(rebuilds.map(|text| DocumentFault::general(DiagnosticCode::UnfittedScore, text)))
                 .collect(),
             messages: changed
                 .into_iter()
@@ -102,9 +102,9 @@ impl Change<'_> {
         let is_global = |id: &str| {
             [self.before, next].iter().any(|set| set.policies.get(id).is_some_and(|policy| policy.applies_to_all))
         };
-        let reaches_all = closure.iter().any(|(kind, id)| *kind == Kind::Policy && is_global(id));
+        let reaches_all = closure.iter().any(|(kind, id)| *kind == DocumentKind::Policy && is_global(id));
         let depends = |journey: &Journey| {
-            closure.contains(&(Kind::Journey, journey.id.to_string()))
+            closure.contains(&(DocumentKind::Journey, journey.id.to_string()))
                 || (reaches_all && journey.category != Category::Transactional && journey.sends())
         };
         next.journeys
@@ -124,7 +124,10 @@ impl Change<'_> {
     /// The templates whose content differs, with all that depends on them.
     fn edited_templates(&self) -> BTreeSet<Name> {
         let differs = |id: &str| self.before.templates.get(id) != self.next.definitions.templates.get(id);
-        with_users(self.changed.iter().filter(|it| it.kind == Kind::Template && differs(&it.id)), &self.next.users)
+        with_users(
+            self.changed.iter().filter(|it| it.kind == DocumentKind::Template && differs(&it.id)),
+            &self.next.users,
+        )
     }
 }
 
@@ -138,9 +141,9 @@ pub(super) fn mistakes(
     let Compiled { definitions, templates, users } = compiled;
     let mut warnings = likely_mistakes(examined, definitions);
     let names: BTreeSet<_> = examined.iter().map(Document::name).collect();
-    let edited = with_users(examined.iter().filter(|document| document.kind == Kind::Template), users);
+    let edited = with_users(examined.iter().filter(|document| document.kind == DocumentKind::Template), users);
     let marketing = marketing_emails(definitions);
-    for document in whole.iter().filter(|document| document.kind == Kind::Template) {
+    for document in whole.iter().filter(|document| document.kind == DocumentKind::Template) {
         let Some((id, _)) = definitions.templates.get_key_value(document.id.as_str()) else { continue };
         let dependants = users.closure(&document.name());
         if !dependants.is_disjoint(&names) {
@@ -156,14 +159,14 @@ pub(super) fn mistakes(
             TemplateSet::for_template(id, &|id| template_source(before, id)).bodies_without_link(id).len()
                 < templates.bodies_without_link(id).len()
         };
-        let is_journey_examined = dependants.intersection(&names).any(|(kind, _)| *kind == Kind::Journey);
+        let is_journey_examined = dependants.intersection(&names).any(|(kind, _)| *kind == DocumentKind::Journey);
         if marketing.contains(id) && (is_journey_examined || (edited.contains(&document.name()) && loses_link())) {
             let message = "this marketing email shows no unsubscribe link: add `{{ unsubscribe_url }}` to it";
             warnings.extend(
                 templates
                     .bodies_without_link(id)
                     .iter()
-                    .map(|body| body.diagnostic(document, Code::NoUnsubscribeLink, message)),
+                    .map(|body| body.diagnostic(document, DiagnosticCode::NoUnsubscribeLink, message)),
             );
         }
     }
@@ -193,7 +196,7 @@ fn restarted_verdict(document: &Document, old: &Journey, new: &Journey) -> Optio
     (old.window().is_some() && experiments.any(|split| !old.is_testing(new.design(split)))).then(|| {
         let message =
             format!("this changes what `{}` tests, so its verdict starts again without the results so far", new.id);
-        document.diagnostic(Code::VerdictRestarts, &Path::root(), message)
+        document.diagnostic(DiagnosticCode::VerdictRestarts, &Path::root(), message)
     })
 }
 
@@ -202,7 +205,8 @@ fn outdated_steps(document: &Document, old: &Journey, new: &Journey, edited: &BT
     let keeps_text = |(step, message): &(&StepId, &Message)| {
         // Unless enrolments are pinned, the messages of a removed step are cancelled.
         let Some((_, now)) = new.messages().find(|(id, _)| id == step) else { return is_pinned };
-        let differs = now.template != message.template || edited.contains(&(Kind::Template, now.template.to_string()));
+        let differs =
+            now.template != message.template || edited.contains(&(DocumentKind::Template, now.template.to_string()));
         differs && message.channels.iter().any(|channel| new.correction(old, step, channel).is_none())
     };
     let steps: Vec<_> = old.messages().filter(keeps_text).map(|(step, _)| step.to_string()).collect();
@@ -214,7 +218,7 @@ fn outdated_steps(document: &Document, old: &Journey, new: &Journey, edited: &BT
     (!steps.is_empty()).then(|| Outdated {
         journey: new.id.clone(),
         steps,
-        warning: fault(&document.diagnostic(Code::OldText, &Path::root(), advice)),
+        warning: fault(&document.diagnostic(DiagnosticCode::OldText, &Path::root(), advice)),
     })
 }
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 
 use baton_journey::definitions::Definitions;
-use baton_journey::document::{Document, Kind};
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::references::{Name, parse_name};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::plural::counted;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::errors::DefinitionsError;
 use baton_ports::record_store::Records;
@@ -44,7 +44,7 @@ impl DefinitionStore {
                 self.check_deletable().await?;
                 return Ok(names(base)
                     .difference(&names(changes))
-                    .filter(|(kind, _)| *kind != Kind::Fit)
+                    .filter(|(kind, _)| *kind != DocumentKind::Fit)
                     .cloned()
                     .collect());
             }
@@ -56,10 +56,10 @@ impl DefinitionStore {
         let mut deleted = BTreeSet::new();
         for (kind, id) in named {
             let not_found = || DefinitionsError::NotFound { kind: kind.clone(), id: id.clone() };
-            let name = (Kind::named(kind).ok_or_else(not_found)?, id.clone());
+            let name = (DocumentKind::from_name(kind).ok_or_else(not_found)?, id.clone());
             let is_finishing = |at| before.deletions.exit_before.get(id.as_str()) != Some(at);
             let is_finishing =
-                name.0 == Kind::Journey && before.deletions.deleted.get(id.as_str()).is_some_and(is_finishing);
+                name.0 == DocumentKind::Journey && before.deletions.deleted.get(id.as_str()).is_some_and(is_finishing);
             if existing.contains(&name) || (request.exit && is_finishing) {
                 deleted.insert(name);
             } else {
@@ -80,7 +80,7 @@ impl DefinitionStore {
         self.check_deletable().await?;
 
         let mut deleted: Vec<Name> = deleted.iter().filter_map(|name| parse_name(name)).collect();
-        deleted.retain(|(kind, _)| !matches!(kind, Kind::Template | Kind::Source | Kind::Fit));
+        deleted.retain(|(kind, _)| !matches!(kind, DocumentKind::Template | DocumentKind::Source | DocumentKind::Fit));
         if deleted.is_empty() {
             return Ok(());
         }
@@ -89,7 +89,7 @@ impl DefinitionStore {
             for (id, version) in running.iter().filter(|(id, version)| !library.current().deletions.ends(id, *version))
             {
                 let Some(set) = library.load(*version)? else { continue };
-                let name = (Kind::Journey, id.to_string());
+                let name = (DocumentKind::Journey, id.to_string());
                 let used =
                     set.references.documents_of(&name).map(|(_, used)| used).filter(|used| deleted.contains(used));
                 let used: BTreeSet<_> = used.map(|(kind, id)| format!("{kind}/{id}")).collect();
@@ -142,10 +142,10 @@ impl DefinitionStore {
     }
 
     async fn check_deletable(&self) -> Result<(), DefinitionsError> {
-        if self.format().await.map_err(|error| unavailable(&error))? >= Format::DELETED_DOCUMENTS {
+        if self.format().await.map_err(|error| unavailable(&error))? >= DataFormat::DELETED_DOCUMENTS {
             return Ok(());
         }
-        let needed = Format::DELETED_DOCUMENTS;
+        let needed = DataFormat::DELETED_DOCUMENTS;
         Err(DefinitionsError::Refused {
             reason: format!(
                 "deleting documents requires data format {needed}: upgrade all nodes and remove `cluster.format_max`"
@@ -159,7 +159,7 @@ pub(super) fn compile_without(
     mut documents: Vec<Document>,
     deleted: &[Name],
     version: DefinitionsVersion,
-    history: Span,
+    history: CalendarSpan,
 ) -> Result<(Compiled, Vec<Document>), DefinitionsError> {
     let removed: Vec<_> = documents.extract_if(.., |document| deleted.contains(&document.name())).collect();
     match DefinitionStore::compile(&documents, version, history) {
@@ -188,13 +188,19 @@ fn check_users(compiled: &Compiled, deleted: &[Name]) -> Result<(), DefinitionsE
 }
 
 fn catalog_ids(names: &[Name]) -> Vec<CatalogId> {
-    names.iter().filter(|(kind, _)| *kind == Kind::Catalog).filter_map(|(_, id)| CatalogId::new(id).ok()).collect()
+    names
+        .iter()
+        .filter(|(kind, _)| *kind == DocumentKind::Catalog)
+        .filter_map(|(_, id)| CatalogId::new(id).ok())
+        .collect()
 }
 
 /// The rows that remove the first items of a catalog that is deleted at `version`; none if no such catalog has items.
 fn removals(records: &dyn Records, version: DefinitionsVersion) -> Result<Vec<RowWrite>, ReadError> {
     for (catalog, count) in item_counts(records)?.into_iter().filter(|(_, count)| *count > 0) {
-        if revision_at(records, Kind::Catalog.name(), catalog.as_str(), version)?.is_some_and(|row| row.is_deletion()) {
+        if revision_at(records, DocumentKind::Catalog.name(), catalog.as_str(), version)?
+            .is_some_and(|row| row.is_deletion())
+        {
             let first = items(records, &catalog, None).take(ITEMS_AT_ONCE);
             let mut writes =
                 first.map(|item| Ok(item_write(&catalog, &item?.0, None))).collect::<Result<Vec<_>, ReadError>>()?;

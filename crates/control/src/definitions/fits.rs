@@ -1,6 +1,6 @@
 //! The earlier fits of a model, which are revisions of one document.
 
-use baton_journey::document::{Document, Kind};
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::parse::parse;
 use baton_journey::text::Source;
 use baton_model::ids::DefinitionsVersion;
@@ -16,7 +16,7 @@ impl DefinitionStore {
         let id = id.to_owned();
         let versions = DefinitionsVersion(0)..=self.version();
         let rows = self.system.read(move |records| {
-            let rows = revisions(records, Kind::Fit.name(), &id, versions).take(limit);
+            let rows = revisions(records, DocumentKind::Fit.name(), &id, versions).take(limit);
             rows.take_while(|row| !row.as_ref().is_ok_and(PublishedDocument::is_deletion))
                 .collect::<Result<Vec<_>, ReadError>>()
         });

@@ -3,7 +3,7 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use baton_journey::document::Document;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentFault;
 
 /// What `read` makes of the documents, or the one over which it panics.
@@ -13,7 +13,7 @@ pub(super) fn guarded<T>(documents: &[Document], read: impl Fn(&[Document]) -> T
         let alone = documents.iter().find(|document| attempt(std::slice::from_ref(document)).is_none());
         let source = alone.or(documents.first()).map(|document| &document.source);
         DocumentFault {
-            code: Code::Internal,
+            code: DiagnosticCode::Internal,
             file: source.map_or_else(String::new, |source| source.name.to_string()),
             line: source.map_or(1, |source| source.first_line.into()),
             column: 1,

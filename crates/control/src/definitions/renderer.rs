@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
 use baton_journey::library::Library;
-use baton_model::conversation::REPLY;
+use baton_model::conversation::AGENT_REPLY_ID;
 use baton_model::ids::DefinitionsVersion;
-use baton_model::selection::Selection;
+use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
 use baton_model::value::Fields;
 use baton_ports::channel::{Email, Extras, Form, Note, RenderError, RenderRequest, Rendered, Renderer};
@@ -59,17 +59,17 @@ impl Templates {
 }
 
 impl Renderer for Templates {
-    fn reads(&self, version: DefinitionsVersion, template: &TemplateId) -> Selection {
-        if template.as_str() == REPLY {
-            let mut reads = Selection::default();
+    fn reads(&self, version: DefinitionsVersion, template: &TemplateId) -> FieldSelection {
+        if template.as_str() == AGENT_REPLY_ID {
+            let mut reads = FieldSelection::default();
             reads.add(["context"]);
             return reads;
         }
-        self.compiled(template, version).map_or(Selection::All, |set| set.reads(template))
+        self.compiled(template, version).map_or(FieldSelection::All, |set| set.reads(template))
     }
 
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
-        if request.template.as_str() == REPLY {
+        if request.template.as_str() == AGENT_REPLY_ID {
             return Ok(reply(request));
         }
         self.compiled(&request.template, request.version)?.render(request)

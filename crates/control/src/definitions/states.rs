@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_journey::broadcast::Intervention;
 use baton_journey::definitions::Definitions;
 use baton_journey::digest::Digest;
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::rebuild::Rebuild;
 use baton_journey::references::Name;
 use baton_model::text_id::JourneyId;
@@ -37,7 +37,9 @@ pub(super) fn advance(
         let Some(broadcast) = journey.entry.broadcast() else { continue };
         let action = match &request.broadcast {
             Some((named, action)) if named == id => *action,
-            _ if deleted.contains(&(Kind::Journey, id.to_string())) && !request.finished.contains(id.as_str()) => {
+            _ if deleted.contains(&(DocumentKind::Journey, id.to_string()))
+                && !request.finished.contains(id.as_str()) =>
+            {
                 BroadcastAction::Cancel
             }
             _ => continue,

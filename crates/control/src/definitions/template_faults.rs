@@ -1,8 +1,8 @@
 //! What is wrong with the templates of a set, where it stands in the files.
 
-use baton_journey::document::{Document, Kind};
+use baton_journey::document::{Document, DocumentKind};
 use baton_journey::text::Position;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentFault;
 use baton_templates::CompileError;
 
@@ -23,7 +23,7 @@ pub(super) fn template_faults(
 }
 
 fn is_template(document: &Document, error: &CompileError) -> bool {
-    document.kind == Kind::Template && document.id == error.template.as_str()
+    document.kind == DocumentKind::Template && document.id == error.template.as_str()
 }
 
 fn fault(documents: &[Document], error: &CompileError) -> DocumentFault {
@@ -35,7 +35,7 @@ fn fault(documents: &[Document], error: &CompileError) -> DocumentFault {
         None => (Position { line: 1, column: 1 }, error.to_string()),
     };
     DocumentFault {
-        code: Code::InvalidTemplate,
+        code: DiagnosticCode::InvalidTemplate,
         file: document.map_or_else(String::new, |document| document.source.name.to_string()),
         line: u64::from(at.line),
         column: u64::from(at.column),

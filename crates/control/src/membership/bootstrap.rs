@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_config::address::{Addresses, host_and_port};
 use baton_config::{ClusterConfig, Config};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::{Certificates, PeerTls};
 use baton_rpc::peer::channels::{Caller, PeerChannels};
@@ -76,7 +76,7 @@ fn found_with(config: &Config, request: &FoundRequest, token: JoinToken) -> Resu
     let founding = Founding {
         nodes: request.nodes.max(1),
         token_hash: hash(&token),
-        token: (config.cluster.format_max >= Format::JOIN_TOKEN.0).then(|| KeptToken(token.0.clone())),
+        token: (config.cluster.format_max >= DataFormat::JOIN_TOKEN.0).then(|| KeptToken(token.0.clone())),
         by: request.by.clone(),
         closed: config.tls.is_on(),
     };
@@ -143,7 +143,7 @@ pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> 
         zone: config.node.zone.clone(),
         capacity: config.node.capacity,
         shard_count: joining.chosen_shard_count(),
-        format: Format(joining.format_max),
+        format: DataFormat(joining.format_max),
     };
     // The token goes out in plain text only from a node that is allowed plain text.
     let is_required = Arc::new(config.node.exposed().is_some().into());

@@ -2,7 +2,7 @@
 //! the address. Once an erasure has concealed that record, the entry no longer shows the address.
 
 use baton_model::audit::AuditRecord;
-use baton_model::suppression::{Action, CanonicalAddress, Statement};
+use baton_model::suppression::{CanonicalAddress, SuppressionAction, SuppressionStatement};
 use baton_rpc::actor::Actor;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
 
@@ -24,14 +24,14 @@ impl SuppressionList {
     }
 
     /// Audits those of the statements that will lift an entry. `by` is `None` for the recipient.
-    pub async fn audit_lifts(&self, statements: &[Statement], by: Option<&Actor>) -> Result<(), ListError> {
+    pub async fn audit_lifts(&self, statements: &[SuppressionStatement], by: Option<&Actor>) -> Result<(), ListError> {
         let lifts: Vec<_> =
-            statements.iter().filter(|statement| matches!(statement.action, Action::Lift(..))).collect();
+            statements.iter().filter(|statement| matches!(statement.action, SuppressionAction::Lift(..))).collect();
         if !lifts.is_empty() {
             self.catch_up().await?;
         }
         for statement in lifts {
-            let Statement { address, action, .. } = statement;
+            let SuppressionStatement { address, action, .. } = statement;
             if self.record(address.clone()).await?.apply(statement, self.clock.now()) {
                 let call = match by {
                     Some(by) => Call::new("suppression lift", by),
@@ -77,10 +77,10 @@ fn reference_in(text: &str) -> Option<(&str, ListKey)> {
 }
 
 /// What an action does, for the audit log.
-pub fn describe(action: &Action) -> String {
+pub fn describe(action: &SuppressionAction) -> String {
     match action {
-        Action::Suppress(cause, scope) => format!("suppressed for {scope} ({})", cause.name()),
-        Action::Lift(causes, scope) => {
+        SuppressionAction::Suppress(cause, scope) => format!("suppressed for {scope} ({})", cause.name()),
+        SuppressionAction::Lift(causes, scope) => {
             let cause = if let [only] = causes[..] { only.name() } else { "every cause" };
             format!(
                 "lifted for {} ({cause})",

@@ -3,9 +3,11 @@
 //! These changes need only the keyed hashes in the tombstone, so a restore can repeat them.
 
 use baton_governance::destination;
-use baton_model::erasure::{ErasureId, HashedAddress, OptOut, Tombstone};
+use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, Tombstone};
 use baton_model::ids::{Slot, WorkspaceId};
-use baton_model::suppression::{Action, CanonicalAddress, Destination, Entry, Statement};
+use baton_model::suppression::{
+    CanonicalAddress, DestinationAddress, SuppressionAction, SuppressionEntry, SuppressionStatement,
+};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::erasure::ErasureIds;
@@ -21,7 +23,10 @@ const CHANGES_AT_ONCE: usize = 1_000;
 impl Hasher {
     /// The id of a customer's tombstone.
     pub fn erasure_id(&self, customer: &CustomerId) -> ErasureId {
-        ErasureId { slot: Slot::of(WorkspaceId(0), customer), hash: self.hash(&["customer", customer.as_str()]).0 }
+        ErasureId {
+            slot: Slot::for_customer(WorkspaceId(0), customer),
+            hash: self.hash(&["customer", customer.as_str()]).0,
+        }
     }
 
     /// Identifies the secret without revealing it. Hashes of different secrets cannot be compared.
@@ -33,7 +38,7 @@ impl Hasher {
     pub fn hashed(
         &self,
         records: &dyn Records,
-        destination: &Destination,
+        destination: &DestinationAddress,
         is_current: bool,
     ) -> Result<Vec<HashedAddress>, ReadError> {
         let CanonicalAddress { kind, text } = &destination.address;
@@ -45,7 +50,8 @@ impl Hasher {
             let is_listed = record.is_some();
             let is_current = is_current && is_canonical;
             let active = record.into_iter().flat_map(|record| record.entries).filter(|entry| entry.is_active);
-            let opt_outs = active.map(|Entry { cause, scope, at, .. }| OptOut { cause, scope, at }).collect();
+            let opt_outs =
+                active.map(|SuppressionEntry { cause, scope, at, .. }| RetainedOptOut { cause, scope, at }).collect();
             let form = HashedAddress { key: key.0, national: national.filter(|_| is_canonical), is_current, opt_outs };
             forms.extend((is_listed || is_current).then_some(form));
         }
@@ -69,7 +75,7 @@ impl SuppressionList {
             for tombstone in &tombstones {
                 for address in &tombstone.addresses {
                     let record = rows::record(records, ListKey(address.key))?;
-                    let is_missing = |OptOut { cause, scope, at }: &&OptOut| {
+                    let is_missing = |RetainedOptOut { cause, scope, at }: &&RetainedOptOut| {
                         record
                             .as_ref()
                             .and_then(|record| record.entry(*cause, scope))
@@ -98,7 +104,7 @@ impl SuppressionList {
     }
 
     /// Like [`state`](Self::state) for an erased recipient: neither the rows nor the Raft log get the address.
-    pub async fn state_concealed(&self, statements: Vec<Statement>) -> Result<(), ListError> {
+    pub async fn state_concealed(&self, statements: Vec<SuppressionStatement>) -> Result<(), ListError> {
         let hasher = self.hasher()?;
         let mut changes: Vec<Change> = statements.into_iter().map(|statement| hasher.change(statement)).collect();
         for change in &mut changes {
@@ -112,10 +118,10 @@ impl SuppressionList {
 }
 
 /// The change that adds an entry. It has no readable address.
-fn restated(address: &HashedAddress, OptOut { cause, scope, at }: &OptOut) -> Change {
-    let statement = Statement {
+fn restated(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &RetainedOptOut) -> Change {
+    let statement = SuppressionStatement {
         address: CanonicalAddress { kind: ChannelKind::Email, text: String::new() },
-        action: Action::Suppress(*cause, scope.clone()),
+        action: SuppressionAction::Suppress(*cause, scope.clone()),
         at: Some(*at),
         id: new_id(),
         by: BY_ERASURE.to_owned(),

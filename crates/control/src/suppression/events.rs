@@ -8,11 +8,11 @@ use std::sync::Arc;
 use baton_model::address::AddressHash;
 use baton_model::event::{Event, EventWarning};
 use baton_model::identity::is_from_visitor;
-use baton_model::permission::Listed;
-use baton_model::permission::Person;
-use baton_model::permission::{Contact, Preference, Recipient, may_contact};
-use baton_model::profile::{Profile, Stated, Subscription};
-use baton_model::suppression::{Action, Cause, Entry, Statement};
+use baton_model::permission::CustomerRecipient;
+use baton_model::permission::RecipientSuppressions;
+use baton_model::permission::{ContactIntent, ContactTarget, Preference, may_contact};
+use baton_model::profile::{Profile, StatedFact, Subscription};
+use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionStatement};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::events::{EventAnswer, IngestEvent};
@@ -51,9 +51,10 @@ struct OptIn {
 
 impl OptIn {
     /// Whether the list alone permits the topic.
-    fn is_permitted(&self, channel: &Channel, listed: &Listed) -> bool {
-        let recipient = Recipient { channel, person: None, listed };
-        may_contact(&Contact::about(self.topic.clone()), recipient, &Taxonomy::default(), &mut Vec::new()).is_ok()
+    fn is_permitted(&self, channel: &Channel, listed: &RecipientSuppressions) -> bool {
+        let recipient = ContactTarget { channel, person: None, suppressions: listed };
+        may_contact(&ContactIntent::marketing_for(self.topic.clone()), recipient, &Taxonomy::default(), &mut Vec::new())
+            .is_ok()
     }
 }
 
@@ -158,7 +159,7 @@ impl SuppressionList {
                 About::Token(token, stated_at) => {
                     // The event of a parked customer is only stored.
                     let is_stored = answers[index] != EventAnswer::Duplicate
-                        && profile.barred.iter().all(|barred| barred.address != AddressHash::of(&token));
+                        && profile.barred.iter().all(|barred| barred.address != AddressHash::new(&token));
                     let of_event = is_stored.then(|| stated_at.unwrap_or(now).min(now));
                     let at = profile.devices.get(token.as_str()).map(|device| device.seen_at).or(of_event);
                     claims.extend(at.map(|at| (token, TokenOwner { customer, at })));
@@ -172,7 +173,7 @@ impl SuppressionList {
 
     /// Lifts the unsubscribes that subscriptions reverse, and warns about those that stay. Subscribing puts no address on the list.
     async fn resubscribe(&self, opt_ins: &[OptIn], answers: &mut [EventAnswer]) -> Result<(), ListError> {
-        let channels = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp].map(Channel::of_kind);
+        let channels = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp].map(Channel::placeholder);
         let mut pairs = Vec::new();
         for opt_in in opt_ins {
             pairs.extend(
@@ -192,22 +193,23 @@ impl SuppressionList {
                 .filter(|stated| stated.value == Subscription::Subscribed);
             let Some(stated) = stated else { continue };
             for record in &mut listed.own {
-                record.entries.retain(|entry| entry.cause == Cause::Unsubscribe);
+                record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe);
             }
             if opt_in.is_permitted(channel, &listed) {
                 continue;
             }
-            let person = Person { id: &opt_in.customer, profile: &opt_in.profile };
-            let is_newer = |entry: &Entry| stated.reverses(&Stated::new(Subscription::Unsubscribed, entry.at, ""));
+            let person = CustomerRecipient { id: &opt_in.customer, profile: &opt_in.profile };
+            let is_newer =
+                |entry: &SuppressionEntry| stated.reverses(&StatedFact::new(Subscription::Unsubscribed, entry.at, ""));
             if person.subscribed_at(Some(&opt_in.topic)).is_some() {
                 for record in listed.own.iter_mut().chain(&mut listed.former) {
                     record.entries.retain(|entry| !is_newer(entry));
                 }
             }
             if opt_in.is_permitted(channel, &listed) {
-                lifts.extend(self.destination_of(channel, &opt_in.profile).map(|destination| Statement {
+                lifts.extend(self.destination_of(channel, &opt_in.profile).map(|destination| SuppressionStatement {
                     address: destination.address,
-                    action: Action::of_subscription(&opt_in.topic, stated.value),
+                    action: SuppressionAction::from_subscription(&opt_in.topic, stated.value),
                     at: Some(stated.at),
                     id: format!("subscribed {}", stated.at),
                     by: "Subscription Changed".to_owned(),

@@ -8,7 +8,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use baton_consensus::group::Group;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_model::kill_switch::KillSwitches;
 use baton_model::send::Category;
@@ -172,7 +172,7 @@ impl SuppressionList {
         }
         let index = *group.applied().borrow();
         let read = |records: &dyn Records| {
-            let format = cluster(records)?.map(|cluster| Format(cluster.format));
+            let format = cluster(records)?.map(|cluster| DataFormat(cluster.format));
             Ok(digest(format, &kill_switches(records)?, rows::group(records)?.as_ref()))
         };
         let digest = if of_list { Ok(0) } else { self.system.read(read).await };
@@ -268,7 +268,7 @@ fn reads_system(topology: &Topology) -> bool {
 }
 
 /// A hash of what senders need of the system group.
-fn digest(format: Option<Format>, switches: &KillSwitches, list: Option<&ListGroup>) -> u64 {
+fn digest(format: Option<DataFormat>, switches: &KillSwitches, list: Option<&ListGroup>) -> u64 {
     let rows = std::iter::once(kill_switches_write(switches)).chain(list.map(rows::group_write));
     let seed = format.map_or(0, |format| format.0.into());
     rows.filter_map(|row| row.value).fold(seed, |hash, value| xxh3_64_with_seed(&value, hash))

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
-use baton_model::format::Format;
-use baton_model::suppression::{Action, ImportId, Statement};
+use baton_model::format::DataFormat;
+use baton_model::suppression::{ImportId, SuppressionAction, SuppressionStatement};
 use baton_storage::records::suppression_list::{self as rows, Change, Effect, ListKey};
 
 use super::{ListError, SuppressionList};
@@ -38,18 +38,18 @@ impl SuppressionList {
     /// Makes the statements of an import durable, unless this is a dry run, and returns the effect of each.
     pub async fn import(
         &self,
-        statements: Vec<Statement>,
+        statements: Vec<SuppressionStatement>,
         name: &str,
         dry_run: bool,
     ) -> Result<Vec<ImportEffect>, ListError> {
         if statements.is_empty() {
             return Ok(Vec::new());
         }
-        let import = ImportId::of(name);
+        let import = ImportId::from_name(name);
         let effects = self.forecast_import(statements.clone(), import).await?;
         if !dry_run {
             let hasher = self.hasher()?;
-            let is_tracked = self.system.format() >= Format::CONTACT_IMPORTS;
+            let is_tracked = self.system.format() >= DataFormat::CONTACT_IMPORTS;
             let changes = statements.into_iter().map(|statement| match hasher.change(statement) {
                 Change::State { key, national, statement } if is_tracked => {
                     Change::Import { key, national, statement, import: import.0 }
@@ -63,7 +63,7 @@ impl SuppressionList {
 
     /// Undoes an import for the next page of addresses.
     pub async fn undo_import(&self, name: &str, after: Option<ListKey>) -> Result<Undone, ListError> {
-        let ImportId(import) = ImportId::of(name);
+        let ImportId(import) = ImportId::from_name(name);
         self.catch_up().await?;
         let page: Vec<_> = self.read(move |records, _| rows::records(records, after).take(UNDO_PAGE).collect()).await?;
         let mut undone = Undone { next: page.get(UNDO_PAGE - 1).map(|(key, _)| *key), ..Undone::default() };
@@ -84,7 +84,7 @@ impl SuppressionList {
 
     async fn forecast_import(
         &self,
-        statements: Vec<Statement>,
+        statements: Vec<SuppressionStatement>,
         import: ImportId,
     ) -> Result<Vec<ImportEffect>, ListError> {
         let now = self.clock.now();
@@ -101,7 +101,7 @@ impl SuppressionList {
                 let is_activated = record.import(statement, import, now);
                 effects.push(match &statement.action {
                     _ if is_activated => ImportEffect::Activated,
-                    Action::Suppress(cause, scope)
+                    SuppressionAction::Suppress(cause, scope)
                         if record.entry(*cause, scope).is_some_and(|entry| !entry.is_active) =>
                     {
                         ImportEffect::LiftKept

@@ -12,12 +12,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_governance::destination;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, ShardId};
-use baton_model::opt_out::{Number, OptOut};
-use baton_model::permission::Listed;
+use baton_model::opt_out::{NumberOptOut, OptOutNumber};
+use baton_model::permission::RecipientSuppressions;
 use baton_model::profile::Profile;
-use baton_model::suppression::{Action, Cause, Destination, Entry, Record, Scope, Statement};
+use baton_model::suppression::{
+    DestinationAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionRecord, SuppressionScope,
+    SuppressionStatement,
+};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::{Replica, read_rows_ahead};
@@ -86,37 +89,41 @@ impl SuppressionList {
     pub async fn copy_to_corrected(&self, kind: ChannelKind, profile: &Profile, new: &str) -> Result<(), ListError> {
         let new = self
             .destination(kind, new, &profile.country_traits())
-            .filter(|_| self.system.format() < Format::PERSONAL_OPT_OUTS);
+            .filter(|_| self.system.format() < DataFormat::PERSONAL_OPT_OUTS);
         let Some(new) = new else { return Ok(()) };
         self.catch_up().await?;
-        let old = self.listed(vec![self.addresses_of(&Channel::of_kind(kind), profile)]).await?;
-        let copy = |Entry { cause, scope, at, id, by, .. }| Statement {
+        let old = self.listed(vec![self.addresses_of(&Channel::placeholder(kind), profile)]).await?;
+        let copy = |SuppressionEntry { cause, scope, at, id, by, .. }| SuppressionStatement {
             address: new.address.clone(),
-            action: if scope == Scope::Everything && cause == Cause::Stop {
-                Action::Suppress(Cause::Unsubscribe, Scope::Marketing)
-            } else if scope == Scope::Everything {
-                Action::Suppress(cause, Scope::Marketing)
+            action: if scope == SuppressionScope::Everything && cause == SuppressionCause::Stop {
+                SuppressionAction::Suppress(SuppressionCause::Unsubscribe, SuppressionScope::Marketing)
+            } else if scope == SuppressionScope::Everything {
+                SuppressionAction::Suppress(cause, SuppressionScope::Marketing)
             } else {
-                Action::Suppress(cause, scope)
+                SuppressionAction::Suppress(cause, scope)
             },
             at: Some(at),
             id,
             by,
             detail: "copied from the customer's previous address".to_owned(),
         };
-        let copies = old.iter().flat_map(Listed::personal).cloned().map(copy).collect();
+        let copies = old.iter().flat_map(RecipientSuppressions::personal_entries).cloned().map(copy).collect();
         self.state(copies).await.map(drop)
     }
 
     /// What the system group has about a number that is not copied yet.
-    pub(super) async fn record_of_system(&self, destination: &Destination) -> Result<Record, ListError> {
-        let mut of_system = Record::default();
+    pub(super) async fn record_of_system(
+        &self,
+        destination: &DestinationAddress,
+    ) -> Result<SuppressionRecord, ListError> {
+        let mut of_system = SuppressionRecord::default();
         let kind = destination.address.kind;
         let spellings = destination::spellings(&destination.address).into_iter().map(|it| it.as_str().to_owned());
         let digits = spellings.chain(destination.other_digits.clone());
-        let numbers: Vec<Number> = digits.filter_map(|digits| Number::new(kind, &format!("00{digits}"))).collect();
+        let numbers: Vec<OptOutNumber> =
+            digits.filter_map(|digits| OptOutNumber::new(kind, &format!("00{digits}"))).collect();
         let said = self.system.read(move |records| {
-            let of = |number: Number| opt_out(records, &number).map(|said| Some((number, said?))).transpose();
+            let of = |number: OptOutNumber| opt_out(records, &number).map(|said| Some((number, said?))).transpose();
             numbers.into_iter().filter_map(of).collect::<Result<Vec<_>, _>>()
         });
         for (number, said) in said.await.map_err(ListError::of)? {
@@ -151,7 +158,7 @@ impl SuppressionList {
     }
 
     async fn copy_opt_outs(&self, group: ListGroup) -> Result<bool, ListError> {
-        let mut after: Option<Number> = None;
+        let mut after: Option<OptOutNumber> = None;
         loop {
             let page = self
                 .system
@@ -209,9 +216,15 @@ impl SuppressionList {
 }
 
 /// What a row of the system group says about a number.
-pub fn statement_of_opt_out(number: &Number, OptOut { is_stopped, at, by }: OptOut) -> Statement {
-    let action =
-        if is_stopped { Action::of_keyword(true) } else { Action::Lift(vec![Cause::Stop], Some(Scope::Everything)) };
+pub fn statement_of_opt_out(
+    number: &OptOutNumber,
+    NumberOptOut { is_stopped, at, by }: NumberOptOut,
+) -> SuppressionStatement {
+    let action = if is_stopped {
+        SuppressionAction::from_keyword(true)
+    } else {
+        SuppressionAction::Lift(vec![SuppressionCause::Stop], Some(SuppressionScope::Everything))
+    };
     let address = destination::international(number.kind(), number.digits());
-    Statement { address, action, at: Some(at), id: format!("{BY} {at}"), by, detail: String::new() }
+    SuppressionStatement { address, action, at: Some(at), id: format!("{BY} {at}"), by, detail: String::new() }
 }

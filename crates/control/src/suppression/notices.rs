@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use baton_model::suppression::{CanonicalAddress, Cause};
+use baton_model::suppression::{CanonicalAddress, SuppressionCause};
 use baton_model::text_id::CustomerId;
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
@@ -39,7 +39,9 @@ impl SuppressionList {
     pub async fn tell_lifted(&self, address: CanonicalAddress, customer: Option<CustomerId>) -> Result<(), ListError> {
         self.catch_up().await?;
         let entries = self.record(address.clone()).await?.entries;
-        if entries.iter().any(|entry| entry.is_active && matches!(entry.cause, Cause::Bounce | Cause::Complaint)) {
+        if entries.iter().any(|entry| {
+            entry.is_active && matches!(entry.cause, SuppressionCause::Bounce | SuppressionCause::Complaint)
+        }) {
             return Ok(());
         }
         self.tell(CustomerNotice::Lifted(address, customer)).await

@@ -1,11 +1,11 @@
 //! The last checks before a request to a provider: kill switches, the suppression list, and whose device it is.
 
-use baton_model::kill_switch::{KillSwitch, Scope};
-use baton_model::permission::Listed;
-use baton_model::permission::Person;
-use baton_model::permission::{Contact, Recipient, may_contact};
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
+use baton_model::permission::CustomerRecipient;
+use baton_model::permission::RecipientSuppressions;
+use baton_model::permission::{ContactIntent, ContactTarget, may_contact};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::suppression::Record;
+use baton_model::suppression::SuppressionRecord;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::value::Fields;
 use baton_ports::channel::{Delivery, Rendered};
@@ -46,9 +46,9 @@ impl SuppressionList {
         let now = self.clock.now();
         let holds = |KillSwitch { scope, hold }: &&KillSwitch| {
             let applies = match scope {
-                Scope::Everything => true,
-                Scope::Journey(held) => journey.as_ref() == Some(held),
-                Scope::Channel(held) => *held == delivery.channel,
+                KillSwitchScope::Everything => true,
+                KillSwitchScope::Journey(held) => journey.as_ref() == Some(held),
+                KillSwitchScope::Channel(held) => *held == delivery.channel,
             };
             applies
                 && hold.applies_to(contact.category)
@@ -58,15 +58,19 @@ impl SuppressionList {
         if let Some(switch) = topology.kill_switches.on.iter().find(holds) {
             return Err(Refusal::Later(format!("the kill switch for {} is on", switch.scope)));
         }
-        let unpublished = Channel::of_kind(destination.as_ref().map_or(ChannelKind::Email, |it| it.address.kind));
+        let unpublished = Channel::placeholder(destination.as_ref().map_or(ChannelKind::Email, |it| it.address.kind));
         let channel = taxonomy.channels.get(&delivery.channel).unwrap_or(&unpublished);
         let mut permission = Ok(());
         if destination.is_some() {
             let listed =
                 self.look_up_listed(self.addresses(channel.kind, destination, profile.as_deref()), freshness).await?;
-            let person = profile.as_deref().map(|profile| Person { id: &delivery.customer_id, profile });
-            permission =
-                may_contact(&contact, Recipient { channel, person, listed: &listed }, taxonomy, &mut Vec::new());
+            let person = profile.as_deref().map(|profile| CustomerRecipient { id: &delivery.customer_id, profile });
+            permission = may_contact(
+                &contact,
+                ContactTarget { channel, person, suppressions: &listed },
+                taxonomy,
+                &mut Vec::new(),
+            );
         }
         if let Rendered::Email(email) = &mut delivery.message {
             for copies in [&mut email.extras.cc, &mut email.extras.bcc] {
@@ -74,7 +78,7 @@ impl SuppressionList {
                     let listed = self.look_up_listed(self.addresses_of_copy(&copy), freshness).await?;
                     if may_contact(
                         &contact,
-                        Recipient { channel, person: None, listed: &listed },
+                        ContactTarget { channel, person: None, suppressions: &listed },
                         taxonomy,
                         &mut Vec::new(),
                     )
@@ -104,17 +108,22 @@ impl SuppressionList {
     pub async fn permitted_copies(
         &self,
         copies: Vec<String>,
-        contact: &Contact,
+        contact: &ContactIntent,
         at: Timestamp,
         taxonomy: &Taxonomy,
     ) -> Result<Vec<String>, ListError> {
         let all = self.listed(copies.iter().map(|copy| self.addresses_of_copy(copy)).collect()).await?;
-        let channel = &Channel::of_kind(ChannelKind::Email);
-        let permitted = |(copy, mut listed): (String, Listed)| {
+        let channel = &Channel::placeholder(ChannelKind::Email);
+        let permitted = |(copy, mut listed): (String, RecipientSuppressions)| {
             listed.own = listed.own.into_iter().map(|record| record.as_of(at)).collect();
-            may_contact(contact, Recipient { channel, person: None, listed: &listed }, taxonomy, &mut Vec::new())
-                .ok()
-                .map(|()| copy)
+            may_contact(
+                contact,
+                ContactTarget { channel, person: None, suppressions: &listed },
+                taxonomy,
+                &mut Vec::new(),
+            )
+            .ok()
+            .map(|()| copy)
         };
         Ok(copies.into_iter().zip(all).filter_map(permitted).collect())
     }
@@ -123,12 +132,16 @@ impl SuppressionList {
         self.addresses(ChannelKind::Email, self.destination(ChannelKind::Email, copy, &Fields::new()), None)
     }
 
-    async fn look_up_listed(&self, addresses: Addresses, freshness: Freshness) -> Result<Listed, ListError> {
+    async fn look_up_listed(
+        &self,
+        addresses: Addresses,
+        freshness: Freshness,
+    ) -> Result<RecipientSuppressions, ListError> {
         let of_system = match &addresses.own {
             Some(own) if freshness.reads_system => self.record_of_system(own).await?,
-            _ => Record::default(),
+            _ => SuppressionRecord::default(),
         };
-        let mut listed = Listed::default();
+        let mut listed = RecipientSuppressions::default();
         if freshness.reads_list {
             listed = self.look_up(move |records, hasher| hasher.listed(records, &addresses)).await?;
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_consensus::group::Group;
 use baton_consensus::group::leadership::Leadership;
-use baton_model::suppression::Statement;
+use baton_model::suppression::SuppressionStatement;
 use baton_rpc::peer::suppressions::change_suppressions;
 use baton_storage::records::suppression_list::{self as rows, Change, Effect};
 use bytes::Bytes;
@@ -53,7 +53,7 @@ impl Leader {
 
 impl SuppressionList {
     /// Makes statements durable. Tells for each whether it turned an entry on or off.
-    pub async fn state(&self, statements: Vec<Statement>) -> Result<Vec<bool>, ListError> {
+    pub async fn state(&self, statements: Vec<SuppressionStatement>) -> Result<Vec<bool>, ListError> {
         let hasher = self.hasher()?;
         let effects = self.write(statements.into_iter().map(|statement| hasher.change(statement)).collect()).await?;
         Ok(effects.into_iter().map(|effect| effect == Effect::Turned).collect())

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::access::Role;
-use baton_model::audit::{AuditRecord, Change};
-use baton_model::erasure::Retention;
+use baton_model::audit::{AuditChange, AuditRecord};
+use baton_model::erasure::CustomerRetention;
 use baton_model::identity::MergeSettings;
 use baton_model::ids::NodeId;
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_placement::balancer::Balancer;
 use baton_placement::operation::Operation;
 use baton_ports::errors::ClusterError;
@@ -53,7 +53,7 @@ impl SystemGroup {
     }
 
     /// The next entry, for something that was done. Only for the writer, which writes it.
-    pub async fn entry(&self, call: Call, changes: Vec<Change>) -> Result<AuditRecord, SystemRowsError> {
+    pub async fn entry(&self, call: Call, changes: Vec<AuditChange>) -> Result<AuditRecord, SystemRowsError> {
         let newest = self.audit(None, 1).await?;
         let number = newest.first().map_or(0, |entry| entry.number) + 1;
         let Call { by, action } = call;
@@ -80,7 +80,7 @@ impl SystemGroup {
     }
 
     /// Notes something that changes no row. Only the leader can.
-    pub async fn note(&self, call: Call, changes: Vec<Change>) -> Result<(), WriteError> {
+    pub async fn note(&self, call: Call, changes: Vec<AuditChange>) -> Result<(), WriteError> {
         let mut writer = self.writer().await?;
         let entry = self.entry(call, changes).await;
         let entry = entry.map_err(|error| WriteError::Unknown { reason: error.to_string() })?;
@@ -90,17 +90,17 @@ impl SystemGroup {
 }
 
 /// What differs between two states of the cluster, in words.
-pub(super) fn changes(before: &Topology, after: &Topology) -> Vec<Change> {
+pub(super) fn changes(before: &Topology, after: &Topology) -> Vec<AuditChange> {
     let mut before = in_words(before);
     let after = in_words(after);
-    let mut changes: Vec<Change> = Vec::new();
+    let mut changes: Vec<AuditChange> = Vec::new();
     for (what, now) in after {
         let was = before.remove(&what).unwrap_or_default();
         if was != now {
-            changes.push(Change { what, before: was, after: now });
+            changes.push(AuditChange { what, before: was, after: now });
         }
     }
-    changes.extend(before.into_iter().map(|(what, was)| Change { what, before: was, after: String::new() }));
+    changes.extend(before.into_iter().map(|(what, was)| AuditChange { what, before: was, after: String::new() }));
     changes
 }
 
@@ -166,7 +166,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
             .map(|(address, round)| ("restored archive".to_owned(), format!("{address}, round {round}"))),
     );
     words.extend(restore_source.is_rehearsal.then(|| ("rehearsal".to_owned(), "on".to_owned())));
-    words.insert("access".to_owned(), if keyring.is_closed { "secured" } else { "unsecured" }.to_owned());
+    words.insert("access".to_owned(), if keyring.is_secured { "secured" } else { "unsecured" }.to_owned());
     words.extend(keyring.keys.values().map(|key| {
         let until = key.expires_at.map_or_else(String::new, |end| format!(" until {end}"));
         let may = key.browser.as_ref().map_or_else(
@@ -184,7 +184,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         ("catch-up".to_owned(), state)
     }));
     words.extend(kill_switches.on.iter().filter(|switch| !topology.is_backed_up(switch)).map(|switch| {
-        let Pause { by, reason, until, .. } = &switch.hold;
+        let SendingPause { by, reason, until, .. } = &switch.hold;
         let until = until.map_or_else(String::new, |until| format!(" until {until}"));
         (format!("kill switch for {}", switch.scope), format!("turned on by {by}{until}{}", because(reason)))
     }));
@@ -208,7 +208,7 @@ fn rebuild(Rebuild { shard, survivor, catch_up, .. }: &Rebuild) -> (String, Stri
 }
 
 /// The settings for merging and erasing customers.
-fn identity_settings(merge: &MergeSettings, retention: Retention, erase_days: u32) -> [(String, String); 5] {
+fn identity_settings(merge: &MergeSettings, retention: CustomerRetention, erase_days: u32) -> [(String, String); 5] {
     [
         ("merge", merge.mode.to_string()),
         ("merge_blocked_ids", merge.blocked_ids.join(", ")),

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use baton_config::ClusterConfig;
 use baton_model::access::Keyring;
-use baton_model::audit::Change;
-use baton_model::format::Format;
+use baton_model::audit::AuditChange;
+use baton_model::format::DataFormat;
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
 use baton_storage::records::merges;
@@ -77,17 +77,17 @@ impl SystemGroup {
             format: settings.format_max,
         };
         let changes = [("cluster", cluster.to_string()), ("node 1", first.grpc_address.clone())];
-        let changes = changes.map(|(what, after)| Change { what: what.to_owned(), before: String::new(), after });
+        let changes = changes.map(|(what, after)| AuditChange { what: what.to_owned(), before: String::new(), after });
         let entry = self
             .entry(Call { action: "init".to_owned(), by: founding.by.clone() }, changes.into())
             .await
             .map_err(unread)?;
-        let link_key = (settings.format_max >= Format::LINK_KEY.0).then(|| link_key_write(&link_key::draw()));
+        let link_key = (settings.format_max >= DataFormat::LINK_KEY.0).then(|| link_key_write(&link_key::draw()));
         let token = founding.token.clone().map(|token| join_token_write(&JoinTokenRecord { token: token.0 }));
-        let closed = founding.closed.then(|| keyring_write(&Keyring { is_closed: true, ..Keyring::default() }));
+        let closed = founding.closed.then(|| keyring_write(&Keyring { is_secured: true, ..Keyring::default() }));
         let merge = MergeSettings {
             mode: settings.merge,
-            was_never_off: settings.format_max >= Format::PERSONAL_OPT_OUTS.0,
+            was_never_off: settings.format_max >= DataFormat::PERSONAL_OPT_OUTS.0,
             ..MergeSettings::default()
         };
         let merge = (merge.mode != MergeMode::Off).then(|| merges::settings_write(&merge));

@@ -1,6 +1,6 @@
 //! Taking a node into the cluster: a row with its number and the id of its replica. The rest is reconciled afterwards.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId};
 use baton_ports::errors::MembershipError;
 use baton_rpc::peer::channels::PeerChannels;
@@ -37,7 +37,7 @@ impl SystemGroup {
         if let Some(configured) = request.shard_count.filter(|count| *count != cluster.shard_count) {
             return Err(MembershipError::ShardCount { configured, actual: cluster.shard_count });
         }
-        if request.format < Format(cluster.format) {
+        if request.format < DataFormat(cluster.format) {
             let message = format!(
                 "this node supports data formats up to {}, but the cluster uses format {}: run the same release as \
                  the other nodes",
@@ -47,7 +47,7 @@ impl SystemGroup {
         }
         let id = cluster.cluster;
         let shard_count = cluster.shard_count;
-        let is_closed = topology.keyring.is_closed;
+        let is_closed = topology.keyring.is_secured;
         let joined = |node, system_replica| Joined { cluster: Some(id), node, system_replica, shard_count, is_closed };
         if let Some(known) = topology.nodes.values().find(|node| node.nonce == request.nonce) {
             return Ok(joined(known.node, known.system_replica));

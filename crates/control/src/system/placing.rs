@@ -19,7 +19,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use baton_model::audit::AuditRecord;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::layout::Layout;
 use baton_placement::observed::ObservedState;
@@ -374,7 +374,7 @@ impl Placing {
     }
 
     /// From now on nodes write this for each other, if `asked` are still all there are.
-    pub(crate) fn raise_format(&mut self, format: Format, asked: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
+    pub(crate) fn raise_format(&mut self, format: DataFormat, asked: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
         if !self.topology.nodes.keys().eq(asked) {
             return Err(refused("the cluster's membership has changed".to_owned()));
         }

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use baton_consensus::group::Group;
 use baton_consensus::type_config::Member;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_placement::layout::Layout;
 use baton_placement::operation::LAG_MAX;
@@ -76,7 +76,7 @@ impl SystemGroup {
         let topology = self.topology();
         if topology.list_group.is_none()
             && !topology.shards.is_empty()
-            && topology.format() >= Some(Format::SUPPRESSION_LIST)
+            && topology.format() >= Some(DataFormat::SUPPRESSION_LIST)
         {
             self.found_suppression_list().await?;
         }

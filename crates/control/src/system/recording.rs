@@ -3,8 +3,8 @@
 use std::sync::PoisonError;
 use std::time::Duration;
 
-use baton_model::audit::Change;
-use baton_model::format::Format;
+use baton_model::audit::AuditChange;
+use baton_model::format::DataFormat;
 use baton_model::time::from_millis;
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::system::{self, SystemWrite};
@@ -32,7 +32,7 @@ impl SystemGroup {
     /// Adds an entry to the audit log. Call it before the action, so that no action lacks one.
     pub async fn record_audit(&self, call: Call, subject: String, detail: String) -> Result<(), ClusterError> {
         if self.led().is_some() {
-            let change = Change { what: subject, before: String::new(), after: detail };
+            let change = AuditChange { what: subject, before: String::new(), after: detail };
             let noted = timeout(COMMIT_WAIT_MAX, self.note(call, vec![change])).await;
             let noted =
                 noted.map_err(|_| ClusterError::unavailable("no majority of the nodes has stored the audit entry"))?;
@@ -63,14 +63,14 @@ impl SystemGroup {
 
     /// Stores a successful run of a job.
     pub async fn record_job_run(&self, job: &str, instance: &str, occasion: &str) -> Result<(), ClusterError> {
-        self.check_format(Format::JOB_RUNS).map_err(ClusterError::refused)?;
+        self.check_format(DataFormat::JOB_RUNS).map_err(ClusterError::refused)?;
         let run = pb::JobRun { job: job.to_owned(), instance: instance.to_owned(), occasion: occasion.to_owned() };
         self.record(Record::JobRun(run)).await
     }
 
     /// Ends a console session on every node. During an upgrade this does nothing, because earlier releases would ignore it.
     pub async fn end_session(&self, id: u64, expires_at: Timestamp) -> Result<(), ClusterError> {
-        if self.format() < Format::ENDED_SESSIONS {
+        if self.format() < DataFormat::ENDED_SESSIONS {
             return Ok(());
         }
         self.record(Record::EndedSession(pb::EndedSession { id, expiry_unix_ms: expires_at.as_millisecond() })).await

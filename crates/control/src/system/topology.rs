@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::access::Keyring;
-use baton_model::audit::Change;
-use baton_model::catch_up::{CatchUp, Restoration};
-use baton_model::format::Format;
+use baton_model::audit::AuditChange;
+use baton_model::catch_up::{CatchUpPhase, RestoreState};
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_model::kill_switch::KillSwitches;
 use baton_model::slots::{SlotTable, initial_slots};
@@ -64,7 +64,7 @@ pub struct Topology {
     /// The Raft group of the suppression list; none below format 8.
     pub list_group: Option<ListGroup>,
     /// Its restore, if it was restored from format 8 on.
-    pub restoration: Option<Restoration>,
+    pub restoration: Option<RestoreState>,
     /// What it was restored from.
     pub restore_source: RestoreSource,
     /// How far it is archived.
@@ -74,7 +74,7 @@ pub struct Topology {
     /// Whether events merge customers.
     pub merge: baton_model::identity::MergeSettings,
     /// When silent customers are erased.
-    pub retention: baton_model::erasure::Retention,
+    pub retention: baton_model::erasure::CustomerRetention,
     /// The latest rebuild of each shard that has had one.
     pub rebuilds: BTreeMap<ShardId, Rebuild>,
     /// The last runs of scheduled jobs.
@@ -92,13 +92,13 @@ impl Topology {
     }
 
     /// What nodes write for each other, once the cluster is known.
-    pub fn format(&self) -> Option<Format> {
-        self.cluster.as_ref().map(|cluster| Format(cluster.format))
+    pub fn format(&self) -> Option<DataFormat> {
+        self.cluster.as_ref().map(|cluster| DataFormat(cluster.format))
     }
 
     /// The catch-up after a restore, until the operator finishes it.
-    pub fn catch_up(&self) -> Option<CatchUp> {
-        self.restoration?.unfinished()
+    pub fn catch_up(&self) -> Option<CatchUpPhase> {
+        self.restoration?.unfinished_catch_up()
     }
 
     /// The rebuild of a shard, until the operator releases it.
@@ -114,7 +114,7 @@ impl Topology {
     /// The shard that reads a partition and keeps its offset.
     pub fn reader_of(&self, partition: &PartitionId) -> ShardId {
         let count = self.initial_shard_count();
-        self.slots.owner(initial_slots(partition.shard(count), count).start)
+        self.slots.owner(initial_slots(partition.initial_shard(count), count).start)
     }
 
     /// The splits whose children have replicas.
@@ -274,7 +274,7 @@ impl SystemGroup {
             return Ok(());
         };
         let before = cluster.test_clock.replace(to).map(|at| at.to_string()).unwrap_or_default();
-        let change = Change { what: "test clock".to_owned(), before, after: to.to_string() };
+        let change = AuditChange { what: "test clock".to_owned(), before, after: to.to_string() };
         let entry = self.entry(Call::new("advance-clock", by), vec![change]).await.map_err(unread)?;
         let rows = std::iter::once(cluster_write(&cluster)).chain([audit_write(&entry)]);
         let version = writer.version();

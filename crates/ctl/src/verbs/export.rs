@@ -199,8 +199,8 @@ impl Run<'_> {
             let mut by_shard = BTreeMap::<_, BTreeMap<_, _>>::new();
             for position in previous.checkpoint(part).await?.positions.iter().chain(&newest.start).map(Position::to_pb)
             {
-                let shard =
-                    changed::slot_of(&position.customer_id).map_or(0, |slot| slot.shard(self.header.shard_count).0);
+                let shard = changed::slot_of(&position.customer_id)
+                    .map_or(0, |slot| slot.initial_shard(self.header.shard_count).0);
                 by_shard.entry(shard).or_default().insert(position.customer_id.clone(), position);
             }
             for (shard, mut rest) in by_shard {

@@ -1,11 +1,11 @@
 //! Lengths of time on the command line.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use jiff::SignedDuration;
 
 /// Reads a length such as `36h`, `20d`, `2 weeks` or `P20D`. A day has 24 hours.
 pub(super) fn length(text: &str) -> Result<SignedDuration, String> {
-    let span = text.parse::<Span>().ok().filter(|span| span.nominal_seconds() >= 0.0);
+    let span = text.parse::<CalendarSpan>().ok().filter(|span| span.nominal_seconds() >= 0.0);
     let length = span.and_then(|span| SignedDuration::try_from_secs_f64(span.nominal_seconds()).ok());
     length.ok_or_else(|| "expected a duration such as `30m`, `36h`, `20d` or `2 weeks`".to_owned())
 }

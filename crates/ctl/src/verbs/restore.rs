@@ -10,7 +10,7 @@ use std::io::Write;
 use std::num::NonZeroUsize;
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_wire::pb::admin::v1 as admin;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -176,7 +176,7 @@ fn fits(manifest: &Manifest, cluster: &admin::Cluster, settings: &admin::Setting
         let message = format!("the cluster has only {} of its {expected}", cluster.shards.len());
         return refused(message, "wait until `baton cluster status` shows all nodes");
     }
-    if manifest.shard_count != settings.shard_count && cluster.format < Format::PORTABLE_BACKUPS.0 {
+    if manifest.shard_count != settings.shard_count && cluster.format < DataFormat::PORTABLE_BACKUPS.0 {
         let shards = counted(manifest.shard_count, "shard");
         let message = format!("the backup has {shards}, but the cluster has {}", settings.shard_count);
         return refused(

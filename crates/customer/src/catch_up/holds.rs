@@ -1,9 +1,9 @@
 //! Kill switches in a catch-up: each step is decided under those that were on at its own time.
 
 use baton_governance::Ledger;
-use baton_model::kill_switch::{KillSwitch, Scope};
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::reason::ReasonCode;
-use baton_model::send::{Hold, Send, SendState};
+use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
 use baton_model::time::to_millis;
 use jiff::Timestamp;
 
@@ -20,9 +20,9 @@ pub(crate) fn settings_at(settings: &Settings, at: Timestamp) -> Settings {
             continue;
         }
         match scope {
-            Scope::Everything => then.cluster_hold = Some(hold.clone()),
-            Scope::Journey(journey) => drop(then.journey_holds.insert(journey.clone(), hold.clone())),
-            Scope::Channel(channel) => drop(then.channel_holds.insert(channel.clone(), hold.clone())),
+            KillSwitchScope::Everything => then.cluster_hold = Some(hold.clone()),
+            KillSwitchScope::Journey(journey) => drop(then.journey_holds.insert(journey.clone(), hold.clone())),
+            KillSwitchScope::Channel(channel) => drop(then.channel_holds.insert(channel.clone(), hold.clone())),
         }
     }
     then
@@ -30,8 +30,9 @@ pub(crate) fn settings_at(settings: &Settings, at: Timestamp) -> Settings {
 
 /// Whether a send or an enrolment waits for the end of a hold, which may no longer exist.
 pub(crate) fn waits_for_hold(ledger: &Ledger, enrolments: &Enrolments) -> bool {
-    let is_held = |send: &Send| match &send.state {
-        SendState::Deferred { reason, .. } | SendState::Attempting { hold: Some(Hold { reason, .. }), .. } => {
+    let is_held = |send: &OutboundMessage| match &send.state {
+        SendState::Deferred { reason, .. }
+        | SendState::Attempting { hold: Some(AttemptDeferral { reason, .. }), .. } => {
             matches!(reason.code, ReasonCode::KillSwitch | ReasonCode::Paused)
         }
         _ => false,

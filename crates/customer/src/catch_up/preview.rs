@@ -1,6 +1,6 @@
 //! What finishing a catch-up would send, found by catching up on copies of the customers.
 
-use baton_model::catch_up::{OverdueMessages, Preview};
+use baton_model::catch_up::{CatchUpPreview, OverdueMessages};
 use baton_model::event::Event;
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
@@ -11,7 +11,7 @@ use crate::{Answer, Command, Customer, Environment, PermitAnswer};
 
 /// Adds a customer with their stored events, each with when it arrived. In `environment` the catch-up is finished.
 pub fn add_to_preview(
-    preview: &mut Preview,
+    preview: &mut CatchUpPreview,
     mut customer: Customer,
     stored: Vec<(Event, Timestamp)>,
     environment: &Environment<'_>,
@@ -47,7 +47,7 @@ pub fn add_to_preview(
     }
 }
 
-fn count(preview: &mut Preview, customer: &Customer, send: SendId, add: impl FnOnce(&mut OverdueMessages)) {
+fn count(preview: &mut CatchUpPreview, customer: &Customer, send: SendId, add: impl FnOnce(&mut OverdueMessages)) {
     let Some(send) = customer.sections().ledger.get(send) else { return };
     let kind = &send.kind;
     let messages = preview.messages.entry((kind.journey.clone(), kind.step.clone(), kind.channel.clone())).or_default();

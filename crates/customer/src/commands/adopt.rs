@@ -1,6 +1,6 @@
 //! Adopt: newly published documents become the customer's. Every command does it first.
 
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::ReasonCode;
 use jiff::Timestamp;
@@ -17,7 +17,7 @@ pub(super) fn run(turn: &mut Turn<'_>) -> Result<Answer, GivenUp> {
     if !fire::due(turn) && !turn.adopted {
         return Err(GivenUp::Nothing);
     }
-    turn.open_input(Cause::Publish(version), |_| Input::Adopted(version));
+    turn.open_input(DecisionCause::Publish(version), |_| Input::Adopted(version));
     pass::react(turn, Stimulus::Fact);
     Ok(Answer::Done)
 }
@@ -32,7 +32,7 @@ pub(super) fn follow(turn: &mut Turn<'_>) {
     let previous = turn.state.head.version;
     let before = turn.environment.library.version(previous).cloned();
     turn.state.head.version = turn.current.version;
-    turn.cause = Cause::Publish(turn.current.version);
+    turn.cause = DecisionCause::Publish(turn.current.version);
     turn.input = turn.state.head.next_input;
     let is_new = turn.state.head.next_input == Head::default().next_input;
     turn.touched.all = true;

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use baton_governance::{Carried, Intent, Ledger};
-use baton_model::conversation::{ACTION_MARK, AgentAction, ConversationState, REPLY, is_cancellable};
+use baton_model::conversation::{ACTION_MARK, AGENT_REPLY_ID, AgentAction, ConversationState, is_cancellable};
 use baton_model::event::Event;
 use baton_model::history::StoredEvent;
 use baton_model::ids::Visit;
@@ -91,7 +91,7 @@ fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
     let channel = turn.current.taxonomy.channels.get(event.properties.text("channel")?)?.clone();
     let intent = Intent {
         enrolment: event.message_id.as_str().parse().ok()?,
-        journey: REPLY.parse().ok()?,
+        journey: AGENT_REPLY_ID.parse().ok()?,
         version: turn.current.version,
         step: "reply".parse().ok()?,
         visit: Visit(1),

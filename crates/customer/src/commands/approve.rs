@@ -1,7 +1,7 @@
 //! Approve: somebody answers a step that asks: a person, or a model.
 
 use baton_journey::step::StepKind;
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::Owner;
 
@@ -31,7 +31,7 @@ pub(super) fn run(turn: &mut Turn<'_>, enrolment: EnrolmentId, said: &Said) -> R
         return Ok(Answer::Unknown);
     }
     let Said { approved, by, reason, choice } = said.clone();
-    let cause = Cause::Operator(by.as_str().to_owned());
+    let cause = DecisionCause::Operator(by.as_str().to_owned());
     turn.open_input(cause, |_| Input::Approved { enrolment, approved, by, reason, choice });
     answer(turn, enrolment, said);
     pass::react(turn, Stimulus::Fact);

@@ -1,6 +1,6 @@
 //! End journey: somebody ends a journey for the customer. It exits as by a way out of its own, and its waiting messages are cancelled.
 
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
@@ -34,7 +34,12 @@ pub(super) fn run(turn: &mut Turn<'_>, wish: &Wish) -> Result<Answer, GivenUp> {
     }
     let Wish { journey, key, by, reason } = wish.clone();
     let words = format!("{by}: {reason}");
-    turn.open_input(Cause::Operator(by.as_str().to_owned()), |_| Input::JourneyEnded { journey, key, by, reason });
+    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| Input::JourneyEnded {
+        journey,
+        key,
+        by,
+        reason,
+    });
     for id in &ended {
         exit(turn, *id, ending(&words));
     }

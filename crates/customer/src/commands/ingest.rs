@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use baton_governance::{Provenance, Trust};
 use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY, Trigger};
-use baton_model::decision::{Cause, DecisionRecord, Verdict};
+use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
 use baton_model::event::{Event, EventWarning};
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::inbox;
@@ -87,7 +87,7 @@ pub(crate) fn emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<StoredEvent>
     }
     turn.log.share_name(&mut event.name);
     let stored = Arc::new(stored(event, placed, turn.state.head.next_input, turn.at));
-    turn.open_input(Cause::Event(stored.message_id.clone()), |_| Input::Emitted { event: Arc::clone(&stored) });
+    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| Input::Emitted { event: Arc::clone(&stored) });
     turn.log.insert(Arc::clone(&stored));
     turn.touched.events.push(stored.name.clone());
     stored
@@ -119,8 +119,8 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, Gi
 /// The warning about a start that did not lead to an entry. It omits the details of the reason, because nodes count equal warnings.
 fn not_started(journey: &JourneyId, records: &[DecisionRecord], placed: Placed) -> Option<EventWarning> {
     let refusal = records.iter().find_map(|record| match &record.verdict {
-        Verdict::Entered(enrolled) if enrolled.journey == *journey => Some(None),
-        Verdict::EntryRefused { journey: refused, reason } if refused == journey => Some(Some(reason)),
+        DecisionOutcome::Entered(enrolled) if enrolled.journey == *journey => Some(None),
+        DecisionOutcome::EntryRefused { journey: refused, reason } if refused == journey => Some(Some(reason)),
         _ => None,
     });
     let why = match refusal.flatten() {
@@ -201,7 +201,7 @@ pub(super) fn store(turn: &mut Turn<'_>, mut event: Event, placed: Placed) -> Ar
     let traits = std::mem::take(&mut event.traits);
     turn.log.share_name(&mut event.name);
     let stored = Arc::new(stored(event, placed, turn.state.head.next_input, turn.at));
-    turn.open_input(Cause::Event(stored.message_id.clone()), |_| Input::Event {
+    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| Input::Event {
         event: Arc::clone(&stored),
         traits,
         from_the_future: placed.from_the_future,

@@ -4,7 +4,7 @@
 
 use baton_governance::{Asked, Attempt, AttemptOutcome};
 use baton_model::ids::SendId;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 
 use super::settle;
 use crate::steps::call;
@@ -38,7 +38,7 @@ pub(super) fn run(
 /// Sets the enrolment aside that waits for a send, if the send has ended; after an answer, on the step to which that led it. One that has
 /// come to its end is over with the next input.
 pub(super) fn set_aside_who_waits(turn: &mut Turn<'_>, send: SendId, is_answered: bool) {
-    let Some(send) = turn.state.ledger.get(send).filter(Send::is_final) else { return };
+    let Some(send) = turn.state.ledger.get(send).filter(OutboundMessage::is_final) else { return };
     if turn.state.ledger.is_requested(send.id) {
         return;
     }

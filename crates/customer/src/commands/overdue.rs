@@ -4,7 +4,7 @@
 //! cluster. A call is different, because the journey needs its response: the enrolment waits until the call is really made.
 
 use baton_journey::step::call::CALL;
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::ids::SendId;
 
 use super::permit;
@@ -16,7 +16,7 @@ use crate::{Answer, Input, PermitAnswer, Waiting};
 /// Keeps or drops the send. A dropped send is answered with the permit that it would have had, from which it can be shown later.
 pub(super) fn run(turn: &mut Turn<'_>, send: SendId, drop: bool) -> Answer {
     fire::due(turn);
-    turn.open_input(Cause::Operator("catch-up".to_owned()), |_| Input::Overdue { send, drop });
+    turn.open_input(DecisionCause::Operator("catch-up".to_owned()), |_| Input::Overdue { send, drop });
     let carried = permit::carried(turn, send);
     let permitted = if drop { permit::outlook(turn, send) } else { None };
     let decided =

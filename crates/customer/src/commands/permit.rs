@@ -11,17 +11,17 @@ use baton_journey::recommender::Recommender;
 use baton_journey::step::StepKind;
 use baton_journey::step::message::Message;
 use baton_journey::template::Template;
-use baton_model::budget::Charge;
-use baton_model::decision::Cause;
-use baton_model::format::Format;
-use baton_model::history::{Past as _, StoredEvent};
+use baton_model::budget::BudgetCharge;
+use baton_model::decision::DecisionCause;
+use baton_model::format::DataFormat;
+use baton_model::history::{HistorySource as _, StoredEvent};
 use baton_model::ids::{Epoch, SendId};
 use baton_model::language::Language;
 use baton_model::money::Money;
 use baton_model::profile::{Consent, Device};
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::tracking::Tracking;
 use baton_model::value::{Fields, Value};
@@ -44,8 +44,8 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
         return Err(GivenUp::Unknown);
     }
     fire::due(turn);
-    turn.open_input(Cause::Permit(send), |_| Input::Permit { send, epoch });
-    if turn.state.enrolments.is_behind && turn.environment.settings.format < Format::RULE_STATE {
+    turn.open_input(DecisionCause::Permit(send), |_| Input::Permit { send, epoch });
+    if turn.state.enrolments.is_behind && turn.environment.settings.format < DataFormat::RULE_STATE {
         // These formats do not store which segments have no value, and a guard or a policy may read one.
         segments::update(turn);
     }
@@ -80,7 +80,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
     }
     if turn.budget.failures() == failures {
         turn.take_decided(permit.decided);
-    } else if let Some(Send { enrolment, .. }) = before.get(send) {
+    } else if let Some(OutboundMessage { enrolment, .. }) = before.get(send) {
         // A variable has no value, so the permit is taken back.
         let reason = Ending::without_value().reason;
         turn.state.ledger = before;
@@ -173,13 +173,18 @@ pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<Plan> {
     let device = device(turn, &send);
     let category = send.kind.category;
     let channel = send.kind.channel.clone();
-    let route =
-        Route { category, channel, providers, platform: device.map(|(_, device)| device.kind), was_turned_away: false };
+    let route = DeliveryRoute {
+        category,
+        channel,
+        providers,
+        platform: device.map(|(_, device)| device.kind),
+        was_turned_away: false,
+    };
     Some(Plan { route, deadline, lacks_items: lacks_items(turn, &send) })
 }
 
 /// The providers that the step names, else those of the channel's document.
-fn providers(turn: &Turn<'_>, send: &Send) -> Vec<String> {
+fn providers(turn: &Turn<'_>, send: &OutboundMessage) -> Vec<String> {
     let journey =
         turn.environment.library.version(send.kind.version).and_then(|it| it.journeys.get(&send.kind.journey));
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
@@ -190,7 +195,7 @@ fn providers(turn: &Turn<'_>, send: &Send) -> Vec<String> {
 }
 
 /// The token and the device of a push message.
-fn device(turn: &mut Turn<'_>, send: &Send) -> Option<(String, Device)> {
+fn device(turn: &mut Turn<'_>, send: &OutboundMessage) -> Option<(String, Device)> {
     if turn.state.profile.devices.is_empty() {
         return None;
     }
@@ -199,7 +204,7 @@ fn device(turn: &mut Turn<'_>, send: &Send) -> Option<(String, Device)> {
     })
 }
 
-fn lacks_items(turn: &Turn<'_>, send: &Send) -> bool {
+fn lacks_items(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
     let template =
         turn.environment.library.version(send.kind.version).and_then(|it| it.templates.get(&send.kind.template));
     template.is_some_and(|template| template.has_items() || !template.texts.email.attachments.is_empty())
@@ -309,7 +314,7 @@ struct Contents {
     call: Option<HttpCall>,
 }
 
-fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents, provenance: Provenance) -> Permitted {
+fn permitted(turn: &Turn<'_>, send: &OutboundMessage, contents: Contents, provenance: Provenance) -> Permitted {
     let kind = &*send.kind;
     let is_own = kind.is_to_customer();
     let topic = kind.topic.clone().filter(|_| !provenance.is_guest());
@@ -333,7 +338,7 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents, provenance: Prove
         profile: (kind.category != Category::Transactional && is_own).then(|| Arc::clone(&turn.state.profile)),
         providers: contents.providers,
         customer: recipient.traits.clone(),
-        language: Language::of(&recipient).filter(|_| is_own),
+        language: Language::from_profile(&recipient).filter(|_| is_own),
         event: contents.carried.as_ref().map(|carried| event_fields(&carried.event)).unwrap_or_default(),
         context: contents.carried.as_ref().map(|carried| carried.context().to_fields()).unwrap_or_default(),
         carried: contents.carried,
@@ -348,16 +353,16 @@ fn permitted(turn: &Turn<'_>, send: &Send, contents: Contents, provenance: Prove
 }
 
 /// What an attempt takes from the journey's budget. The step's own cost is part of it until one send of the visit has gone out.
-fn charge(turn: &Turn<'_>, send: &Send) -> Option<Charge> {
+fn charge(turn: &Turn<'_>, send: &OutboundMessage) -> Option<BudgetCharge> {
     let Environment { library, settings, .. } = turn.environment;
     let budget = library.budget(&send.kind)?;
     let (sending, step) = library.costs(&send.kind);
-    let mut sends = turn.state.ledger.sends().of_enrolment(send.enrolment);
+    let mut sends = turn.state.ledger.sends().for_enrolment(send.enrolment);
     let is_paid = sends
         .any(|other| (&other.kind.step, other.visit) == (&send.kind.step, send.visit) && other.counted_at().is_some());
     let cost = if is_paid { sending } else { sending.plus(step) };
     let account = budget.account(&send.kind.journey, turn.at, &settings.fallback_zone);
-    (cost > Money::ZERO).then_some(Charge { account, budget, cost })
+    (cost > Money::ZERO).then_some(BudgetCharge { account, budget, cost })
 }
 
 /// What the template itself says of variables that the message gives no value.

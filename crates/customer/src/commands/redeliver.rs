@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::ids::SendId;
 use baton_model::text_id::Owner;
 
@@ -18,7 +18,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, retry: bool, by: Owner) -> 
     }
     fire::due(turn);
     let who = by.as_str().to_owned();
-    turn.open_input(Cause::Operator(who.clone()), |_| Input::Redelivered { send, retry, by });
+    turn.open_input(DecisionCause::Operator(who.clone()), |_| Input::Redelivered { send, retry, by });
     if retry {
         readdress(turn, send);
     }

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use baton_governance::AttemptOutcome;
 use baton_model::address::AddressHash;
-use baton_model::decision::Cause;
-use baton_model::format::Format;
+use baton_model::decision::DecisionCause;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::permission::Preference;
-use baton_model::profile::{Barred, FormerAddress, Profile, Stated, Subscription};
+use baton_model::profile::{BlockedAddress, FormerAddress, Profile, StatedFact, Subscription};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{MessageStatus, Send};
+use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::time::saturating_add;
 use baton_model::tracking::link_name;
@@ -51,7 +51,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, said: &Said) -> Result<Answ
     let status = said.status;
     let at = said.at.min(turn.at);
     let detail = said.detail.clone();
-    turn.open_input(Cause::Outcome(send), |_| Input::Report { send, status, reported_at: at, detail });
+    turn.open_input(DecisionCause::Outcome(send), |_| Input::Report { send, status, reported_at: at, detail });
     let source = if said.detail.is_empty() { "report" } else { &said.detail };
     take(turn, send, &Fate { status, at, source, everywhere: false });
     if status == MessageStatus::Clicked {
@@ -100,7 +100,7 @@ fn take(turn: &mut Turn<'_>, send: SendId, fate: &Fate<'_>) {
             _ => {}
         }
         let is_new = |status: &MessageStatus| {
-            send.reached(*status).is_some() && before.as_ref().is_some_and(|it| it.reached(*status).is_none())
+            send.reached_at(*status).is_some() && before.as_ref().is_some_and(|it| it.reached_at(*status).is_none())
         };
         let statuses: Vec<_> = MessageStatus::REPORTED.into_iter().filter(is_new).collect();
         if reported.changed {
@@ -113,7 +113,7 @@ fn take(turn: &mut Turn<'_>, send: SendId, fate: &Fate<'_>) {
 fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
     let ids: Vec<_> = turn.state.identity.aliases.iter().map(|alias| &alias.secondary).chain([turn.id]).collect();
     let link = link_name(url, &ids).filter(|link| !turn.state.enrolments.analytics.has_clicked(send, link));
-    let Some(link) = link.filter(|_| turn.environment.settings.format >= Format::ANALYTICS) else { return };
+    let Some(link) = link.filter(|_| turn.environment.settings.format >= DataFormat::ANALYTICS) else { return };
     let sent_at = turn.state.ledger.get(send).and_then(|send| send.counted_at()).unwrap_or(turn.at);
     turn.count_message(send, sent_at, Measure::Clicked(link.clone()), Amount::of(1));
     let clicks = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.clicks;
@@ -121,30 +121,30 @@ fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
     clicks.push((send, link));
 }
 
-fn unsubscribe(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
+fn unsubscribe(turn: &mut Turn<'_>, send: &OutboundMessage, fate: &Fate<'_>) {
     if let Some(topic) = send.kind.topic.clone() {
         profile::record(
             turn,
-            Stated::new(Preference::Subscription(topic, Subscription::Unsubscribed), fate.at, fate.source),
+            StatedFact::new(Preference::Subscription(topic, Subscription::Unsubscribed), fate.at, fate.source),
         );
     }
 }
 
 /// An opt-out through the customer's own message is theirs, even if they have given up its address since.
-fn reclaim_address(turn: &mut Turn<'_>, send: &Send) {
+fn reclaim_address(turn: &mut Turn<'_>, send: &OutboundMessage) {
     /// The suppression list has dated its entry by another node's clock.
     const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_secs(1);
     let mut addresses = turn.state.profile.former_addresses.iter();
-    if let Some(former) = addresses.find(|former| send.went_to == Some(AddressHash::of(&former.address))) {
+    if let Some(former) = addresses.find(|former| send.went_to == Some(AddressHash::new(&former.address))) {
         let mut profile = Profile::clone(&turn.state.profile);
-        profile.remember(FormerAddress { until: saturating_add(turn.at, CLOCK_SKEW_MAX), ..former.clone() });
+        profile.add_former_address(FormerAddress { until: saturating_add(turn.at, CLOCK_SKEW_MAX), ..former.clone() });
         profile::take(turn, profile);
     }
 }
 
 /// Takes the consequences of a bounce or a complaint: for the address that the message went to, which the customer need not have any
 /// more.
-fn unreachable(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
+fn unreachable(turn: &mut Turn<'_>, send: &OutboundMessage, fate: &Fate<'_>) {
     let current = Arc::clone(&turn.current);
     let Some(channel) = turn.environment.library.channel(&send.kind.channel, send.kind.version) else { return };
     let Fate { status, at, source, everywhere } = *fate;
@@ -159,9 +159,9 @@ fn unreachable(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
         MessageStatus::Bounced => "bounced",
         _ => "complained",
     };
-    let stated = Stated::new(word.to_owned(), at, source);
+    let stated = StatedFact::new(word.to_owned(), at, source);
     if gone {
-        let is_it = |token: &String| AddressHash::of(token) == address;
+        let is_it = |token: &String| AddressHash::new(token) == address;
         if profile.devices.iter().any(|(token, device)| is_it(token) && device.seen_at > at) {
             // The app has stated it since.
             return;
@@ -173,7 +173,7 @@ fn unreachable(turn: &mut Turn<'_>, send: &Send, fate: &Fate<'_>) {
         let channel = channel.id.clone();
         let stated = stated.clone();
         if gone || has != Some(address) {
-            bar(&mut profile, Barred { channel, address, stated });
+            bar(&mut profile, BlockedAddress { channel, address, stated });
         } else {
             profile::state(&mut profile.suppressed, channel, stated);
         }

@@ -4,16 +4,16 @@
 use std::sync::Arc;
 
 use baton_governance::{Carried, Ledger, Messages, Provenance, Strategy};
-use baton_journey::document::Kind;
+use baton_journey::document::DocumentKind;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::CALL;
 use baton_journey::template::Template;
 use baton_journey::text::path::Path;
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::event::{EventKind, SUPPORT};
-use baton_model::history::{Past, StoredEvent};
+use baton_model::history::{HistorySource, StoredEvent};
 use baton_model::ids::SendId;
-use baton_model::send::{Category, Send, SendState};
+use baton_model::send::{Category, OutboundMessage, SendState};
 use baton_model::sensitive::placeholders;
 
 use baton_model::text_id::Owner;
@@ -72,7 +72,7 @@ pub(super) fn run(
     fire::due(turn);
     let Wish { by, reason } = wish.clone();
     let words = if is_retry { format!("retried by {by}") } else { format!("sent again by {by}: {reason}") };
-    turn.open_input(Cause::Operator(by.as_str().to_owned()), |_| {
+    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| {
         let carried = carried.clone();
         Input::Resent { send, again, carried, by, reason }
     });
@@ -92,7 +92,7 @@ pub(super) fn run(
 
 /// The event of a message that an operator asks for again. It gives up its own address if that has been corrected since: by support, or
 /// by an `identify`, unless the message failed for a reason that has nothing to do with its address.
-pub(super) fn readdressed(turn: &Turn<'_>, send: &Send, event: &Arc<StoredEvent>) -> Arc<StoredEvent> {
+pub(super) fn readdressed(turn: &Turn<'_>, send: &OutboundMessage, event: &Arc<StoredEvent>) -> Arc<StoredEvent> {
     let mut provenance = Provenance::of(event);
     let profile = &turn.state.profile;
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
@@ -115,10 +115,10 @@ pub(super) fn readdressed(turn: &Turn<'_>, send: &Send, event: &Arc<StoredEvent>
 }
 
 /// Why the message is not retried, if it is not. The customer must not get it twice, on whichever channel.
-fn check_retry(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
+fn check_retry(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     let ledger = &turn.state.ledger;
     let kind = &send.kind;
-    let may_arrive = |one: &Send| one.may_arrive() || ledger.unknown().contains_key(&one.id);
+    let may_arrive = |one: &OutboundMessage| one.may_arrive() || ledger.unknown().contains_key(&one.id);
     // A retry that a check has refused can be retried too: its cause may have been fixed since.
     let is_retry = ledger.is_requested(send.id) && !ledger.is_resend(send.id);
     if may_arrive(send) || !(send.state.is_failure() || send.state.is_suppressed() || is_retry) {
@@ -140,15 +140,15 @@ fn check_retry(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
     if kind.channel.as_str() == CALL {
         return Err("cannot retry a call to a service: only messages can be retried".to_owned());
     }
-    let replaces = |other: &Send| other.kind.channel == kind.channel || message.strategy != Strategy::All;
+    let replaces = |other: &OutboundMessage| other.kind.channel == kind.channel || message.strategy != Strategy::All;
     let mut others = ledger.visit_and_resends(send.enrolment, &kind.step, send.visit).filter(replaces);
-    others.find(may_arrive).map_or(Ok(()), |Send { id, kind, state, .. }| {
+    others.find(may_arrive).map_or(Ok(()), |OutboundMessage { id, kind, state, .. }| {
         Err(format!("cannot retry the message: its copy {id} on channel `{}` is {}", kind.channel, state.name()))
     })
 }
 
 /// Why the message is not sent again, if it is not.
-fn check_resend(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
+fn check_resend(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     if let SendState::Dead { .. } = send.state {
         return Err("the message is dead: retry it instead, which keeps its id".to_owned());
     }
@@ -174,7 +174,7 @@ fn check_resend(turn: &Turn<'_>, send: &Send) -> Result<(), String> {
 }
 
 /// A document that the version of a message names, and that the current version lacks. Without it a guard or a policy would not hold.
-pub(super) fn deleted_document(turn: &Turn<'_>, send: &Send) -> Option<String> {
+pub(super) fn deleted_document(turn: &Turn<'_>, send: &OutboundMessage) -> Option<String> {
     let current = &turn.current;
     let earlier = turn.environment.library.version(send.kind.version)?;
     let journey = earlier.journeys.get(&send.kind.journey)?;
@@ -184,9 +184,9 @@ pub(super) fn deleted_document(turn: &Turn<'_>, send: &Send) -> Option<String> {
     let is_live =
         !send.is_final() && !turn.state.ledger.is_requested(send.id) && send.kind.category != Category::Transactional;
     let scope = if is_live { Path::root() } else { Path::root().field("steps").item(index.0.into()) };
-    let name = (Kind::Journey, journey.id.to_string());
+    let name = (DocumentKind::Journey, journey.id.to_string());
     let segment = earlier.references.documents_of(&name).find_map(|(location, (kind, id))| {
-        let is_deleted = kind == Kind::Segment && !current.contains(kind, &id) && earlier.contains(kind, &id);
+        let is_deleted = kind == DocumentKind::Segment && !current.contains(kind, &id) && earlier.contains(kind, &id);
         (is_deleted && location.path.is_within(&scope)).then_some(id)
     });
     let policy = journey.policies.iter().find(|id| !current.policies.contains_key(*id));

@@ -1,7 +1,7 @@
 //! Resume: a person ends the pause, and what failed decisions have parked is tried again. What became due meanwhile happens
 //! now, in order.
 
-use baton_model::decision::{Cause, Verdict};
+use baton_model::decision::{DecisionCause, DecisionOutcome};
 use baton_model::profile::Profile;
 use baton_model::text_id::Owner;
 
@@ -19,8 +19,8 @@ pub(super) fn run(turn: &mut Turn<'_>, by: Owner, reason: String) -> Result<Answ
     }
     fire::due(turn);
     let words = format!("{by}: {reason}");
-    turn.open_input(Cause::Operator(by.as_str().to_owned()), |_| Input::Resumed { by, reason });
-    turn.record(Verdict::Paused { held: false, reason: words }, Vec::new(), None);
+    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| Input::Resumed { by, reason });
+    turn.record(DecisionOutcome::Paused { held: false, reason: words }, Vec::new(), None);
     let mut profile = Profile::clone(&turn.state.profile);
     profile.pause = None;
     turn.state.set_profile(profile);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 
@@ -23,7 +23,8 @@ pub(super) fn run(turn: &mut Turn<'_>, failed: Command, dead_letter: &str) -> An
         }
         _ => None,
     };
-    let cause = event.as_ref().map_or(Cause::Timer(turn.at), |event| Cause::Event(event.message_id.clone()));
+    let cause =
+        event.as_ref().map_or(DecisionCause::Timer(turn.at), |event| DecisionCause::Event(event.message_id.clone()));
     turn.open_input(cause, |_| Input::SetAside { event: event.clone(), dead_letter: dead_letter.to_owned() });
     let parked = turn.is_parked();
     let detail = if parked { format!("{dead_letter}; the customer is parked") } else { dead_letter.to_owned() };

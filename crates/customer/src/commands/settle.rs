@@ -1,8 +1,8 @@
 //! Settle: an attempt ended.
 
 use baton_governance::{Asked, Attempt, AttemptOutcome};
-use baton_model::decision::Cause;
-use baton_model::format::Format;
+use baton_model::decision::DecisionCause;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 
 use super::report;
@@ -38,10 +38,10 @@ pub(super) fn run(
 /// Keeps how the attempt ended, and who was asked if all nodes read that.
 pub(super) fn open(turn: &mut Turn<'_>, send: SendId, outcome: AttemptOutcome, asked: Asked, only_noted: bool) {
     let format = turn.environment.settings.format;
-    turn.open_input(Cause::Outcome(send), |_| {
-        if format >= Format::ATTEMPT_ANSWERS && asked != Asked::default() {
+    turn.open_input(DecisionCause::Outcome(send), |_| {
+        if format >= DataFormat::ATTEMPT_RESPONSES && asked != Asked::default() {
             Input::Attempted { send, outcome, asked, only_noted }
-        } else if format >= Format::NOTED_OUTCOMES && only_noted {
+        } else if format >= DataFormat::NOTED_OUTCOMES && only_noted {
             Input::OutcomeNoted { send, outcome }
         } else {
             Input::Outcome { send, outcome }

@@ -1,6 +1,6 @@
 //! Unhold: a kill switch was turned off before its end. What waited for that goes on.
 
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 
 use crate::phases::{fire, pass};
 use crate::stimulus::Stimulus;
@@ -10,7 +10,7 @@ use crate::{Answer, Input};
 /// Looks at everything that may have been held.
 pub(super) fn run(turn: &mut Turn<'_>) -> Answer {
     fire::due(turn);
-    turn.open_input(Cause::Operator("kill switch".to_owned()), |_| Input::Unheld);
+    turn.open_input(DecisionCause::Operator("kill switch".to_owned()), |_| Input::Unheld);
     pass::react(turn, Stimulus::Fact);
     Answer::Done
 }

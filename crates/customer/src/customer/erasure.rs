@@ -6,8 +6,8 @@
 use baton_governance::OutboxChange;
 use std::sync::Arc;
 
-use baton_model::decision::{Cause, DecisionRecord, Verdict};
-use baton_model::erasure::{Kept, Tombstone};
+use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
+use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::event::Event;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::{Consent, Profile, Subscription};
@@ -27,11 +27,11 @@ pub(crate) enum Absence {
     /// Once the tombstone allows it, the next event brings the customer back.
     Erased(Box<Tombstone>),
     /// In a replay: the next input brings the customer back.
-    Returning(Kept),
+    Returning(RetainedState),
 }
 
 impl Absence {
-    pub(super) fn kept(&self) -> &Kept {
+    pub(super) fn kept(&self) -> &RetainedState {
         match self {
             Self::Erased(tombstone) => &tombstone.kept,
             Self::Returning(kept) => kept,
@@ -40,7 +40,7 @@ impl Absence {
 }
 
 /// The opt-outs among events that were stored with those times but not decided, such as those of a parked customer.
-pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>) -> Kept {
+pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>) -> RetainedState {
     let mut stated = Profile::default();
     for (event, received_at) in events {
         // An invalid event states nothing.
@@ -59,7 +59,7 @@ impl Customer {
     }
 
     /// The opt-outs in the profile, or in the one that an alias has handed over.
-    pub fn opt_outs(&self) -> Kept {
+    pub fn opt_outs(&self) -> RetainedState {
         opt_outs(self.state.identity.handover().map_or(&self.state.profile, |state| &state.profile))
     }
 
@@ -75,7 +75,7 @@ impl Customer {
     }
 
     /// In a replay: the next input is the first one after an erasure.
-    pub(crate) fn allow_with(&mut self, kept: Kept) {
+    pub(crate) fn allow_with(&mut self, kept: RetainedState) {
         self.absence = Some(Box::new(Absence::Returning(kept)));
     }
 
@@ -131,7 +131,9 @@ impl Customer {
         let state = std::mem::take(&mut self.state);
         // The id of a pending sign-up is never used again, so its expiry needs no tombstone.
         if !self.id.is_sign_up() {
-            tombstone.kept.add(&Kept { runs_floor: state.enrolments.highest_run(), ..opt_outs(&state.profile) });
+            tombstone
+                .kept
+                .add(&RetainedState { runs_floor: state.enrolments.highest_run(), ..opt_outs(&state.profile) });
         }
         if let Some(handover) = state.identity.handover() {
             tombstone.kept.add(&opt_outs(&handover.profile));
@@ -147,10 +149,10 @@ impl Customer {
             number: 0,
             at: environment.at,
             input: state.head.next_input,
-            cause: Cause::Operator(tombstone.by.to_string()),
+            cause: DecisionCause::Operator(tombstone.by.to_string()),
             definitions_version: environment.library.current().version,
             tzdb_version: String::new(),
-            verdict: Verdict::Exited {
+            verdict: DecisionOutcome::Exited {
                 enrolled: enrolment.enrolled(),
                 step: Some(enrolment.position.step.clone()),
                 reason: ReasonCode::Erased.as_str().to_owned(),
@@ -214,12 +216,12 @@ fn forget_aliases(customer: &CustomerId, identity: &Identity, tombstone: &Tombst
     complete.chain(identity.claims.iter().map(|claim| (claim, true))).map(request).collect()
 }
 
-fn opt_outs(profile: &Profile) -> Kept {
+fn opt_outs(profile: &Profile) -> RetainedState {
     let denied = profile.consents.iter().filter(|(_, stated)| stated.value == Consent::Denied);
     let unsubscribed = profile.subscriptions.iter().filter(|(_, stated)| stated.value == Subscription::Unsubscribed);
-    Kept {
+    RetainedState {
         denied: denied.map(|(purpose, stated)| (purpose.clone(), stated.at)).collect(),
         unsubscribed: unsubscribed.map(|(topic, stated)| (topic.clone(), stated.at)).collect(),
-        ..Kept::default()
+        ..RetainedState::default()
     }
 }

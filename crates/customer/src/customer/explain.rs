@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use baton_governance::{cap_uses, expires_at};
 use baton_journey::journey::Trigger;
-use baton_model::cap_use::CapUse;
-use baton_model::decision::{Check, DecisionRecord};
+use baton_model::cap_usage::CapUsage;
+use baton_model::decision::{CheckRecord, DecisionRecord};
 use baton_model::ids::SendId;
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{JourneyId, SegmentId};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -22,7 +22,7 @@ use crate::{Environment, HistoryRow, Permitted, Plan};
 
 impl Customer {
     /// What the rule of a published segment says; `None` if there is no such segment. All events must be in memory.
-    pub fn explain_segment(&mut self, segment: &SegmentId, environment: &Environment<'_>) -> Option<Check> {
+    pub fn explain_segment(&mut self, segment: &SegmentId, environment: &Environment<'_>) -> Option<CheckRecord> {
         let mut turn = self.turn_for_now(environment);
         let current = Arc::clone(&turn.current);
         let segment = current.segments.iter().find(|known| known.id == *segment)?;
@@ -31,7 +31,7 @@ impl Customer {
     }
 
     /// What entering a published journey would meet; `None` if there is no such journey. All events must be in memory.
-    pub fn explain_entry(&mut self, journey: &JourneyId, environment: &Environment<'_>) -> Option<Vec<Check>> {
+    pub fn explain_entry(&mut self, journey: &JourneyId, environment: &Environment<'_>) -> Option<Vec<CheckRecord>> {
         let mut turn = self.turn_for_now(environment);
         let journey = turn.current.journeys.get(journey).cloned()?;
         Some(entries::outlook(&mut turn, &journey))
@@ -57,12 +57,12 @@ impl Customer {
     }
 
     /// When a message has waited for too long; `None` if it does not wait.
-    pub fn explain_expiry(&mut self, send: &Send, environment: &Environment<'_>) -> Option<Timestamp> {
+    pub fn explain_expiry(&mut self, send: &OutboundMessage, environment: &Environment<'_>) -> Option<Timestamp> {
         self.turn_for_now(environment).govern(|_, world, _| expires_at(send, world))
     }
 
     /// The caps under which the customer's messages take places.
-    pub fn explain_caps(&mut self, environment: &Environment<'_>) -> Vec<CapUse> {
+    pub fn explain_caps(&mut self, environment: &Environment<'_>) -> Vec<CapUsage> {
         self.turn_for_now(environment).govern(|ledger, world, _| cap_uses(ledger, world))
     }
 

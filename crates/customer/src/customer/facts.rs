@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use baton_governance::Ledger;
 use baton_journey::library::Library;
-use baton_model::decision::Enrolled;
+use baton_model::decision::EnrolmentRef;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::send::SendState;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId, StepId};
@@ -164,7 +164,7 @@ impl<'p> Place<'p> {
 
 impl Turn<'_> {
     /// Adds to a statistic of an enrolment's journey, variants and segments.
-    pub(crate) fn count_enrolment(&mut self, enrolled: &Enrolled, at: Timestamp, measure: Measure, amount: Amount) {
+    pub(crate) fn count_enrolment(&mut self, enrolled: &EnrolmentRef, at: Timestamp, measure: Measure, amount: Amount) {
         let variants: Vec<_> = enrolments::assignments(&self.state.enrolments, enrolled.enrolment).collect();
         let segments = self.state.enrolments.analytics.segments_of(enrolled.enrolment);
         let place = Place { variants: &variants, segments, ..Place::of(&enrolled.journey, enrolled.version) };

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use baton_governance::Ledger;
 use baton_model::conversation::{AgentAction, channel_type_of};
-use baton_model::decision::{Enrolled, Verdict};
+use baton_model::decision::{DecisionOutcome, EnrolmentRef};
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::profile::Profile;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::SegmentId;
 
@@ -34,11 +34,11 @@ pub enum FeedItem {
     /// The customer has left a segment.
     SegmentLeft(SegmentId),
     /// An enrolment has begun, or has come from an alias.
-    JourneyEntered(Enrolled),
+    JourneyEntered(EnrolmentRef),
     /// An enrolment has ended.
     JourneyExited {
         /// The enrolment.
-        enrolled: Enrolled,
+        enrolled: EnrolmentRef,
         /// Why.
         reason: String,
         /// Whether it reached the goal.
@@ -58,7 +58,7 @@ pub enum FeedItem {
 
 /// A message after a change.
 #[derive(Debug, Clone, PartialEq)]
-pub struct MessageState(pub Box<Send>);
+pub struct MessageState(pub Box<OutboundMessage>);
 
 /// A customer's permissions after a change.
 #[derive(Debug, Clone, PartialEq)]
@@ -144,8 +144,8 @@ impl Customer {
             items.push(item(membership.segment.clone()));
         }
         items.extend(decision.records.iter().filter_map(|record| match &record.verdict {
-            Verdict::Entered(enrolled) => Some(FeedItem::JourneyEntered(enrolled.clone())),
-            Verdict::Exited { enrolled, reason, goal, .. } => {
+            DecisionOutcome::Entered(enrolled) => Some(FeedItem::JourneyEntered(enrolled.clone())),
+            DecisionOutcome::Exited { enrolled, reason, goal, .. } => {
                 Some(FeedItem::JourneyExited { enrolled: enrolled.clone(), reason: reason.clone(), goal: *goal })
             }
             _ => None,
@@ -161,7 +161,7 @@ impl Customer {
         }
         if state.enrolments.conversation != before.enrolments.conversation {
             let is_part = |event: &StoredEvent| {
-                channel_type_of(event).is_some() || AgentAction::of(&event.name, &event.context).is_some()
+                channel_type_of(event).is_some() || AgentAction::from_event(&event.name, &event.context).is_some()
             };
             let cause =
                 decision.history.iter().find(|row| matches!(&row.input, Input::Event { event, .. } if is_part(event)));
@@ -227,6 +227,6 @@ fn permissions(profile: &Profile, changed: Vec<String>) -> FeedItem {
     FeedItem::Permissions(PermissionState { changed, profile })
 }
 
-fn message(send: Send) -> FeedItem {
+fn message(send: OutboundMessage) -> FeedItem {
     FeedItem::Message(MessageState(Box::new(send)))
 }

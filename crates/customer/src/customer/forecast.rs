@@ -9,7 +9,7 @@ use std::sync::Arc;
 use baton_governance::AttemptOutcome;
 use baton_journey::journey::Journey;
 use baton_journey::schedule::Calendar;
-use baton_model::budget::Charge;
+use baton_model::budget::BudgetCharge;
 use baton_model::text_id::StepId;
 use jiff::Timestamp;
 
@@ -102,7 +102,7 @@ impl Forecast {
     }
 
     /// What the journey's earlier messages take from its budget, and when.
-    pub fn other_charges(&self) -> &[(Timestamp, Charge)] {
+    pub fn other_charges(&self) -> &[(Timestamp, BudgetCharge)] {
         if let Method::Simulated(simulation) = &self.method { &simulation.other_charges } else { &[] }
     }
 

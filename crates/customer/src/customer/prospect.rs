@@ -5,10 +5,10 @@ use std::sync::Arc;
 use baton_governance::Intent;
 use baton_journey::journey::Journey;
 use baton_journey::step::{Step, StepKind};
-use baton_model::decision::{SendFate, Verdict};
+use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::ids::{EnrolmentId, Run, Visit};
 use baton_model::reason::ReasonCode;
-use baton_model::send::{Send, SendKind};
+use baton_model::send::{OutboundMessage, SendAttributes};
 use jiff::Timestamp;
 
 use super::Customer;
@@ -54,8 +54,8 @@ impl Customer {
             return Vec::new();
         };
         let outlook = |channel| {
-            let kind = Arc::new(SendKind { channel, ..SendKind::clone(&send.kind) });
-            Arc::make_mut(&mut turn.state.ledger).put(Send { kind, ..send.clone() });
+            let kind = Arc::new(SendAttributes { channel, ..SendAttributes::clone(&send.kind) });
+            Arc::make_mut(&mut turn.state.ledger).put(OutboundMessage { kind, ..send.clone() });
             permit::outlook(&mut turn, send.id)
         };
         channels.into_iter().filter_map(outlook).collect()
@@ -85,25 +85,25 @@ impl Customer {
     }
 }
 
-pub(super) fn of(verdict: &Verdict) -> Option<Prospect> {
+pub(super) fn of(verdict: &DecisionOutcome) -> Option<Prospect> {
     match verdict {
-        Verdict::Send { fate: SendFate::Released, .. } => Some(Prospect::Sent),
-        Verdict::Send { fate: SendFate::Deferred(reason) | SendFate::Held(reason), .. } => {
+        DecisionOutcome::Send { fate: SendStatusChange::Released, .. } => Some(Prospect::Sent),
+        DecisionOutcome::Send { fate: SendStatusChange::Deferred(reason) | SendStatusChange::Held(reason), .. } => {
             Some(Prospect::Held(reason.name().to_owned()))
         }
-        Verdict::Send {
+        DecisionOutcome::Send {
             fate:
-                SendFate::Dropped(reason)
-                | SendFate::Cancelled(reason)
-                | SendFate::Failed(reason)
-                | SendFate::RenderError(reason),
+                SendStatusChange::Dropped(reason)
+                | SendStatusChange::Cancelled(reason)
+                | SendStatusChange::Failed(reason)
+                | SendStatusChange::RenderError(reason),
             ..
         }
-        | Verdict::NoSend { reason, .. } => Some(Prospect::NotSent(reason.name().to_owned())),
-        Verdict::Send { fate: SendFate::Expired, .. } => {
+        | DecisionOutcome::NoSend { reason, .. } => Some(Prospect::NotSent(reason.name().to_owned())),
+        DecisionOutcome::Send { fate: SendStatusChange::Expired, .. } => {
             Some(Prospect::NotSent(ReasonCode::MaxDefer.as_str().to_owned()))
         }
-        Verdict::Send { fate: SendFate::GuardFalse, .. } => {
+        DecisionOutcome::Send { fate: SendStatusChange::GuardFalse, .. } => {
             Some(Prospect::NotSent(ReasonCode::Guard.as_str().to_owned()))
         }
         _ => None,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use baton_journey::journey::{JOURNEY_STARTED, Journey, Trigger};
 use baton_journey::step::StepKind;
 use baton_journey::step::message::Message;
-use baton_model::history::{Past as _, StoredEvent};
+use baton_model::history::{HistorySource as _, StoredEvent};
 use baton_model::text_id::{ChannelId, EventName, JourneyId, StepId, TemplateId};
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
 
 use super::Customer;
@@ -77,12 +77,12 @@ impl Customer {
         let event = event.or_else(|| sender.and_then(|(journey, ..)| newest_event(&turn, journey)));
         let context = enrolment.filter(|_| !is_given).map(Enrolment::context);
         let context = context.or_else(|| event.as_ref().map(|event| &event.properties));
-        let mut context = context.map(Packed::to_fields).unwrap_or_default();
+        let mut context = context.map(EncodedFields::to_fields).unwrap_or_default();
         context.extend(of.context);
         let mut vars = current.templates.get(template).map(defaults).unwrap_or_default();
         let mut to = None;
         if let Some((journey, _, message)) = sender {
-            let packed = Packed::from(&context);
+            let packed = EncodedFields::from(&context);
             let view = View { journey: Some(journey), context: Some(&packed), ..View::default() };
             vars.extend(variables(&mut turn, message, view));
             to = other_recipient(&mut turn, message, view);

@@ -18,13 +18,13 @@ use std::sync::Arc;
 
 use baton_journey::library::Library;
 use baton_journey::text::Source;
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::event::{Event, EventKind};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, EventName, MessageId, Owner};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::{SignedDuration, Timestamp};
 
 use super::Customer;
@@ -117,8 +117,8 @@ fn event(id: &str, kind: EventKind, name: &str) -> Event {
         timestamp: None,
         sent_at: None,
         historical: false,
-        properties: Packed::default(),
-        context: Packed::default(),
+        properties: EncodedFields::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     }
 }
@@ -166,7 +166,7 @@ fn a_profile_that_would_be_too_large_is_rejected_and_everything_stays() {
     assert!(bench.customer.history().is_empty());
 }
 
-fn properties<const COUNT: usize>(fields: [(&str, Value); COUNT]) -> Packed {
+fn properties<const COUNT: usize>(fields: [(&str, Value); COUNT]) -> EncodedFields {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
@@ -178,7 +178,7 @@ fn write_letters(bench: &mut Bench, bytes: usize) -> usize {
         letter.properties = properties([("letter", id), ("text", Value::String("x".repeat(bytes)))]);
         let decision = bench.apply(Command::Ingest(Box::new(letter)));
         assert_eq!(decision.answer, Answer::Ingest(IngestAnswer::Accepted));
-        if let Verdict::EntryRefused { reason, .. } = &decision.records[0].verdict {
+        if let DecisionOutcome::EntryRefused { reason, .. } = &decision.records[0].verdict {
             assert_eq!(reason.code, ReasonCode::CustomerTooLarge);
             return count;
         }
@@ -209,9 +209,9 @@ fn a_full_customer_enters_nothing_more_and_all_else_goes_on() {
 #[test]
 fn who_was_asked_is_kept_once_all_nodes_read_it() {
     for (format, kept) in [
-        (Format::SERVED_SCHEDULES, "Outcome { send: _, outcome: Accepted }"),
+        (DataFormat::SERVED_SCHEDULES, "Outcome { send: _, outcome: Accepted }"),
         (
-            Format::ATTEMPT_ANSWERS,
+            DataFormat::ATTEMPT_RESPONSES,
             "Attempted { send: _, outcome: Accepted, \
              asked: Asked { provider: \"relay\", answer: \"250 OK\", extra_parts: 0 }, only_noted: false }",
         ),

@@ -5,7 +5,7 @@
 
 use std::collections::VecDeque;
 
-use baton_model::encoding::{Input, Malformed, put_i64, put_u64};
+use baton_model::encoding::{ByteReader, MalformedDataError, put_i64, put_u64};
 use baton_model::history::InputNumber;
 use baton_model::time::from_millis;
 use jiff::Timestamp;
@@ -124,18 +124,19 @@ impl EventsOnDisk {
     /// # Errors
     ///
     /// If the bytes are malformed.
-    pub fn append(&mut self, input: &mut Input<'_>) -> Result<(), Malformed> {
-        let weight = usize::try_from(input.u64()?).map_err(|_| Malformed::NumberTooLong)?;
+    pub fn append(&mut self, input: &mut ByteReader<'_>) -> Result<(), MalformedDataError> {
+        let weight = usize::try_from(input.u64()?).map_err(|_| MalformedDataError::NumberTooLong)?;
         let newest = Place::take(input)?;
         for _ in 0..input.count()? {
             let mut chunk = Box::new(Chunk::behind(Place::take(input)?));
             [chunk.len, chunk.deltas_len] = input.array()?;
-            let hashes = chunk.hashes.get_mut(..usize::from(chunk.len)).ok_or(Malformed::NumberTooLong)?;
+            let hashes = chunk.hashes.get_mut(..usize::from(chunk.len)).ok_or(MalformedDataError::NumberTooLong)?;
             let (bytes, _) = input.bytes(size_of_val(hashes))?.as_chunks();
             for (hash, bytes) in hashes.iter_mut().zip(bytes) {
                 *hash = u64::from_le_bytes(*bytes);
             }
-            let deltas = chunk.deltas.get_mut(..usize::from(chunk.deltas_len)).ok_or(Malformed::NumberTooLong)?;
+            let deltas =
+                chunk.deltas.get_mut(..usize::from(chunk.deltas_len)).ok_or(MalformedDataError::NumberTooLong)?;
             deltas.copy_from_slice(input.bytes(deltas.len())?);
             self.len += usize::from(chunk.len);
             self.newest = newest;
@@ -191,7 +192,7 @@ impl Place {
         put_i64(self.received_at, out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok(Self { number: input.u64()?, received_at: input.i64()? })
     }
 
@@ -226,7 +227,7 @@ impl Chunk {
     }
 
     fn iter(&self) -> impl Iterator<Item = EventAtRest> {
-        let mut input = Input::new(&self.deltas);
+        let mut input = ByteReader::new(&self.deltas);
         let mut place = self.before;
         self.hashes().iter().map_while(move |hash| take_delta(*hash, &mut input, &mut place).ok())
     }
@@ -242,7 +243,7 @@ fn put_delta(event: &EventAtRest, before: Place, out: &mut Vec<u8>) {
 }
 
 /// Reads what [`put_delta`] writes, and moves `place` to the event.
-fn take_delta(message: u64, input: &mut Input<'_>, place: &mut Place) -> Result<EventAtRest, Malformed> {
+fn take_delta(message: u64, input: &mut ByteReader<'_>, place: &mut Place) -> Result<EventAtRest, MalformedDataError> {
     place.number = place.number.wrapping_add(input.u64()?);
     place.received_at = place.received_at.wrapping_add(input.i64()?);
     let fields = input.u64()?;
@@ -298,7 +299,7 @@ mod tests {
                     page.push(event);
                 }
                 page.put(&mut bytes);
-                on_disk.append(&mut Input::new(&bytes)).unwrap();
+                on_disk.append(&mut ByteReader::new(&bytes)).unwrap();
             }
             assert_eq!(on_disk.newest().0, number);
             let until = expected.get(until).map_or(InputNumber(u64::MAX), |event| event.number);

@@ -1,6 +1,6 @@
 //! Which events are removed, from memory and disk alike, and what is remembered of them.
 
-use baton_model::history::{History, InputNumber};
+use baton_model::history::{EventHistory, InputNumber};
 use jiff::Timestamp;
 
 use super::EventLog;
@@ -16,8 +16,8 @@ impl EventLog {
         self.summaries().take_while(|event| event.number < number).any(|event| event.counts)
     }
 
-    /// The number below which events are to be removed so that no more than [`History::LEN_MAX`] and [`WEIGHT_MAX`] remain; `None` if there
-    /// is room.
+    /// The number below which events are to be removed so that no more than [`EventHistory::LEN_MAX`] and
+    /// [`WEIGHT_MAX`] remain; `None` if there is room.
     pub fn overflow(&self) -> Option<InputNumber> {
         if !self.is_nearly_full() {
             return None;
@@ -26,7 +26,7 @@ impl EventLog {
         let mut remaining_weight = self.on_disk.weight() + self.in_memory.weight();
         let mut end = None;
         for event in self.summaries() {
-            if remaining <= History::LEN_MAX && remaining_weight <= WEIGHT_MAX {
+            if remaining <= EventHistory::LEN_MAX && remaining_weight <= WEIGHT_MAX {
                 break;
             }
             remaining -= 1;
@@ -38,7 +38,7 @@ impl EventLog {
 
     /// Whether the events take nine tenths of the room for them.
     pub fn is_nearly_full(&self) -> bool {
-        self.on_disk.len() + self.in_memory.len() >= History::LEN_MAX / 10 * 9
+        self.on_disk.len() + self.in_memory.len() >= EventHistory::LEN_MAX / 10 * 9
             || self.on_disk.weight() + self.in_memory.weight() >= WEIGHT_MAX / 10 * 9
     }
 

@@ -3,8 +3,8 @@
 //! The state is stored with every checkpoint. Loading a customer reads the inputs since then anyway, and adds their
 //! events to the state again.
 
-use baton_model::format::Format;
-use baton_model::history::{History, InputNumber, StoredEvent};
+use baton_model::format::DataFormat;
+use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_rules::{Recall, RuleState, Save, Tracked};
 
 use super::EventLog;
@@ -43,7 +43,7 @@ impl Tracked for EventLog {
         Some(events)
     }
 
-    fn all(&self) -> Option<&History> {
+    fn all(&self) -> Option<&EventHistory> {
         self.history()
     }
 }
@@ -56,8 +56,8 @@ impl EventLog {
 
     /// The sections of the rule state that a decision writes. `forgets` says that events have passed their retention, so what the state
     /// has of them must leave the disk too.
-    pub fn save_rules(&mut self, (before, after): (&Head, &Head), forgets: bool, format: Format) -> SectionSet {
-        let has_base = format >= Format::BASE_ROWS;
+    pub fn save_rules(&mut self, (before, after): (&Head, &Head), forgets: bool, format: DataFormat) -> SectionSet {
+        let has_base = format >= DataFormat::BASE_ROWS;
         let interval = if has_base { FREQUENT_CHECKPOINT_INPUTS } else { CHECKPOINT_INPUTS };
         let passes = |interval| before.next_input.0 / interval != after.next_input.0 / interval;
         let is_due = passes(CHECKPOINT_INPUTS) || (passes(interval) && self.rules.memory() <= SMALL_STATE_BYTES);
@@ -65,7 +65,7 @@ impl EventLog {
             return SectionSet::default();
         }
         self.rules.trim(after.at);
-        if format < Format::RULE_STATE {
+        if format < DataFormat::RULE_STATE {
             return SectionSet::default();
         }
         let checkpoint = if is_due && has_base { SectionSet::CHECKPOINT } else { SectionSet::default() };

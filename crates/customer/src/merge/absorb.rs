@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::history::StoredEvent;
-use baton_model::identity::{origin, with_origin};
+use baton_model::identity::{merged_from, with_merged_from};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{Category, SendState};
 use baton_model::text_id::CustomerId;
@@ -61,15 +61,18 @@ fn append(turn: &mut Turn<'_>, secondary: &CustomerId, event: &StoredEvent, trai
     if has_expired || turn.log.has_same(event) {
         return;
     }
-    let has_origin = origin(&event.context).is_some();
-    let context = if has_origin { event.context.clone() } else { with_origin(&event.context, secondary) };
+    let has_origin = merged_from(&event.context).is_some();
+    let context = if has_origin { event.context.clone() } else { with_merged_from(&event.context, secondary) };
     let number = turn.state.head.next_input;
     let mut event = StoredEvent { number, received_at: turn.at, context, ..event.clone() };
     // The clock of the other shard may be ahead, and no rule looks into the future.
     event.occurred_at = event.occurred_at.min(turn.at);
     turn.log.share_name(&mut event.name);
     let event = Arc::new(event);
-    turn.open_input(Cause::Event(event.message_id.clone()), |_| Input::Absorbed { event: Arc::clone(&event), traits });
+    turn.open_input(DecisionCause::Event(event.message_id.clone()), |_| Input::Absorbed {
+        event: Arc::clone(&event),
+        traits,
+    });
     turn.log.insert(event);
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Cause;
+use baton_model::decision::DecisionCause;
 use baton_model::event::{Event, EventKind};
 use baton_model::history::InputNumber;
 use baton_model::identity::{ANONYMOUS_ID, MergeMode, is_from_visitor};
@@ -117,7 +117,7 @@ pub(crate) fn requests(customer: &CustomerId, before: &Identity, after: &Identit
 
 /// Adds a step to the history.
 pub(super) fn note(turn: &mut Turn<'_>, step: MergeStep) {
-    turn.open_input(Cause::Operator("merge".to_owned()), |_| Input::Merge(Arc::new(step)));
+    turn.open_input(DecisionCause::Operator("merge".to_owned()), |_| Input::Merge(Arc::new(step)));
 }
 
 fn is_claimed(identity: &Identity, id: &CustomerId) -> bool {

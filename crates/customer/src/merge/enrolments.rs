@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use baton_governance::{Provenance, Trust};
 use baton_journey::journey::ReentryPolicy;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
-use baton_model::identity::origin;
+use baton_model::identity::merged_from;
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
@@ -38,7 +38,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handov
     if is_watching(&theirs) || is_watching(&turn.state.enrolments) {
         let ids: BTreeSet<&str> =
             state.aliases.iter().map(|alias| alias.secondary.as_str()).chain([secondary.as_str()]).collect();
-        let is_theirs = |event: &Arc<StoredEvent>| origin(&event.context).is_some_and(|id| ids.contains(id));
+        let is_theirs = |event: &Arc<StoredEvent>| merged_from(&event.context).is_some_and(|id| ids.contains(id));
         let (their_events, our_events): (Vec<_>, Vec<_>) = turn.log.trusted_events().into_iter().partition(is_theirs);
         show(turn, &their_events);
         let ours = replace(turn, theirs);
@@ -48,7 +48,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handov
     let our_runs = turn.state.enrolments.runs.clone();
     unite_counts(Arc::make_mut(&mut turn.state.enrolments), &theirs);
     unite_experiments(Arc::make_mut(&mut turn.state.enrolments), &theirs, secondary, turn.id);
-    if turn.environment.settings.format < Format::REVENUE {
+    if turn.environment.settings.format < DataFormat::REVENUE {
         Arc::make_mut(&mut turn.state.enrolments).experiments.absorbed.clear();
     }
     for id in in_order(turn) {
@@ -112,7 +112,7 @@ fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
 
 /// Adds an enrolment of the secondary. Of two with the same journey and key, the one that has sent more stays, or else the primary's.
 fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
-    let sent = |id| turn.state.ledger.sends().of_enrolment(id).filter(|send| send.counted_at().is_some()).count();
+    let sent = |id| turn.state.ledger.sends().for_enrolment(id).filter(|send| send.counted_at().is_some()).count();
     let ending = if let Some(ours) = rival(enrolment, &turn.state.enrolments) {
         let loser = if sent(enrolment.id) > sent(ours) { ours } else { enrolment.id };
         Some((loser, Reason::new(ReasonCode::AlreadyLive, "")))

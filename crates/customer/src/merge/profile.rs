@@ -8,8 +8,8 @@ use std::sync::Arc;
 
 use baton_model::address::AddressHash;
 use baton_model::event::Event;
-use baton_model::permission::{Authority, Statement};
-use baton_model::profile::{Barred, Profile};
+use baton_model::permission::{PreferenceStatement, StatementBasis};
+use baton_model::profile::{BlockedAddress, Profile};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::{Channel, Taxonomy};
 use baton_model::text_id::{ChannelId, TicketId};
@@ -51,7 +51,7 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
         turn.record_bound(Reason::new(ReasonCode::CustomerTooLarge, detail));
     }
     for former in &theirs.former_addresses {
-        united.remember(former.clone());
+        united.add_former_address(former.clone());
     }
     remember_former(theirs, &mut united, &current.taxonomy, saturating_add(turn.at, REPLIES_EXPECTED_FOR));
     profile::note_zone_change(&ours, &mut united, turn.at);
@@ -92,11 +92,16 @@ fn has_other_address(turn: &Turn<'_>, channel: &Channel, theirs: &Profile) -> bo
 }
 
 /// A statement of the secondary as it counts for the primary; `None` for an opt-in that does not.
-fn inherited(turn: &Turn<'_>, mut statement: Statement, theirs: &Profile, is_visitor: bool) -> Option<Statement> {
+fn inherited(
+    turn: &Turn<'_>,
+    mut statement: PreferenceStatement,
+    theirs: &Profile,
+    is_visitor: bool,
+) -> Option<PreferenceStatement> {
     if statement.value.is_opt_out() {
         return Some(statement);
     }
-    let confirmed_on = statement.confirmed_on().map(Channel::of_kind);
+    let confirmed_on = statement.confirmed_on().map(Channel::placeholder);
     let is_for_other = match &confirmed_on {
         Some(channel) if is_same_address(turn, channel, &turn.state.profile, theirs) => false,
         Some(channel) if has_other_address(turn, channel, theirs) => true,
@@ -107,10 +112,10 @@ fn inherited(turn: &Turn<'_>, mut statement: Statement, theirs: &Profile, is_vis
         is_unchanged && is_same_address(turn, &channel, &turn.state.profile, theirs)
     });
     if is_visitor && !is_proven {
-        statement.authority = Authority::Visitor;
-    } else if statement.authority == Authority::Live && turn.state.profile.has_opted_out(&statement.value) {
+        statement.authority = StatementBasis::Visitor;
+    } else if statement.authority == StatementBasis::Live && turn.state.profile.has_opted_out(&statement.value) {
         // The events of two ids have no order of arrival.
-        statement.authority = Authority::Dated;
+        statement.authority = StatementBasis::Dated;
     }
     (!is_for_other).then_some(statement)
 }
@@ -119,8 +124,8 @@ fn inherited(turn: &Turn<'_>, mut statement: Statement, theirs: &Profile, is_vis
 fn unite_traits(united: &mut Profile, theirs: &Profile, is_visitor: bool, taxonomy: &Taxonomy) -> usize {
     let ours = united.clone();
     let mut dropped = 0;
-    let our_times = ours.trait_times.others.unpack();
-    let their_times = theirs.trait_times.others.unpack();
+    let our_times = ours.trait_times.others.decode();
+    let their_times = theirs.trait_times.others.decode();
     let removed = their_times.keys().filter(|name| !theirs.traits.contains_key(*name));
     for name in theirs.traits.keys().chain(removed) {
         let value = theirs.traits.get(name);
@@ -139,7 +144,7 @@ fn unite_traits(united: &mut Profile, theirs: &Profile, is_visitor: bool, taxono
             dropped += 1;
             continue;
         }
-        united.state_traits(&stated, at);
+        united.update_traits(&stated, at);
         united.unsigned.traits.extend(is_unsigned.then(|| name.clone()));
     }
     // The same national digits are somebody else's number in another country.
@@ -153,22 +158,24 @@ fn unite_devices(united: &mut Profile, theirs: &Profile) {
     for (token, theirs) in &theirs.devices {
         device::register(united, token, theirs.kind.clone(), theirs.seen_at);
     }
-    for Barred { address, stated, .. } in theirs.barred.iter().filter(|barred| barred.stated.value == UNREGISTERED) {
+    for BlockedAddress { address, stated, .. } in
+        theirs.barred.iter().filter(|barred| barred.stated.value == UNREGISTERED)
+    {
         // At the same instant, the secondary has lost the token because the primary registered it.
-        united.devices.retain(|token, device| AddressHash::of(token) != *address || stated.at <= device.seen_at);
+        united.devices.retain(|token, device| AddressHash::new(token) != *address || stated.at <= device.seen_at);
     }
 }
 
 fn unite_tickets(united: &mut Profile, theirs: &Profile) {
-    for (id, closed_at) in theirs.closed_tickets.unpack() {
+    for (id, closed_at) in theirs.closed_tickets.decode() {
         if let Some(id) = TicketId::new(&id).ok().filter(|id| !united.ticket_changed_after(id, closed_at)) {
             united.tickets.remove(&id);
-            united.note_closed(&id, Some(closed_at));
+            united.set_ticket_closed_at(&id, Some(closed_at));
         }
     }
     for (id, ticket) in &theirs.tickets {
         if !united.ticket_changed_after(id, ticket.opened_at) {
-            united.note_closed(id, None);
+            united.set_ticket_closed_at(id, None);
             united.tickets.insert(id.clone(), ticket.clone());
         }
     }
@@ -189,11 +196,11 @@ fn unite_last_seen(united: &mut Profile, theirs: &Profile) {
 fn unite_bounces(united: &mut Profile, theirs: &Profile, taxonomy: &Taxonomy) {
     let address_of = |profile: &Profile, channel: &ChannelId| address(taxonomy.channels.get(channel)?, profile);
     let current = theirs.suppressed.iter().filter_map(|(channel, stated)| {
-        Some(Barred { channel: channel.clone(), address: address_of(theirs, channel)?, stated: stated.clone() })
+        Some(BlockedAddress { channel: channel.clone(), address: address_of(theirs, channel)?, stated: stated.clone() })
     });
     for barred in current.chain(theirs.barred.iter().cloned()) {
         if barred.stated.value == UNREGISTERED {
-            if united.devices.keys().all(|token| AddressHash::of(token) != barred.address) {
+            if united.devices.keys().all(|token| AddressHash::new(token) != barred.address) {
                 bar(united, barred);
             }
         } else if address_of(united, &barred.channel) == Some(barred.address) {

@@ -9,7 +9,7 @@ use baton_model::history::StoredEvent;
 use baton_model::ids::SendId;
 use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_model::time::saturating_add;
 use jiff::{SignedDuration, Timestamp};
@@ -115,12 +115,16 @@ pub(super) fn without_sensitive(state: &Arc<Handover>) -> Arc<Handover> {
 }
 
 /// Makes the selected sends of the outbox pass their checks again, and returns their ids.
-pub(super) fn defer_released(ledger: &mut Ledger, at: Timestamp, which: impl Fn(&Send) -> bool) -> Vec<SendId> {
+pub(super) fn defer_released(
+    ledger: &mut Ledger,
+    at: Timestamp,
+    which: impl Fn(&OutboundMessage) -> bool,
+) -> Vec<SendId> {
     let released = ledger.pending().filter(|send| which(send));
-    let released: Vec<Send> = released.cloned().collect();
+    let released: Vec<OutboundMessage> = released.cloned().collect();
     for send in &released {
         let state = SendState::Deferred { wake: Some(at), reason: Reason::new(ReasonCode::Merged, "") };
-        ledger.put(Send { state, ..send.clone() });
+        ledger.put(OutboundMessage { state, ..send.clone() });
     }
     released.iter().map(|send| send.id).collect()
 }
@@ -208,7 +212,7 @@ fn decline(turn: &mut Turn<'_>, into: &CustomerId, claim: &Claim) -> bool {
 }
 
 /// Whether a send waits for an attempt, and all earlier ones are known to have failed.
-fn is_undelivered(send: &Send) -> bool {
+fn is_undelivered(send: &OutboundMessage) -> bool {
     match send.state {
         SendState::Released { .. } => true,
         SendState::Attempting { attempts, refused, .. } => attempts == refused,
@@ -217,7 +221,7 @@ fn is_undelivered(send: &Send) -> bool {
 }
 
 /// Attempts belong to one shard, so a send cannot move while an outcome may still arrive.
-fn may_be_in_flight(turn: &Turn<'_>, send: &Send) -> bool {
+fn may_be_in_flight(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
     match send.state {
         SendState::Released { epoch, .. } => epoch != turn.environment.epoch,
         _ => send.state.may_be_in_flight(),

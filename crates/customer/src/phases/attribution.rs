@@ -7,7 +7,7 @@ use baton_journey::goal::Goal;
 use baton_journey::step::call::CALL;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_stats::{Amount, Attribution, Measure};
 use jiff::Timestamp;
 
@@ -31,7 +31,7 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: Signal<'_>, reached: &[Reached
     let mut touches = Vec::new();
     for (enrolment, value) in values {
         let mut messages = BTreeSet::new();
-        for send in turn.state.ledger.sends().of_enrolment(enrolment) {
+        for send in turn.state.ledger.sends().for_enrolment(enrolment) {
             // A message to several devices is one touch.
             if let Some(at) =
                 sent_before(&send, event).filter(|_| send.kind.channel.as_str() != CALL && send.kind.is_to_customer())
@@ -81,6 +81,6 @@ fn other_goals<'a>(
     })
 }
 
-fn sent_before(send: &Send, event: &StoredEvent) -> Option<Timestamp> {
+fn sent_before(send: &OutboundMessage, event: &StoredEvent) -> Option<Timestamp> {
     send.counted_at().filter(|at| at.as_second() <= event.occurred_at.as_second() && *at <= event.received_at)
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_journey::journey::Journey;
 use baton_journey::step::Target;
-use baton_model::decision::{Check, Verdict};
+use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::plural::counted;
 use baton_model::reason::ReasonCode;
@@ -48,7 +48,7 @@ pub(crate) struct Transition {
     /// From where the next step counts.
     pub base: Timestamp,
     /// What led to it.
-    pub checks: Vec<Check>,
+    pub checks: Vec<CheckRecord>,
 }
 
 impl Transition {
@@ -58,7 +58,7 @@ impl Transition {
     }
 
     /// With what led to it.
-    pub fn because(mut self, check: Check) -> Self {
+    pub fn because(mut self, check: CheckRecord) -> Self {
         self.checks.push(check);
         self
     }
@@ -82,11 +82,11 @@ pub(crate) fn release_held(turn: &mut Turn<'_>) {
 }
 
 /// Leaves the step.
-fn go(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, departure: Departure, checks: Vec<Check>) {
+fn go(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, departure: Departure, checks: Vec<CheckRecord>) {
     let Some(enrolment) = turn.enrolment(id) else {
         return;
     };
-    let verdict = Verdict::StepLeft {
+    let verdict = DecisionOutcome::StepLeft {
         enrolled: enrolment.enrolled(),
         step: enrolment.position.step.clone(),
         visit: enrolment.position.visit,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use baton_governance::Provenance;
 use baton_journey::journey::{Journey, OnDuplicateKey, Trigger, started};
-use baton_model::decision::{Check, Verdict};
+use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::event::Event;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{EnrolmentId, Run};
@@ -114,8 +114,8 @@ fn has_side(turn: &Turn<'_>, journey: &Journey) -> bool {
     journey.holdout.share > 0.0 && sides.contains_key(&(journey.id.clone(), journey.holdout.seed.clone()))
 }
 
-fn refuse(turn: &mut Turn<'_>, journey: &Journey, reason: Reason, checks: Vec<Check>) {
-    turn.record(Verdict::EntryRefused { journey: journey.id.clone(), reason }, checks, None);
+fn refuse(turn: &mut Turn<'_>, journey: &Journey, reason: Reason, checks: Vec<CheckRecord>) {
+    turn.record(DecisionOutcome::EntryRefused { journey: journey.id.clone(), reason }, checks, None);
 }
 
 /// Enters, or does what an entry does while one with its key is live.
@@ -124,7 +124,7 @@ fn enter(
     journey: &Journey,
     event: &Arc<StoredEvent>,
     admitted: Admitted,
-    checks: Vec<Check>,
+    checks: Vec<CheckRecord>,
 ) -> Option<EnrolmentId> {
     let mut provenance = turn.provenance_of(event);
     provenance.sensitive.retain_used_by(&event.properties);
@@ -172,7 +172,13 @@ fn enter(
 
 /// The live enrolment takes the new event as its context and keeps its position. Its rules are looked at again in the next
 /// pass, as if they were due.
-fn update(turn: &mut Turn<'_>, journey: &Journey, event: &Arc<StoredEvent>, live: EnrolmentId, checks: Vec<Check>) {
+fn update(
+    turn: &mut Turn<'_>,
+    journey: &Journey,
+    event: &Arc<StoredEvent>,
+    live: EnrolmentId,
+    checks: Vec<CheckRecord>,
+) {
     let due = turn.due;
     if let Some(enrolment) = turn.enrolment_mut(live) {
         enrolment.event = Arc::clone(event);
@@ -192,7 +198,7 @@ fn begin(
     journey: &Journey,
     event: &Arc<StoredEvent>,
     admitted: Admitted,
-    checks: Vec<Check>,
+    checks: Vec<CheckRecord>,
 ) -> EnrolmentId {
     let at = turn.at;
     let run = count_run(turn, journey, admitted.key.as_ref());
@@ -226,7 +232,7 @@ fn begin(
     turn.state.note_live_journeys();
     experiments::note_cohort(turn, id, journey);
     turn.touched.journeys.insert(journey.id.clone());
-    turn.record(Verdict::Entered(enrolled), checks, None);
+    turn.record(DecisionOutcome::Entered(enrolled), checks, None);
     arrive(turn, id, journey, first.id.clone(), at);
     id
 }

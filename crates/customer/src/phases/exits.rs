@@ -5,8 +5,8 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use baton_journey::journey::{ExitRule, ExitTrigger, Journey};
-use baton_model::decision::{Check, Verdict};
-use baton_model::format::Format;
+use baton_model::decision::{CheckRecord, DecisionOutcome};
+use baton_model::format::DataFormat;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::small_map::SmallMap;
@@ -31,7 +31,7 @@ pub(crate) struct Ending {
     /// It reached the goal.
     pub goal: bool,
     /// What led to it.
-    pub checks: Vec<Check>,
+    pub checks: Vec<CheckRecord>,
 }
 
 impl Ending {
@@ -191,7 +191,7 @@ pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: Ending) {
     turn.state.note_live_journeys();
     turn.touched.journeys.insert(enrolment.journey.clone());
     turn.intents.retain(|intent| intent.enrolment != id);
-    let verdict = Verdict::Exited {
+    let verdict = DecisionOutcome::Exited {
         enrolled: enrolment.enrolled(),
         step: Some(enrolment.position.step.clone()),
         reason: ending.name,
@@ -205,7 +205,7 @@ pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: Ending) {
         experiments::reach(turn, id);
     }
     goals::keep_open(turn, &enrolment, ending.goal);
-    if ending.reason.code == ReasonCode::StepBudget && turn.environment.settings.format >= Format::CATCH_UP {
+    if ending.reason.code == ReasonCode::StepBudget && turn.environment.settings.format >= DataFormat::CATCH_UP {
         baton_governance::detach_transactional(id, &enrolment.carried(), &mut turn.state.ledger);
     }
     turn.cancel_sends(id, &ending.reason);

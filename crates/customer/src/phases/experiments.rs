@@ -7,11 +7,11 @@ use std::sync::Arc;
 use baton_governance::PolicyTrial;
 use baton_journey::journey::Journey;
 use baton_learning::to_parts;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, PolicyId, SegmentId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_stats::{Amount, Fact, Figure, Measure, Subject, Variant, Weighting};
 use jiff::Timestamp;
 
@@ -39,7 +39,7 @@ pub(super) fn take_side(
     key: Option<&CorrelationKey>,
     held_out: bool,
 ) {
-    if journey.holdout.share <= 0.0 || turn.environment.settings.format < Format::FIGURES {
+    if journey.holdout.share <= 0.0 || turn.environment.settings.format < DataFormat::STATISTICS {
         return;
     }
     let known = &turn.state.enrolments.experiments.holdouts;
@@ -85,7 +85,7 @@ pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
 pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, counted: Option<Assigned<'_>>) {
     let enrolments = Arc::clone(&turn.state.enrolments);
     let format = turn.environment.settings.format;
-    let Some(enrolment) = enrolments.live.get(&id).filter(|_| format >= Format::FIGURES) else { return };
+    let Some(enrolment) = enrolments.live.get(&id).filter(|_| format >= DataFormat::STATISTICS) else { return };
     let known = &enrolments.experiments.assignments;
     if known.iter().any(|known| known.enrolment == id && known.variant.split == variant.split) {
         return;
@@ -103,7 +103,7 @@ pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, cou
     }
     let chance = counted.as_ref().and_then(|counted| counted.adapted.as_ref()).map_or(0.0, |(_, chance)| *chance);
     let trial = counted.and_then(|Assigned { version, journey, adapted }| {
-        let watch = if journey.goal.is_some() && format >= Format::TRIALS {
+        let watch = if journey.goal.is_some() && format >= DataFormat::TRIALS {
             watch_goal(turn, journey, enrolment.key.as_ref(), enrolment.context())?
         } else {
             Watch::Enrolment
@@ -166,7 +166,7 @@ pub(super) fn watch(turn: &mut Turn<'_>, signal: Signal<'_>) {
                     && turn.at.duration_since(event.occurred_at) <= turn.environment.settings.trigger_max_age
             }),
         };
-        let worth = conversion.worth.filter(|_| turn.environment.settings.format >= Format::TRIALS);
+        let worth = conversion.worth.filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
         let value = signal.add(trial.value, worth.and_then(Result::ok).unwrap_or_default()) - trial.value;
         is_within.then(|| convert(turn, arm, trial, value, worth.is_some() && until.is_some()))
     });
@@ -212,7 +212,12 @@ fn update(turn: &mut Turn<'_>, mut next: impl FnMut(&mut Turn<'_>, Arm<'_>, &Tri
 }
 
 /// The watch of a trial that begins now. `None` if there is no room for the context: the unit could never convert, so it is not counted.
-fn watch_goal(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>, context: &Packed) -> Option<Watch> {
+fn watch_goal(
+    turn: &Turn<'_>,
+    journey: &Journey,
+    key: Option<&CorrelationKey>,
+    context: &EncodedFields,
+) -> Option<Watch> {
     let context = Some(context).filter(|_| journey.goal.as_ref().is_some_and(baton_journey::goal::Goal::reads_context));
     let until = journey.window().map(|window| window.after(turn.at, &turn.zone_for(journey)));
     let has_room = context.is_none_or(|context| turn.state.enrolments.experiments.has_room_for(context));
@@ -243,7 +248,7 @@ fn count(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, measure: &Measure, am
         (None, Owner::Journey(journey)) => turn.environment.library.since(journey, trial.version),
         (None, Owner::Policy(_)) => return,
     };
-    let at: Option<Timestamp> = trial.watch.until().filter(|_| turn.environment.settings.format >= Format::TRIALS);
+    let at: Option<Timestamp> = trial.watch.until().filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
     for segment in [None].into_iter().chain(trial.segments.iter().cloned().map(Some)) {
         let subject = Subject { scope: arm.scope(), version };
         let weighting = trial.stratum.as_ref().map(|stratum| Arc::clone(&stratum.weighting));

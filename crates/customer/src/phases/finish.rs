@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 
 use super::retention::Removed;
@@ -40,7 +40,7 @@ pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<Finished, GivenUp> {
     let removed = retention::apply(turn);
     // Earlier formats do not store which segments have no value, so the next decision finds that out again.
     let is_unstored =
-        !turn.state.segments.undecided.is_empty() && turn.environment.settings.format < Format::RULE_STATE;
+        !turn.state.segments.undecided.is_empty() && turn.environment.settings.format < DataFormat::RULE_STATE;
     let is_behind = is_unstored || !turn.touched.is_empty();
     if turn.state.enrolments.is_behind != is_behind {
         Arc::make_mut(&mut turn.state.enrolments).is_behind = is_behind;

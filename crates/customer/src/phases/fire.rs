@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::decision::{Cause, Verdict};
-use baton_model::profile::{Pause, Profile};
+use baton_model::decision::{DecisionCause, DecisionOutcome};
+use baton_model::profile::{Profile, SendingPause};
 use jiff::Timestamp;
 
 use super::{arm, pass};
@@ -36,7 +36,7 @@ pub(crate) fn due(turn: &mut Turn<'_>) -> bool {
             // In time each instant would have had a decision of its own.
             turn.steps_taken.clear();
         }
-        turn.open_input(Cause::Timer(timer.instant(due)), |_| Input::Timer { timer, due });
+        turn.open_input(DecisionCause::Timer(timer.instant(due)), |_| Input::Timer { timer, due });
         fire(turn, timer);
         fired += 1;
         if turn.due < turn.at {
@@ -85,12 +85,12 @@ fn fire(turn: &mut Turn<'_>, timer: TimerKey) {
 
 /// The end of a pause has come: of the customer's own, or of one of a journey. What it held goes on in the rounds.
 fn end_pause(turn: &mut Turn<'_>) {
-    let ended = |pause: &Pause| pause.until.is_some_and(|until| until <= turn.due);
+    let ended = |pause: &SendingPause| pause.until.is_some_and(|until| until <= turn.due);
     if let Some(pause) = turn.state.profile.pause.as_ref().filter(|pause| ended(pause)) {
         let reason = format!("the pause set by {} expired", pause.by);
         let mut profile = Profile::clone(&turn.state.profile);
         profile.pause = None;
         turn.state.set_profile(profile);
-        turn.record(Verdict::Paused { held: false, reason }, Vec::new(), None);
+        turn.record(DecisionOutcome::Paused { held: false, reason }, Vec::new(), None);
     }
 }

@@ -6,13 +6,13 @@ use std::sync::Arc;
 use baton_journey::goal::{Goal, GoalTrigger};
 use baton_journey::journey::Journey;
 use baton_journey::revenue::LATENESS_MAX;
-use baton_model::decision::{Enrolled, Verdict};
-use baton_model::format::Format;
+use baton_model::decision::{DecisionOutcome, EnrolmentRef};
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
-use baton_model::send::{MessageStatus, Send};
+use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::CorrelationKey;
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use baton_rules::Expression;
 use baton_stats::{Amount, Measure, Unvalued};
 use jiff::Timestamp;
@@ -36,7 +36,7 @@ pub(crate) enum Signal<'s> {
     /// An event.
     Event(&'s StoredEvent),
     /// A message has just reached these statuses.
-    Statuses(&'s Send, &'s [MessageStatus]),
+    Statuses(&'s OutboundMessage, &'s [MessageStatus]),
     /// An order is refunded.
     Refund(&'s StoredEvent, Refunded),
 }
@@ -102,7 +102,7 @@ impl Conversion {
 pub(crate) type Reached = (EnrolmentId, Option<f64>);
 
 /// Shows a report about a message to every goal.
-pub(crate) fn reach_by_report(turn: &mut Turn<'_>, send: &Send, statuses: &[MessageStatus]) {
+pub(crate) fn reach_by_report(turn: &mut Turn<'_>, send: &OutboundMessage, statuses: &[MessageStatus]) {
     let signal = Signal::Statuses(send, statuses);
     reach(turn, send.enrolment, signal);
     reach_others(turn, signal, Vec::new());
@@ -204,8 +204,9 @@ pub(crate) fn keep_open(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
         return;
     };
     let is_earlier = ended.event.occurred_at.as_second() < ended.entered_at.as_second();
-    let since = (is_earlier && turn.environment.settings.format >= Format::REVENUE).then_some(ended.event.occurred_at);
-    let keeps_context = goal.reads_context() && turn.environment.settings.format >= Format::TRIALS;
+    let since =
+        (is_earlier && turn.environment.settings.format >= DataFormat::REVENUE).then_some(ended.event.occurred_at);
+    let keeps_context = goal.reads_context() && turn.environment.settings.format >= DataFormat::TRIALS;
     let open_goals = &mut Arc::make_mut(&mut turn.state.enrolments).open_goals;
     open_goals.push(OpenGoal {
         enrolment: ended.id,
@@ -222,7 +223,8 @@ pub(crate) fn keep_open(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
     {
         open_goals.remove(soonest);
     }
-    let weight = |goals: &[OpenGoal]| goals.iter().flat_map(|goal| &goal.context).map(Packed::weight).sum::<usize>();
+    let weight =
+        |goals: &[OpenGoal]| goals.iter().flat_map(|goal| &goal.context).map(EncodedFields::weight).sum::<usize>();
     while weight(open_goals) > CONTEXTS_WEIGHT_MAX
         && let Some(oldest) = open_goals.iter().position(|goal| goal.context.is_some())
     {
@@ -282,7 +284,7 @@ fn reach_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: Signal<'_>) -> Opt
     let view = View { journey: Some(journey), context: ended.context.as_ref(), ..View::default() };
     let conversion =
         converts(turn, Watcher { view, enrolment: Some(ended.enrolment), key: ended.key.as_ref() }, signal)?;
-    let enrolled = Enrolled { enrolment: ended.enrolment, journey: ended.journey.clone(), version: ended.version };
+    let enrolled = EnrolmentRef { enrolment: ended.enrolment, journey: ended.journey.clone(), version: ended.version };
     Some((count(turn, enrolled, conversion, signal, ended.is_reached)?, goal.revenue.is_some()))
 }
 
@@ -295,7 +297,7 @@ fn last_instant(turn: &Turn<'_>, journey: &Journey, goal: &Goal, entered_at: Tim
 /// Counts the value, and the goal unless it `is_reached` already. An enrolment without an order has nothing to refund.
 fn count(
     turn: &mut Turn<'_>,
-    enrolled: Enrolled,
+    enrolled: EnrolmentRef,
     conversion: Conversion,
     signal: Signal<'_>,
     is_reached: bool,
@@ -318,7 +320,7 @@ fn count(
     }
     if let Some(cause) = cause {
         experiments::reach(turn, enrolled.enrolment);
-        turn.record(Verdict::GoalReached { enrolled, value }, vec![check("goal", true, cause)], None);
+        turn.record(DecisionOutcome::GoalReached { enrolled, value }, vec![check("goal", true, cause)], None);
     }
     Some(reached)
 }

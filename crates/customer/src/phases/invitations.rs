@@ -14,7 +14,7 @@ use baton_journey::definitions::Definitions;
 use baton_journey::due_date::DueDate;
 use baton_journey::journey::{Journey, Trigger};
 use baton_journey::schedule::Calendar;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_model::time::saturating_add;
 use jiff::civil::DateTime;
@@ -229,7 +229,7 @@ fn next_as_candidate(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, a
 /// Whether the schedule may admit the customer without another input. Nodes of earlier releases do not notice that a customer becomes a
 /// candidate, so everybody is one while they may lead.
 fn is_candidate(turn: &mut Turn<'_>, journey: &Journey) -> bool {
-    if turn.environment.settings.format < Format::AUDIENCE_TIMERS {
+    if turn.environment.settings.format < DataFormat::AUDIENCE_TIMERS {
         return true;
     }
     let view = View { journey: Some(journey), ..View::default() };

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_journey::measure::{EventMeasure, Events, Quantity};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::printable::one_line;
@@ -109,7 +109,7 @@ fn keep(turn: &mut Turn<'_>, key: Key, stopwatch: Stopwatch) {
 
 fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, what: Measure, value: f64) {
     let version =
-        if turn.environment.settings.format >= Format::REVENUE { measure.edition } else { DefinitionsVersion(0) };
+        if turn.environment.settings.format >= DataFormat::REVENUE { measure.edition } else { DefinitionsVersion(0) };
     let subject = Subject { scope: Scope::Measure(measure.id.clone()), version };
     let amount = Amount { value, ..Amount::of(1) };
     turn.output.counted.push(Fact { subject, at: Some(at), figure: Figure::of(what), amount });

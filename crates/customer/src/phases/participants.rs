@@ -5,10 +5,10 @@ use std::sync::Arc;
 use baton_journey::experiment::{ENTERED, HELD_OUT};
 use baton_journey::journey::Journey;
 use baton_journey::step::split::{Split, Unit};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::CorrelationKey;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_stats::{Amount, Cohort, Horizon, Statistic, Variant, Weighting};
 
 use super::experiments::{Assigned, changed, compared_segments};
@@ -23,7 +23,7 @@ use crate::turn::evaluate::View;
 pub(super) struct Entry<'e> {
     pub journey: &'e Journey,
     pub key: Option<&'e CorrelationKey>,
-    pub context: &'e Packed,
+    pub context: &'e EncodedFields,
     /// `None` if the customer was kept out.
     pub enrolment: Option<EnrolmentId>,
 }
@@ -140,7 +140,7 @@ fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: Signal<'_>) -
 fn join(turn: &mut Turn<'_>, entry: Entry<'_>, allocation: Allocation<'_>) -> Option<()> {
     let Allocation { version, cohort, arm, kind, chance } = allocation;
     let journey = entry.journey;
-    let window = journey.window().filter(|_| turn.environment.settings.format >= Format::REVENUE)?;
+    let window = journey.window().filter(|_| turn.environment.settings.format >= DataFormat::REVENUE)?;
     forget_finished(turn);
     if turn.state.enrolments.experiments.participants.len() >= Experiments::PARTICIPANTS_MAX {
         return None;
@@ -199,7 +199,7 @@ fn reenter(turn: &mut Turn<'_>, entry: Entry<'_>, design: u64) -> bool {
 }
 
 /// `None` if there is no room for the context.
-fn read_by_goal(turn: &Turn<'_>, entry: Entry<'_>) -> Option<(Option<CorrelationKey>, Option<Packed>)> {
+fn read_by_goal(turn: &Turn<'_>, entry: Entry<'_>) -> Option<(Option<CorrelationKey>, Option<EncodedFields>)> {
     let goal = entry.journey.goal.as_ref()?;
     let context = goal.reads_context().then_some(entry.context);
     let has_room = context.is_none_or(|context| turn.state.enrolments.experiments.has_room_for(context));

@@ -4,10 +4,10 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use baton_governance::Ledger;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::SendId;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::time::{from_millis, saturating_add};
 use jiff::{SignedDuration, Timestamp};
 
@@ -82,7 +82,7 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> Removed {
     }
     if turn.state.ledger.sends().ended().len() > Ledger::ENDED_MAX {
         let enrolments = Arc::clone(&turn.state.enrolments);
-        let is_awaited = |send: &Send| is_newest_visit(&enrolments, send);
+        let is_awaited = |send: &OutboundMessage| is_newest_visit(&enrolments, send);
         // Nobody counts what is removed, so it is no news.
         let touched = turn.touched.sends;
         sends.extend(turn.govern(|ledger, world, _| baton_governance::forget_surplus(ledger, world, is_awaited)));
@@ -150,7 +150,7 @@ fn is_visit(turn: &Turn<'_>) -> bool {
 fn mark(turn: &mut Turn<'_>, is_visit: bool) -> bool {
     let due = turn.state.marks.marks.back().map(|newest| saturating_add(newest.at, Marks::SPACING));
     // Nodes of earlier formats would add inputs after closed marks without opening them.
-    let closes = is_visit && turn.environment.settings.format >= Format::RENDER_INPUTS;
+    let closes = is_visit && turn.environment.settings.format >= DataFormat::RENDER_INPUTS;
     let instants = match due {
         _ if turn.state.marks.are_closed() && closes => return false,
         _ if turn.state.marks.are_closed() => [Some(turn.at), None],
@@ -187,7 +187,7 @@ fn expire_sends(turn: &mut Turn<'_>, expired_until: Timestamp) -> Vec<SendId> {
     let needed_since = ago(turn.at, STATE_KEPT_MIN);
     let enrolments = Arc::clone(&turn.state.enrolments);
     let touched = turn.touched.sends;
-    let is_needed = |send: &Send| {
+    let is_needed = |send: &OutboundMessage| {
         send.counted_at().unwrap_or(send.decided_at) >= needed_since || is_newest_visit(&enrolments, send)
     };
     let expired =
@@ -198,7 +198,7 @@ fn expire_sends(turn: &mut Turn<'_>, expired_until: Timestamp) -> Vec<SendId> {
 }
 
 /// Whether a live enrolment made the send at its last visit to the step, and so may still ask what became of it.
-fn is_newest_visit(enrolments: &Enrolments, send: &Send) -> bool {
+fn is_newest_visit(enrolments: &Enrolments, send: &OutboundMessage) -> bool {
     let enrolment = enrolments.live.get(&send.enrolment);
     enrolment.is_some_and(|enrolment| enrolment.visits.get(&send.kind.step) == Some(&send.visit))
 }

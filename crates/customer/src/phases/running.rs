@@ -8,10 +8,10 @@ use std::sync::Arc;
 
 use baton_journey::journey::{Journey, Running, RunningPolicy};
 use baton_journey::step::{Step, StepKind};
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::StepId;
 
 use super::depart::arrive;
@@ -65,7 +65,7 @@ pub(crate) fn follow(turn: &mut Turn<'_>, previous: DefinitionsVersion, withdraw
         moved.extend(moves.then_some(id));
     }
     // Retries and resends outlive their enrolment. Those that were requested after the deletion stay.
-    let is_ended = |send: &Send| current.deletions.ends(&send.kind.journey, previous);
+    let is_ended = |send: &OutboundMessage| current.deletions.ends(&send.kind.journey, previous);
     if turn.state.ledger.pending().any(is_ended) {
         let reason = Reason::new(ReasonCode::WorkflowChanged, WAS_DELETED);
         let decided = turn.govern(|ledger, world, _| baton_governance::cancel_where(is_ended, &reason, ledger, world));
@@ -148,7 +148,7 @@ fn go_on(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool {
     };
     look_again(turn, id, journey);
     if let Some(enrolled) = turn.enrolment(id).map(Enrolment::enrolled) {
-        turn.record(Verdict::Followed { enrolled, from, step, to }, Vec::new(), None);
+        turn.record(DecisionOutcome::Followed { enrolled, from, step, to }, Vec::new(), None);
     }
     true
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_journey::definitions::Definitions;
 use baton_journey::rebuild::Rebuild;
 use baton_journey::segment::Segment;
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::text_id::SegmentId;
 use baton_rules::Rule;
 
@@ -132,7 +132,7 @@ fn change(turn: &mut Turn<'_>, segment: &Segment, entered: bool, announced: bool
     turn.touched.segments.insert(segment.id.clone());
     turn.output.memberships.push(Membership { segment: segment.id.clone(), entered });
     let check = turn.check_rule("segment", &segment.rule, View::of_segment(&segment.id));
-    turn.record(Verdict::Segment { segment: segment.id.clone(), entered }, vec![check], None);
+    turn.record(DecisionOutcome::Segment { segment: segment.id.clone(), entered }, vec![check], None);
     if announced {
         turn.inner.push_back(Inner::Segment { segment: segment.id.clone(), entered });
     }

@@ -8,10 +8,10 @@ use std::sync::Arc;
 use baton_governance::Ledger;
 use baton_governance::destination::stated_country;
 use baton_model::address::AddressHash;
-use baton_model::profile::{Barred, FormerAddress, Profile};
+use baton_model::profile::{BlockedAddress, FormerAddress, Profile};
 use baton_model::suppression::LIFTED_CHANNELS;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
 use crate::Rejection;
@@ -37,15 +37,15 @@ pub(super) fn follow(before: &Profile, after: &mut Profile, ledger: &mut Arc<Led
         let stated = after.suppressed.remove(&channel.id);
         if let Some(old) = old {
             if let Some(stated) = stated {
-                bar(after, Barred { channel: channel.id.clone(), address: old, stated });
+                bar(after, BlockedAddress { channel: channel.id.clone(), address: old, stated });
             }
-            if ledger.sends().lack_address(&channel.id) {
+            if ledger.sends().any_lacks_address(&channel.id) {
                 Arc::make_mut(ledger).note_address(&channel.id, old);
             }
         }
-        let is_new = |barred: &Barred| barred.channel == channel.id && Some(barred.address) == new;
+        let is_new = |barred: &BlockedAddress| barred.channel == channel.id && Some(barred.address) == new;
         if let Some(known) = after.barred.iter().position(is_new) {
-            let Barred { channel, stated, .. } = after.barred.remove(known);
+            let BlockedAddress { channel, stated, .. } = after.barred.remove(known);
             after.suppressed.insert(channel, stated);
         }
     }
@@ -61,14 +61,14 @@ pub(crate) fn remember_former(before: &Profile, after: &mut Profile, taxonomy: &
         };
         let Some(old) = of(before) else { continue };
         if of(after).is_none_or(|new| !new.is_same(&old)) {
-            after.remember(old);
+            after.add_former_address(old);
         }
     }
 }
 
 /// `Suppression Lifted {channels}`: earlier bounces and complaints no longer apply on those channels. The suppression list is checked
 /// before each attempt whatever the profile says, so this event alone does not let a message through.
-pub(super) fn lift(profile: &mut Profile, properties: &Packed, at: Timestamp) -> Result<(), Rejection> {
+pub(super) fn lift(profile: &mut Profile, properties: &EncodedFields, at: Timestamp) -> Result<(), Rejection> {
     let Some(Value::List(channels)) = properties.get(LIFTED_CHANNELS) else {
         return Err(super::invalid(LIFTED_CHANNELS, "missing: use `baton suppression lift`, which sends this event"));
     };
@@ -78,13 +78,13 @@ pub(super) fn lift(profile: &mut Profile, properties: &Packed, at: Timestamp) ->
 
 /// The address at which a channel reaches the customer.
 pub(crate) fn address(channel: &Channel, profile: &Profile) -> Option<AddressHash> {
-    channel.address(profile).as_deref().map(AddressHash::of)
+    channel.address(profile).as_deref().map(AddressHash::new)
 }
 
 /// Remembers an address that the customer does not have now, unless something newer is known of it.
-pub(crate) fn bar(profile: &mut Profile, barred: Barred) {
+pub(crate) fn bar(profile: &mut Profile, barred: BlockedAddress) {
     let all = &mut profile.barred;
-    let is_it = |known: &Barred| (&known.channel, known.address) == (&barred.channel, barred.address);
+    let is_it = |known: &BlockedAddress| (&known.channel, known.address) == (&barred.channel, barred.address);
     if all.iter().any(|known| is_it(known) && barred.stated.at < known.stated.at) {
         return;
     }

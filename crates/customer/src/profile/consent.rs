@@ -1,9 +1,9 @@
 //! `Consent Changed {purpose, status: granted|denied, source}`.
 
-use baton_model::permission::{Preference, Statement};
+use baton_model::permission::{Preference, PreferenceStatement};
 use baton_model::profile::Consent;
 use baton_model::text_id::PurposeId;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 
 use super::{id, invalid, text};
 use crate::Rejection;
@@ -12,7 +12,7 @@ use crate::Rejection;
 pub(crate) const CHANGED: &str = "Consent Changed";
 
 /// What the properties state.
-pub(super) fn parse(properties: &Packed) -> Result<Preference, Rejection> {
+pub(super) fn parse(properties: &EncodedFields) -> Result<Preference, Rejection> {
     let purpose = id(properties, "purpose", "a purpose id")?;
     let purpose = PurposeId::new(&purpose).map_err(|error| invalid("purpose", error.to_string()))?;
     let value = match text(properties, "status", "`granted` or `denied`")?.trim().to_ascii_lowercase().as_str() {
@@ -25,8 +25,11 @@ pub(super) fn parse(properties: &Packed) -> Result<Preference, Rejection> {
 
 /// The consent that a double opt-in gives together with a subscription. A journey that the subscription starts needs it
 /// before the consent's own event arrives.
-pub(super) fn confirmed_with(subscription: &Statement, properties: &Packed) -> Option<Statement> {
+pub(super) fn confirmed_with(
+    subscription: &PreferenceStatement,
+    properties: &EncodedFields,
+) -> Option<PreferenceStatement> {
     subscription.confirmed_on().filter(|_| !subscription.value.is_opt_out())?;
     let purpose = properties.text("consent")?.parse().ok()?;
-    Some(Statement { value: Preference::Consent(purpose, Consent::Granted), ..subscription.clone() })
+    Some(PreferenceStatement { value: Preference::Consent(purpose, Consent::Granted), ..subscription.clone() })
 }

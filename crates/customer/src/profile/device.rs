@@ -6,10 +6,10 @@ use std::borrow::Cow;
 
 use baton_model::address::AddressHash;
 use baton_model::event::{Event, EventKind};
-use baton_model::identity::{is_from_visitor, origin};
-use baton_model::profile::{Barred, Device, Profile, Stated};
+use baton_model::identity::{is_from_visitor, merged_from};
+use baton_model::profile::{BlockedAddress, Device, Profile, StatedFact};
 use baton_model::text_id::ChannelId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
 use super::addresses::{UNREGISTERED, bar};
@@ -34,7 +34,7 @@ pub fn registered_device(event: &Event) -> Option<String> {
 }
 
 /// The push token that the context of an event names, whether or not the event registers it.
-pub fn token_in(context: &Packed) -> Option<String> {
+pub fn token_in(context: &EncodedFields) -> Option<String> {
     Some(token(&context.get(FIELD)?)?.0.into_owned())
 }
 
@@ -51,7 +51,7 @@ pub(crate) fn removed_token(event: &Event) -> Option<String> {
 }
 
 /// Removes the token or subscription from a context, and keeps the description of the device. Returns the removed fields.
-pub(crate) fn remove_token(context: &mut Packed) -> Vec<String> {
+pub(crate) fn remove_token(context: &mut EncodedFields) -> Vec<String> {
     let Some(Value::Map(mut device)) = context.get(FIELD) else { return Vec::new() };
     let removed = ["token", "endpoint", "keys"].into_iter().filter(|name| device.remove(*name).is_some());
     let removed: Vec<String> = removed.map(|name| format!("context.{FIELD}.{name}")).collect();
@@ -71,7 +71,7 @@ pub(super) fn apply(profile: &mut Profile, event: &Event, at: Timestamp) {
         && !is_unsigned(event)
         && let Some(token) = removed_token(event)
         // An alias is told that it has lost a token when its own primary registers it.
-        && (origin(&event.context).is_none() || profile.devices.get(token.as_str()).is_none_or(|it| it.seen_at != at))
+        && (merged_from(&event.context).is_none() || profile.devices.get(token.as_str()).is_none_or(|it| it.seen_at != at))
     {
         remove(profile, &token, at);
     }
@@ -93,16 +93,16 @@ fn remove(profile: &mut Profile, token: &str, at: Timestamp) {
     profile.devices.remove(token);
     // No channel is concerned more than another, and registrations look for the token under any channel id.
     let channel = ChannelId::new(FIELD).expect("it is a valid id");
-    let stated = Stated::new(UNREGISTERED.to_owned(), at, REMOVED);
-    bar(profile, Barred { channel, address: AddressHash::of(token), stated });
+    let stated = StatedFact::new(UNREGISTERED.to_owned(), at, REMOVED);
+    bar(profile, BlockedAddress { channel, address: AddressHash::new(token), stated });
 }
 
 /// Adds a device, unless it was removed later.
 pub(crate) fn register(profile: &mut Profile, token: &str, kind: String, seen_at: Timestamp) {
-    let hash = AddressHash::of(token);
-    let gone = |barred: &Barred| barred.address == hash && barred.stated.value == UNREGISTERED;
+    let hash = AddressHash::new(token);
+    let gone = |barred: &BlockedAddress| barred.address == hash && barred.stated.value == UNREGISTERED;
     // Events of one instant, such as a logout and a login in one batch, count in the order in which they arrive.
-    let is_newer = |ended: &Stated<String>| seen_at < ended.at || (seen_at == ended.at && ended.source != REMOVED);
+    let is_newer = |ended: &StatedFact<String>| seen_at < ended.at || (seen_at == ended.at && ended.source != REMOVED);
     if profile.barred.iter().any(|barred| gone(barred) && is_newer(&barred.stated)) {
         return;
     }

@@ -10,6 +10,6 @@ pub(super) fn join(profile: &mut Profile, event: &Event, at: Timestamp) {
     let id = event.properties.get("group_id").map(|id| ("id".to_owned(), id));
     let group: Fields = event.traits.clone().into_iter().chain(id).collect();
     if !group.is_empty() {
-        profile.state_traits([(&"group".to_owned(), &Value::Map(group))], at);
+        profile.update_traits([(&"group".to_owned(), &Value::Map(group))], at);
     }
 }

@@ -3,11 +3,11 @@
 
 use baton_model::event::{Event, EventKind, IMPORTED};
 use baton_model::identity::is_from_visitor;
-use baton_model::permission::{Authority, Preference, Statement};
+use baton_model::permission::{Preference, PreferenceStatement, StatementBasis};
 use baton_model::profile::{Consent, Subscription};
 use baton_model::text_id::{PurposeId, TopicId};
 use baton_model::time::to_millis;
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use jiff::Timestamp;
 
 use crate::unsigned::is_unsigned;
@@ -34,7 +34,7 @@ impl ImportedConsent {
     }
 
     /// The context of the event.
-    pub fn to_context(&self) -> Packed {
+    pub fn to_context(&self) -> EncodedFields {
         let fields = [
             ("purposes", Value::List(self.purposes.iter().map(|id| id.as_str().into()).collect())),
             ("topics", Value::List(self.topics.iter().map(|id| id.as_str().into()).collect())),
@@ -49,15 +49,15 @@ impl ImportedConsent {
     }
 
     /// They keep their date as a proof, but reverse no opt-out: another product's date may be that of a migration.
-    pub fn statements(&self, now: Timestamp) -> impl Iterator<Item = Statement> {
+    pub fn statements(&self, now: Timestamp) -> impl Iterator<Item = PreferenceStatement> {
         let at = self.time.map_or(now, |time| to_millis(time).min(now));
         let consents = self.purposes.iter().map(|id| Preference::Consent(id.clone(), Consent::Granted));
         let subscriptions = self.topics.iter().map(|id| Preference::Subscription(id.clone(), Subscription::Subscribed));
-        consents.chain(subscriptions).map(move |value| Statement {
+        consents.chain(subscriptions).map(move |value| PreferenceStatement {
             value,
             at,
             source: self.source.clone(),
-            authority: Authority::Undated,
+            authority: StatementBasis::Undated,
         })
     }
 

@@ -4,7 +4,7 @@
 
 use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 use smol_str::SmolStr;
 
@@ -14,7 +14,7 @@ const TIMEZONE: &str = "timezone";
 const LOCALE: &str = "locale";
 
 /// Whether `context` says something else than is known.
-pub(super) fn is_news(profile: &Profile, context: &Packed) -> bool {
+pub(super) fn is_news(profile: &Profile, context: &EncodedFields) -> bool {
     let known = [(TIMEZONE, &profile.last_seen.timezone), (LOCALE, &profile.last_seen.locale)];
     known.into_iter().any(|(name, known)| {
         let said = context.text(name);
@@ -23,7 +23,7 @@ pub(super) fn is_news(profile: &Profile, context: &Packed) -> bool {
 }
 
 /// Takes over what `context` said at that instant. A zone that nobody can read is kept, for people to see, as long as none is known.
-pub(super) fn see(profile: &mut Profile, context: &Packed, at: Timestamp, log: &EventLog) {
+pub(super) fn see(profile: &mut Profile, context: &EncodedFields, at: Timestamp, log: &EventLog) {
     let is_zone = |name: &str| baton_model::time::zone(name).is_some();
     take(&mut profile.last_seen.timezone, Said { name: TIMEZONE, is_valid: is_zone, context, at }, log);
     take(&mut profile.last_seen.locale, Said { name: LOCALE, is_valid: |_| true, context, at }, log);
@@ -34,7 +34,7 @@ pub(super) fn see(profile: &mut Profile, context: &Packed, at: Timestamp, log: &
 struct Said<'c> {
     name: &'static str,
     is_valid: fn(&str) -> bool,
-    context: &'c Packed,
+    context: &'c EncodedFields,
     at: Timestamp,
 }
 

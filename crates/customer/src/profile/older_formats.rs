@@ -1,7 +1,7 @@
 //! Reduces a profile to what formats below 9 store, so that a customer decides alike before and after being loaded again.
 
-use baton_model::permission::Authority;
-use baton_model::profile::{Profile, Stated};
+use baton_model::permission::StatementBasis;
+use baton_model::profile::{Profile, StatedFact};
 use jiff::Timestamp;
 
 pub(super) fn reduce(profile: &mut Profile) {
@@ -11,10 +11,10 @@ pub(super) fn reduce(profile: &mut Profile) {
     profile.subscriptions.iter_mut().for_each(|(_, stated)| forget_authority(stated));
 }
 
-fn forget_authority<T>(stated: &mut Stated<T>) {
-    if stated.authority == Authority::Undated {
+fn forget_authority<T>(stated: &mut StatedFact<T>) {
+    if stated.authority == StatementBasis::Undated {
         // Older nodes compare only times, and every opt-out is newer than this.
         stated.at = Timestamp::UNIX_EPOCH;
     }
-    stated.authority = Authority::of_source(&stated.source);
+    stated.authority = StatementBasis::from_source(&stated.source);
 }

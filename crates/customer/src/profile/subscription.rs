@@ -3,7 +3,7 @@
 use baton_model::permission::Preference;
 use baton_model::profile::Subscription;
 use baton_model::text_id::TopicId;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 
 use super::{id, invalid, text};
 use crate::Rejection;
@@ -12,7 +12,7 @@ use crate::Rejection;
 pub(crate) const CHANGED: &str = "Subscription Changed";
 
 /// What the properties state.
-pub(super) fn parse(properties: &Packed) -> Result<Preference, Rejection> {
+pub(super) fn parse(properties: &EncodedFields) -> Result<Preference, Rejection> {
     let topic = id(properties, "topic", "a topic id")?;
     let topic = TopicId::new(&topic).map_err(|error| invalid("topic", error.to_string()))?;
     let value = match text(properties, "status", "`subscribed` or `unsubscribed`")?.trim().to_ascii_lowercase().as_str()

@@ -1,8 +1,8 @@
 //! `Ticket Opened {ticket_id, severity}`, `Ticket Resolved {ticket_id}`, `Ticket Reopened {ticket_id, severity}`.
 
-use baton_model::profile::{Profile, Ticket};
+use baton_model::profile::{Profile, SupportTicket};
 use baton_model::text_id::TicketId;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 
 use super::invalid;
@@ -16,27 +16,31 @@ pub(crate) const RESOLVED: &str = "Ticket Resolved";
 pub(crate) const REOPENED: &str = "Ticket Reopened";
 
 /// Opens the ticket.
-pub(super) fn open(profile: &mut Profile, properties: &Packed, opened_at: Timestamp) -> Result<(), Rejection> {
+pub(super) fn open(profile: &mut Profile, properties: &EncodedFields, opened_at: Timestamp) -> Result<(), Rejection> {
     let id = id(properties)?;
     if !profile.ticket_changed_after(&id, opened_at) {
-        profile.note_closed(&id, None);
+        profile.set_ticket_closed_at(&id, None);
         let severity = properties.text("severity").unwrap_or("").to_owned();
-        profile.tickets.insert(id, Ticket { severity, opened_at });
+        profile.tickets.insert(id, SupportTicket { severity, opened_at });
     }
     Ok(())
 }
 
 /// Closes the ticket. One that is not known is closed as well: that it was opened may come later.
-pub(super) fn resolve(profile: &mut Profile, properties: &Packed, closed_at: Timestamp) -> Result<(), Rejection> {
+pub(super) fn resolve(
+    profile: &mut Profile,
+    properties: &EncodedFields,
+    closed_at: Timestamp,
+) -> Result<(), Rejection> {
     let id = id(properties)?;
     if !profile.ticket_changed_after(&id, closed_at) {
         profile.tickets.remove(&id);
-        profile.note_closed(&id, Some(closed_at));
+        profile.set_ticket_closed_at(&id, Some(closed_at));
     }
     Ok(())
 }
 
-fn id(properties: &Packed) -> Result<TicketId, Rejection> {
+fn id(properties: &EncodedFields) -> Result<TicketId, Rejection> {
     let id = super::id(properties, "ticket_id", "a ticket id")?;
     TicketId::new(&id).map_err(|error| invalid("ticket_id", error.to_string()))
 }

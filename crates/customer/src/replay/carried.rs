@@ -9,7 +9,7 @@ use baton_journey::library::Library;
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, EnrolmentId, Run};
 use baton_model::profile::Profile;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::CorrelationKey;
 use jiff::Timestamp;
 
@@ -21,7 +21,7 @@ use crate::{Customer, Enrolment, Enrolments, HistoryRow, Input, RunCounts, Runs,
 /// enrolment does, if it goes on still. `None` if nobody knows any more.
 pub fn carried(
     customer: &Customer,
-    send: &Send,
+    send: &OutboundMessage,
     mut recorded: Recorded,
     versions: Arc<Library>,
     cluster: ClusterId,

@@ -7,7 +7,7 @@ use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run, Visit};
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CorrelationKey, JourneyId, StepId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 
 use crate::Waiting;
@@ -32,7 +32,7 @@ pub struct Enrolment {
     /// The event that started it, or replaced its context since.
     pub event: Arc<StoredEvent>,
     /// What was captured on the way, over the event's properties; `None` while nothing was.
-    pub context: Option<Packed>,
+    pub context: Option<EncodedFields>,
     /// Where it stands.
     pub position: Position,
     /// How often it came to each step.
@@ -75,7 +75,7 @@ pub struct Departure {
 
 impl Enrolment {
     /// What rules and templates call `context`.
-    pub fn context(&self) -> &Packed {
+    pub fn context(&self) -> &EncodedFields {
         self.context.as_ref().unwrap_or(&self.event.properties)
     }
 

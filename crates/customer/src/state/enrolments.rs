@@ -6,7 +6,7 @@ use baton_model::conversation::Conversation;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run};
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CorrelationKey, JourneyId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
@@ -82,7 +82,7 @@ pub struct OpenGoal {
     /// The last instant that counts.
     pub until: Timestamp,
     /// Its last context, if the goal reads it.
-    pub context: Option<Packed>,
+    pub context: Option<EncodedFields>,
     /// When its entry event occurred, if that was before the window began.
     pub since: Option<Timestamp>,
     /// It stays open only for further orders and refunds.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId, PolicyId, SegmentId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_stats::{Scope, Variant, Weighting};
 use jiff::Timestamp;
 
@@ -63,13 +63,13 @@ impl Experiments {
         sides.chain(self.assignments.iter_mut().filter_map(|one| one.trial.as_mut()))
     }
 
-    pub(crate) fn has_room_for(&self, context: &Packed) -> bool {
+    pub(crate) fn has_room_for(&self, context: &EncodedFields) -> bool {
         let weight = |(_, trial): (_, &Trial)| match &trial.watch {
             Watch::Goal { context: Some(context), .. } => context.weight(),
             _ => 0,
         };
         let entries = self.participants.iter().flat_map(|participant| &participant.entries);
-        let of_entries: usize = entries.flat_map(|(_, context)| context).map(Packed::weight).sum();
+        let of_entries: usize = entries.flat_map(|(_, context)| context).map(EncodedFields::weight).sum();
         self.trials().map(weight).sum::<usize>() + of_entries + context.weight() <= CONTEXTS_WEIGHT_MAX
     }
 }
@@ -183,7 +183,7 @@ pub enum Watch {
         /// The key of the entry.
         key: Option<CorrelationKey>,
         /// The context when the trial began, if the goal reads it.
-        context: Option<Packed>,
+        context: Option<EncodedFields>,
     },
     /// Its enrolment reaching a goal. This is for journeys whose only goals are exits, and for A/B tests before format 8.
     Enrolment,

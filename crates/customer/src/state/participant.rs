@@ -6,7 +6,7 @@ use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId, SegmentId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_stats::{Amount, Cohort, Fact, Figure, Horizon, Measure, Scope, Statistic, Subject, Weighting};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -34,7 +34,7 @@ pub struct Participant {
     /// The enrolment with which they joined.
     pub enrolment: Option<EnrolmentId>,
     /// The keys and contexts of their latest entries, as far as the goal reads them.
-    pub entries: Vec<(Option<CorrelationKey>, Option<Packed>)>,
+    pub entries: Vec<(Option<CorrelationKey>, Option<EncodedFields>)>,
     /// They have converted in the first window.
     pub converted: bool,
     /// Their value in the first window.

@@ -7,7 +7,9 @@
 
 use std::fmt;
 
-use baton_model::encoding::{Input, Malformed, instant, put_i64, put_text, put_u64, splice};
+use baton_model::encoding::{
+    ByteReader, MalformedDataError, put_i64, put_text, put_u64, splice, timestamp_from_millis,
+};
 use baton_model::ids::Run;
 use baton_model::small_map::{SmallMap, insert_exact};
 use baton_model::text_id::{CorrelationKey, JourneyId};
@@ -125,17 +127,17 @@ fn encoded(key: &str, runs: Runs) -> Vec<u8> {
 
 /// The entries of one journey, each with where its bytes end.
 fn counted(bytes: &[u8]) -> impl Iterator<Item = (usize, Counted<'_>)> {
-    let mut input = Input::new(bytes);
+    let mut input = ByteReader::new(bytes);
     std::iter::from_fn(move || {
         let counted = take(&mut input).ok()?;
         Some((bytes.len() - input.rest().len(), counted))
     })
 }
 
-fn take<'a>(input: &mut Input<'a>) -> Result<Counted<'a>, Malformed> {
+fn take<'a>(input: &mut ByteReader<'a>) -> Result<Counted<'a>, MalformedDataError> {
     let key = input.text()?;
-    let last = u32::try_from(input.u64()?).map_err(|_| Malformed::NumberTooLong)?;
-    Ok(Counted { key, runs: Runs { last: Run(last), last_entry: instant(input.i64()?)? } })
+    let last = u32::try_from(input.u64()?).map_err(|_| MalformedDataError::NumberTooLong)?;
+    Ok(Counted { key, runs: Runs { last: Run(last), last_entry: timestamp_from_millis(input.i64()?)? } })
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 
 /// The wait of a live enrolment. Between decisions each has a wake source.
@@ -36,7 +36,7 @@ pub enum Waiting {
         /// Who is asked.
         who: String,
         /// What they are shown.
-        shown: Packed,
+        shown: EncodedFields,
         /// The deadline of its timeout; `None` waits for an answer only.
         deadline: Option<Timestamp>,
     },

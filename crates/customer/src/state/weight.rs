@@ -6,7 +6,7 @@
 use baton_governance::Carried;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 
 use super::State;
 use crate::Enrolment;
@@ -54,7 +54,7 @@ impl State {
 }
 
 fn enrolment(enrolment: &Enrolment) -> usize {
-    let context = enrolment.context.as_ref().map_or(0, Packed::weight);
+    let context = enrolment.context.as_ref().map_or(0, EncodedFields::weight);
     let visits = enrolment.visits.len() * FACT_WEIGHT;
     ENROLMENT_WEIGHT + carried(&enrolment.event) + context + visits
 }

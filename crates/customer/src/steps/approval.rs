@@ -6,11 +6,11 @@ use baton_journey::binding::Binding;
 use baton_journey::journey::Journey;
 use baton_journey::step::approval::Approval;
 use baton_journey::step::{StepKind, Target};
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::ids::EnrolmentId;
-use baton_model::profile::{Pause, Profile};
+use baton_model::profile::{Profile, SendingPause};
 use baton_model::text_id::Owner;
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting};
@@ -53,13 +53,13 @@ pub(super) fn shown(
     visiting: Visiting<'_>,
     show: &BTreeMap<String, Binding>,
     first: Fields,
-) -> Result<Packed, String> {
+) -> Result<EncodedFields, String> {
     let mut shown = first;
     for (name, binding) in show {
         let value = turn.bound_value(binding, View::of(visiting.journey, visiting.id));
         shown.insert(name.clone(), value.ok_or_else(|| format!("the expression for `{name}` has no value"))?);
     }
-    let shown = Packed::from(shown);
+    let shown = EncodedFields::from(shown);
     if shown.weight() > SHOWN_WEIGHT_MAX {
         return Err(format!("the values to show exceed {SHOWN_WEIGHT_MAX} bytes"));
     }
@@ -74,7 +74,7 @@ fn hold(turn: &mut Turn<'_>, journey: &Journey, approval: &Approval, until: Opti
     }
     let since = turn.at;
     let reason = format!("{HELD_FOR}{}", approval.who);
-    set_pause(turn, Some(Pause { by, reason, since, until }));
+    set_pause(turn, Some(SendingPause { by, reason, since, until }));
 }
 
 /// Lets go of the customer whom an enrolment held, unless another one of its journey does as well.
@@ -98,7 +98,7 @@ pub(crate) fn let_go(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
     }
 }
 
-fn set_pause(turn: &mut Turn<'_>, pause: Option<Pause>) {
+fn set_pause(turn: &mut Turn<'_>, pause: Option<SendingPause>) {
     let mut profile = Profile::clone(&turn.state.profile);
     let before = std::mem::replace(&mut profile.pause, pause);
     let held = profile.pause.is_some();
@@ -106,7 +106,7 @@ fn set_pause(turn: &mut Turn<'_>, pause: Option<Pause>) {
     let reason = of.map_or_else(String::new, |pause| format!("{}: {}", pause.by, pause.reason));
     let until = profile.pause.as_ref().and_then(|pause| pause.until);
     turn.state.set_profile(profile);
-    turn.record(Verdict::Paused { held, reason }, Vec::new(), until);
+    turn.record(DecisionOutcome::Paused { held, reason }, Vec::new(), until);
 }
 
 /// Nobody answered in time.

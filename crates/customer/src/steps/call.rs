@@ -9,7 +9,7 @@ use baton_journey::step::StepKind;
 use baton_journey::step::call::{Call, UrlPart};
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting, context, elapsed, follow};
@@ -90,7 +90,7 @@ fn escape(text: &str, url: &mut String) {
 }
 
 /// The service answered: keeps what it said, and lets the enrolment that waits for it go on.
-pub(crate) fn answered(turn: &mut Turn<'_>, send: SendId, answer: &Packed) {
+pub(crate) fn answered(turn: &mut Turn<'_>, send: SendId, answer: &EncodedFields) {
     let Some(send) = turn.state.ledger.get(send) else { return };
     let waits = |visit| visit == send.visit;
     let enrolment = turn.enrolment(send.enrolment).filter(|enrolment| {

@@ -2,7 +2,7 @@
 
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 
 use crate::turn::Turn;
 
@@ -29,10 +29,10 @@ pub(super) fn merge(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) -> boo
     let Some(enrolment) = turn.enrolment_mut(id) else {
         return false;
     };
-    let room = room + enrolment.context.as_ref().map_or(0, Packed::weight);
+    let room = room + enrolment.context.as_ref().map_or(0, EncodedFields::weight);
     let mut context = enrolment.context().to_fields();
     context.extend(values);
-    let context = Packed::from(context);
+    let context = EncodedFields::from(context);
     let fits = context.weight() <= WEIGHT_MAX.min(room);
     if fits {
         enrolment.context = Some(context);

@@ -3,7 +3,7 @@
 use baton_governance::Provenance;
 use baton_journey::step::digest::{DIGEST, Digest, Order, Window};
 use baton_model::ids::EnrolmentId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting, context, is_past, text_of};
@@ -59,7 +59,7 @@ pub(crate) fn follow_zone(turn: &Turn<'_>, visiting: Visiting<'_>, digest: &Dige
 
 /// The enrolment that gathers for that key, and since when.
 fn open(turn: &Turn<'_>, visiting: Visiting<'_>, key: &str) -> Option<(EnrolmentId, Timestamp)> {
-    let gathers = |context: &Packed| context.at([DIGEST, KEY]).is_some_and(|known| known.as_str() == Some(key));
+    let gathers = |context: &EncodedFields| context.at([DIGEST, KEY]).is_some_and(|known| known.as_str() == Some(key));
     let own = turn.provenance(visiting.id);
     let has_same_recipient = |other: Provenance| {
         let profile = &turn.state.profile;

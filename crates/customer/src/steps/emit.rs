@@ -6,9 +6,9 @@ use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY};
 use baton_journey::step::emit::Emit;
 use baton_model::event::{Event, EventKind};
 use baton_model::history::InputNumber;
-use baton_model::profile::Stated;
+use baton_model::profile::StatedFact;
 use baton_model::text_id::{EventName, JourneyId, MessageId, SegmentId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 
 use super::{Outcome, Visiting};
 use crate::Enrolment;
@@ -27,7 +27,7 @@ pub(crate) const JOURNEY_SCHEDULED: &str = "Journey Scheduled";
 pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, emit: &Emit) -> Outcome {
     match event(turn, visiting, emit) {
         Ok(event) => {
-            if let Ok(Some(Stated { value, source, .. })) = profile::statement(&event, turn.due)
+            if let Ok(Some(StatedFact { value, source, .. })) = profile::statement(&event, turn.due)
                 && let Err(why) = super::statement::record(turn, visiting, value, source)
             {
                 return Outcome::Error(why);
@@ -83,7 +83,7 @@ fn event(turn: &mut Turn<'_>, visiting: Visiting<'_>, emit: &Emit) -> Result<Eve
 pub(crate) fn segment_changed(segment: &SegmentId, entered: bool, number: InputNumber) -> Event {
     let name = if entered { SEGMENT_ENTERED } else { SEGMENT_LEFT };
     let id = format!("segment/{}", number.0);
-    let properties = Packed::from_iter([("segment".to_owned(), Value::from(segment.as_str()))]);
+    let properties = EncodedFields::from_iter([("segment".to_owned(), Value::from(segment.as_str()))]);
     let message_id = MessageId::new(&id).expect("it is short and not empty");
     track(message_id, EventName::new(name).expect("it is short and not empty"), properties)
 }
@@ -91,7 +91,7 @@ pub(crate) fn segment_changed(segment: &SegmentId, entered: bool, number: InputN
 /// The same for a journey that lets the customer in by its schedule: `Journey Scheduled`, with the id as property `journey`.
 pub(crate) fn scheduled(journey: &JourneyId, number: InputNumber) -> Event {
     let id = format!("schedule/{}", number.0);
-    let properties = Packed::from_iter([(STARTED_JOURNEY.to_owned(), Value::from(journey.as_str()))]);
+    let properties = EncodedFields::from_iter([(STARTED_JOURNEY.to_owned(), Value::from(journey.as_str()))]);
     let message_id = MessageId::new(&id).expect("it is short and not empty");
     track(message_id, EventName::new(JOURNEY_SCHEDULED).expect("it is short and not empty"), properties)
 }
@@ -100,10 +100,10 @@ pub(crate) fn scheduled(journey: &JourneyId, number: InputNumber) -> Event {
 pub(crate) fn merged(secondary: &baton_model::text_id::CustomerId, number: InputNumber) -> Event {
     let message_id = MessageId::new(&format!("merge/{}", number.0)).expect("it is short and not empty");
     let name = EventName::new(baton_model::identity::CUSTOMER_MERGED).expect("it is short and not empty");
-    track(message_id, name, Packed::from_iter([("merged_id".to_owned(), Value::from(secondary.as_str()))]))
+    track(message_id, name, EncodedFields::from_iter([("merged_id".to_owned(), Value::from(secondary.as_str()))]))
 }
 
-fn track(message_id: MessageId, name: EventName, properties: Packed) -> Event {
+fn track(message_id: MessageId, name: EventName, properties: EncodedFields) -> Event {
     Event {
         message_id,
         former_message_id: None,
@@ -114,7 +114,7 @@ fn track(message_id: MessageId, name: EventName, properties: Packed) -> Event {
         sent_at: None,
         historical: false,
         properties,
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     }
 }

@@ -1,7 +1,7 @@
 //! A recommendation: the enrolment waits for a choice from outside, and keeps it, or the one that stands for it.
 
 use baton_journey::step::recommend::Recommend;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
 use super::{Outcome, Visiting, approval, context, elapsed};
@@ -78,7 +78,7 @@ fn reviewed(
     visiting: Visiting<'_>,
     recommend: &Recommend,
     said: &Said,
-    shown: &Packed,
+    shown: &EncodedFields,
 ) -> Outcome {
     if said.choice.is_some() {
         // The model says it again.

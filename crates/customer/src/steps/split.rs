@@ -6,7 +6,7 @@ use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_journey::step::split::{Assignment, Split, Unit};
 use baton_learning::Fit;
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{SegmentId, StepId};
 use baton_stats::{Variant, Weighting};
@@ -58,7 +58,7 @@ struct Choice<'d> {
     /// Unless the unit cannot be compared with others.
     counted: Option<Assigned<'d>>,
     /// For the record, the weights of a split that adapts.
-    weights: Option<Check>,
+    weights: Option<CheckRecord>,
 }
 
 /// The form of a split that chooses the variant.
@@ -119,7 +119,7 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: Design<'d>, unit: &str) -> Choice<'d
     choice(assigned, counted, Some(weights_check(split, &weights, fit, group)))
 }
 
-fn weights_check(split: &Split, weights: &[f64], fit: Option<&Fit>, group: Option<&SegmentId>) -> Check {
+fn weights_check(split: &Split, weights: &[f64], fit: Option<&Fit>, group: Option<&SegmentId>) -> CheckRecord {
     let each =
         split.variants.iter().zip(weights).map(|(variant, weight)| format!("{} {:.1}%", variant.id, 100.0 * weight));
     let source = fit.map_or_else(|| "the document".to_owned(), |fit| format!("fit {}", fit.number));

@@ -4,8 +4,8 @@
 
 use baton_governance::{Provenance, Trust};
 use baton_journey::step::statement::{LISTS, ListChange, Statement};
-use baton_model::permission::{Authority, Preference};
-use baton_model::profile::{Consent, Profile, Stated, Subscription};
+use baton_model::permission::{Preference, StatementBasis};
+use baton_model::profile::{Consent, Profile, StatedFact, Subscription};
 use baton_model::text_id::{PurposeId, TopicId};
 use baton_model::value::Value;
 
@@ -44,7 +44,7 @@ pub(super) fn list(turn: &mut Turn<'_>, visiting: Visiting<'_>, change: &ListCha
         lists.extend(change.add.then_some(name));
         let mut profile = Profile::clone(&turn.state.profile);
         profile.traits.insert(LISTS.to_owned(), Value::List(lists));
-        profile.note_stated([&LISTS.to_owned()], turn.due);
+        profile.touch_traits([&LISTS.to_owned()], turn.due);
         keep(turn, profile)
     };
     match kept {
@@ -64,17 +64,17 @@ pub(super) fn record(
     source: String,
 ) -> Result<(), String> {
     let acted_at = turn.enrolment(visiting.id).map_or(Provenance::NEVER, Enrolment::acted_at);
-    let own = Authority::Step(visiting.id);
-    let mut statement = Stated { value, at: turn.due, source, authority: own };
+    let own = StatementBasis::Step(visiting.id);
+    let mut statement = StatedFact { value, at: turn.due, source, authority: own };
     if !statement.value.is_opt_out() {
         match turn.provenance(visiting.id).trust {
             Trust::Guest(_) => return Ok(()),
-            Trust::Browser => statement.authority = Authority::Visitor,
+            Trust::Browser => statement.authority = StatementBasis::Visitor,
             Trust::Customer
                 if acted_at == Provenance::NEVER
                     && turn.state.profile.statements().all(|known| known.authority != own) =>
             {
-                statement.authority = Authority::Undated;
+                statement.authority = StatementBasis::Undated;
             }
             Trust::Customer => statement.at = acted_at,
         }

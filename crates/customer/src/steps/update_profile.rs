@@ -86,7 +86,7 @@ fn change(
         append(profile, name, item)?;
     }
     let changed = [&update.set, &update.increment, &update.append].into_iter().flatten().map(|(name, _)| name);
-    profile.note_stated(update.unset.iter().chain(changed), turn.due);
+    profile.touch_traits(update.unset.iter().chain(changed), turn.due);
     let Provenance { trust, unsigned, .. } = turn.provenance(visiting.id);
     if trust != Trust::Customer && !unsigned::same_addresses(&turn.state.profile, profile, &turn.current.taxonomy) {
         return Err(

@@ -169,9 +169,9 @@ fn answered_at(
     event: Option<&StoredEvent>,
 ) -> Option<Timestamp> {
     if let Condition::Message { statuses, .. } = &branch.condition {
-        let sends = turn.state.ledger.sends().of_enrolment(visiting.id).filter(|send| send.kind.is_to_customer());
+        let sends = turn.state.ledger.sends().for_enrolment(visiting.id).filter(|send| send.kind.is_to_customer());
         return sends
-            .filter_map(|send| send.reached(MessageStatus::Replied))
+            .filter_map(|send| send.reached_at(MessageStatus::Replied))
             .max()
             .filter(|_| statuses.contains(&MessageStatus::Replied));
     }

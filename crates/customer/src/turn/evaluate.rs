@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_governance::{Provenance, Trust};
 use baton_journey::binding::Binding;
 use baton_journey::journey::Journey;
-use baton_model::decision::Check;
-use baton_model::explain::Explain;
-use baton_model::history::{History, Past as _, StoredEvent};
+use baton_model::decision::CheckRecord;
+use baton_model::explain::RuleExplanation;
+use baton_model::history::{EventHistory, HistorySource as _, StoredEvent};
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
 use baton_model::text_id::{CustomerId, JourneyId, MeasureId, PolicyId, SegmentId};
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use baton_rules::{Document, Expression, Facts, Outcome, Rule, Scope, Score};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -38,7 +38,7 @@ pub(crate) struct View<'v> {
     /// The current event.
     pub event: Option<&'v StoredEvent>,
     /// The context where there is no enrolment yet.
-    pub context: Option<&'v Packed>,
+    pub context: Option<&'v EncodedFields>,
     /// The profile that expressions read in place of the customer's.
     pub profile: Option<&'v Profile>,
     /// The provenance where there is no enrolment.
@@ -86,13 +86,13 @@ impl Turn<'_> {
     }
 
     /// What a rule comes to, as a check that can be explained.
-    pub fn check_rule(&mut self, name: &str, rule: &Rule, view: View<'_>) -> Check {
+    pub fn check_rule(&mut self, name: &str, rule: &Rule, view: View<'_>) -> CheckRecord {
         let explain = self.explain(rule, view);
-        Check { name: name.to_owned(), passed: explain.value, detail: String::new(), explain: Some(explain) }
+        CheckRecord { name: name.to_owned(), passed: explain.value, detail: String::new(), explain: Some(explain) }
     }
 
     /// Why a rule comes to what it comes to.
-    pub fn explain(&mut self, rule: &Rule, view: View<'_>) -> Explain {
+    pub fn explain(&mut self, rule: &Rule, view: View<'_>) -> RuleExplanation {
         let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let guest = self.guest(view);
@@ -110,7 +110,7 @@ impl Turn<'_> {
         let facts = Facts { profile: view.profile.unwrap_or(&self.state.profile), ..self.facts(zone) };
         let scope = self.scope(view, self.at);
         let guest = self.guest(view);
-        let no_history = History::default();
+        let no_history = EventHistory::default();
         // A value can end up in a message, so it must not come from the customer's events either.
         let history = if guest.is_some() { &no_history } else { facts.history };
         let value = budget.value(

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use baton_governance::{Decided, Holds, Ledger, OutboxChange, World};
 use baton_model::conversation::Conversation;
-use baton_model::decision::{SendFate, Verdict};
-use baton_model::format::Format;
+use baton_model::decision::{DecisionOutcome, SendStatusChange};
+use baton_model::format::DataFormat;
 use baton_model::ids::{EnrolmentId, SendId, Visit};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::ChannelKind;
@@ -73,15 +73,16 @@ impl Turn<'_> {
     /// Writes down what governance decided.
     pub fn take_decided(&mut self, all: impl IntoIterator<Item = Decided>) {
         for decided in all {
-            if let Verdict::NoSend { enrolled, reason, .. } = &decided.verdict {
+            if let DecisionOutcome::NoSend { enrolled, reason, .. } = &decided.verdict {
                 self.no_send.insert(enrolled.enrolment, reason.clone());
             }
-            if let Verdict::Send { send, fate: SendFate::Unknown | SendFate::Dead(_), .. } = decided.verdict
-                && self.environment.settings.format >= Format::UNKNOWN_COUNTED
+            if let DecisionOutcome::Send { send, fate: SendStatusChange::Unknown | SendStatusChange::Dead(_), .. } =
+                decided.verdict
+                && self.environment.settings.format >= DataFormat::UNKNOWN_COUNTED
             {
                 Arc::make_mut(&mut self.state.ledger).count_if_unknown(send);
             }
-            if let Verdict::Send { send, .. } = decided.verdict {
+            if let DecisionOutcome::Send { send, .. } = decided.verdict {
                 for journey in decided.blocked_by {
                     self.count_message(send, self.at, Measure::HeldBy(journey), Amount::of(1));
                 }
@@ -92,8 +93,11 @@ impl Turn<'_> {
                     self.output.with_attachments.push(send);
                 }
             }
-            if let Verdict::Send { send, fate: SendFate::Dropped(reason) | SendFate::Cancelled(reason), .. } =
-                &decided.verdict
+            if let DecisionOutcome::Send {
+                send,
+                fate: SendStatusChange::Dropped(reason) | SendStatusChange::Cancelled(reason),
+                ..
+            } = &decided.verdict
                 && reason.code == ReasonCode::SuppressionList
             {
                 let unsent = permit::outlook(self, *send).filter(|unsent| unsent.carried.is_some());
@@ -114,7 +118,7 @@ impl Turn<'_> {
     fn reserve_inbox_place(&mut self, id: SendId) -> Option<()> {
         let kind = &self.state.ledger.pending().find(|send| send.id == id)?.kind;
         let is_inbox = self.current.taxonomy.channels.get(&kind.channel)?.kind == ChannelKind::Inbox;
-        if is_inbox && self.environment.settings.format >= Format::MESSAGE_OPTIONS {
+        if is_inbox && self.environment.settings.format >= DataFormat::MESSAGE_OPTIONS {
             let lifetime =
                 self.environment.library.message_step(kind.version, &kind.journey, &kind.step)?.expires_after;
             let zone = self.state.zone.get().unwrap_or(&self.environment.settings.fallback_zone);

@@ -3,7 +3,7 @@
 use baton_model::profile::Subscription;
 use baton_model::taxonomy::{Purpose, Topic};
 use baton_model::text_id::{EventName, MessageId, PurposeId, TopicId};
-use baton_model::value::{Fields, Packer};
+use baton_model::value::{Fields, FieldsEncoder};
 
 use super::*;
 
@@ -19,7 +19,7 @@ fn taxonomy() -> Taxonomy {
 
 fn event(name: &str, properties: &str, traits: &str) -> Event {
     let properties: Fields = serde_json::from_str(properties).unwrap();
-    let mut packer = Packer::new(properties.len());
+    let mut packer = FieldsEncoder::new(properties.len());
     for (name, value) in &properties {
         packer.name(name);
         packer.value(value);
@@ -34,7 +34,7 @@ fn event(name: &str, properties: &str, traits: &str) -> Event {
         sent_at: None,
         historical: false,
         properties: packer.finish(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: serde_json::from_str(traits).unwrap(),
     }
 }

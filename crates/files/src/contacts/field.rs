@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use baton_model::suppression::Cause;
+use baton_model::suppression::SuppressionCause;
 
 /// The meaning of a column.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize)]
@@ -131,12 +131,12 @@ impl Status {
     }
 
     /// Its cause on the suppression list, if it is an opt-out.
-    pub fn cause(self) -> Option<Cause> {
+    pub fn cause(self) -> Option<SuppressionCause> {
         match self {
             Self::Subscribed | Self::NotSubscribed => None,
-            Self::Unsubscribed => Some(Cause::Unsubscribe),
-            Self::Complained => Some(Cause::Complaint),
-            Self::Bounced => Some(Cause::Bounce),
+            Self::Unsubscribed => Some(SuppressionCause::Unsubscribe),
+            Self::Complained => Some(SuppressionCause::Complaint),
+            Self::Bounced => Some(SuppressionCause::Bounce),
         }
     }
 }

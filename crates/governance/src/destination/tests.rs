@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn destination(written: &str, traits: &[(&str, &str)], default_country: Option<&str>) -> Destination {
+fn destination(written: &str, traits: &[(&str, &str)], default_country: Option<&str>) -> DestinationAddress {
     let traits = traits.iter().map(|(name, text)| ((*name).to_owned(), Value::from(*text))).collect();
     of(ChannelKind::Sms, written, &traits, default_country).unwrap()
 }
@@ -70,7 +70,7 @@ fn a_reply_matches_a_number_without_a_country_by_its_national_digits() {
 fn profiles_are_searched_for_every_usual_spelling() {
     let has = |sender, stored| {
         spellings(&international(ChannelKind::Whatsapp, sender))
-            .contains(&Address::new(AddressKind::Phone, stored).unwrap())
+            .contains(&LookupAddress::new(AddressKind::Phone, stored).unwrap())
     };
     assert!(has("553188880001", "+5531988880001") && has("5531988880001", "+553188880001"));
     assert!(has("5215512345678", "+525512345678") && has("525512345678", "+5215512345678"));

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use baton_model::ids::SendId;
-use baton_model::inbox::{InboxMessage, InboxPlace};
-use baton_model::send::Send;
-use baton_model::value::Packed;
+use baton_model::inbox::{InboxMessage, InboxPosition};
+use baton_model::send::OutboundMessage;
+use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 
 use super::Ledger;
@@ -19,11 +19,11 @@ const INBOX_WEIGHT_MAX: usize = 64 * 1024;
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Contents {
     /// The variables that catalogs gave, until the send is final.
-    pub items: BTreeMap<SendId, Packed>,
+    pub items: BTreeMap<SendId, EncodedFields>,
     /// Until it is dismissed.
     pub inbox: BTreeMap<SendId, InboxMessage>,
     /// Of the messages that are in the inbox or on their way there, from format 8 on.
-    pub places: BTreeMap<SendId, InboxPlace>,
+    pub places: BTreeMap<SendId, InboxPosition>,
 }
 
 impl Contents {
@@ -34,7 +34,7 @@ impl Contents {
 
     /// Its bytes, roughly.
     pub fn weight(&self) -> usize {
-        self.items.values().map(Packed::weight).sum::<usize>() + self.inbox_weight()
+        self.items.values().map(EncodedFields::weight).sum::<usize>() + self.inbox_weight()
     }
 
     fn inbox_weight(&self) -> usize {
@@ -65,21 +65,25 @@ impl Ledger {
     pub fn reserve_inbox_place(&mut self, send: SendId, released_at: Timestamp, expires_at: Option<Timestamp>) {
         let same_instant = self.contents.places.values().filter(|place| place.released_at == released_at);
         let number = same_instant.map(|place| place.number.saturating_add(1)).max().unwrap_or(0);
-        self.contents.places.entry(send).or_insert(InboxPlace { released_at, number, expires_at });
+        self.contents.places.entry(send).or_insert(InboxPosition { released_at, number, expires_at });
     }
 
     /// The inbox, oldest first, including expired messages that are still stored.
-    pub fn inbox(&self) -> Vec<(Send, InboxMessage, InboxPlace)> {
+    pub fn inbox(&self) -> Vec<(OutboundMessage, InboxMessage, InboxPosition)> {
         let entry = |(id, message): (&SendId, &InboxMessage)| Some((self.get(*id)?, message.clone(), self.place(*id)?));
         let mut inbox: Vec<_> = self.contents.inbox.iter().filter_map(entry).collect();
         inbox.sort_by_key(|(send, _, place)| (*place, send.decided_at));
         inbox
     }
 
-    fn place(&self, id: SendId) -> Option<InboxPlace> {
+    fn place(&self, id: SendId) -> Option<InboxPosition> {
         let of_acceptance = || {
             let send = self.get(id)?;
-            Some(InboxPlace { released_at: send.counted_at().unwrap_or(send.decided_at), number: 0, expires_at: None })
+            Some(InboxPosition {
+                released_at: send.counted_at().unwrap_or(send.decided_at),
+                number: 0,
+                expires_at: None,
+            })
         };
         self.contents.places.get(&id).copied().or_else(of_acceptance)
     }
@@ -90,7 +94,7 @@ impl Ledger {
     }
 
     /// Keeps the items of a send, unless it has some.
-    pub(crate) fn keep_items(&mut self, send: SendId, items: Packed) {
+    pub(crate) fn keep_items(&mut self, send: SendId, items: EncodedFields) {
         self.contents.items.entry(send).or_insert(items);
     }
 

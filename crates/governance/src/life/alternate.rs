@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Rare, Send, SendKind, SendState};
+use baton_model::send::{OutboundMessage, SendAttributes, SendState, SparseBox};
 use baton_model::text_id::ChannelId;
 
 use crate::intent::Intent;
@@ -21,12 +21,12 @@ pub(super) fn first(
     message: &Message<'_>,
     reason: Reason,
     world: &World<'_>,
-) -> Send {
-    Send {
+) -> OutboundMessage {
+    OutboundMessage {
         id: SendId::derive(world.cluster, intent.enrolment, &intent.step, intent.visit, channel),
         enrolment: intent.enrolment,
         visit: intent.visit,
-        kind: Arc::new(SendKind {
+        kind: Arc::new(SendAttributes {
             journey: intent.journey.clone(),
             version: intent.version,
             step: intent.step.clone(),
@@ -41,7 +41,7 @@ pub(super) fn first(
         decided_at: world.at,
         defer_base: world.at,
         state: SendState::Deferred { wake: Some(world.at), reason },
-        engagement: Rare::default(),
+        engagement: SparseBox::default(),
         went_to: None,
     }
 }
@@ -49,12 +49,12 @@ pub(super) fn first(
 /// The send on the next channel that reaches the customer and has no send for this visit yet; `None` after the last one, and
 /// for a message that goes to all its channels anyway, for one that somebody asked for, and while another device may get the message.
 pub(super) fn next(
-    send: &Send,
+    send: &OutboundMessage,
     message: &Message<'_>,
     reason: &Reason,
     ledger: &Ledger,
     world: &World<'_>,
-) -> Option<Send> {
+) -> Option<OutboundMessage> {
     if message.strategy == Strategy::All || ledger.resends().contains_key(&send.id) {
         return None;
     }
@@ -76,7 +76,7 @@ pub(super) fn next(
 }
 
 /// After a send was refused, or failed in a step that asks for an alternate: adds the next channel's send, due at once.
-pub(super) fn after_failure(send: &Send, reason: &Reason, ledger: &mut Arc<Ledger>, world: &World<'_>) {
+pub(super) fn after_failure(send: &OutboundMessage, reason: &Reason, ledger: &mut Arc<Ledger>, world: &World<'_>) {
     let message =
         world.message(send).filter(|message| is_forbidden(reason) || message.on_failed == OnRefusal::Alternate);
     let next = message.and_then(|message| next(send, &message, reason, ledger, world));

@@ -4,7 +4,7 @@ use baton_model::ids::Epoch;
 use baton_model::inbox::InboxMessage;
 use baton_model::reason::Reason;
 use baton_model::send::SendState;
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 
 /// Which attempt of a send. As soon as its end is taken the send no longer stands like that, or its next permit is of another activation: so
 /// nobody takes it twice.
@@ -50,11 +50,11 @@ pub enum AttemptOutcome {
     /// A provider took it.
     Accepted,
     /// The service that was called answered, whatever it said: `status`, and what was in it as `body`.
-    Answered(Packed),
+    Answered(EncodedFields),
     /// It is for the customer's inbox, and says this.
     Filed(InboxMessage),
     /// Catalogs gave these variables. The permit is given back, and the next one comes with them.
-    Prepared(Packed),
+    Prepared(EncodedFields),
     /// A provider refused it for good; no other will take it.
     Refused(Reason),
     /// It did not go out; the sender asks for another permit later.

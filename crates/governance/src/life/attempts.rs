@@ -1,7 +1,7 @@
 //! What is known of a send's attempts: whether it is *attempting*, and whether something may have been delivered.
 
 use baton_model::ids::Epoch;
-use baton_model::send::{Hold, Send, SendState};
+use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
 use jiff::Timestamp;
 
 use crate::world::World;
@@ -18,7 +18,7 @@ pub(crate) struct Attempts {
     /// How many are known to have failed.
     pub failed: u32,
     /// Why there is none for now.
-    pub hold: Option<Hold>,
+    pub hold: Option<AttemptDeferral>,
 }
 
 impl Attempts {
@@ -46,13 +46,13 @@ impl Attempts {
     }
 
     /// The state of a send with these attempts that is now held, or held no more.
-    pub fn state_with(&self, hold: Option<Hold>) -> SendState {
+    pub fn state_with(&self, hold: Option<AttemptDeferral>) -> SendState {
         Self { hold, ..self.clone() }.into_state()
     }
 }
 
 /// The attempts of a send that is attempting; `None` if none has begun: each permit is stored before its attempt begins.
-pub(crate) fn made(send: &Send) -> Option<Attempts> {
+pub(crate) fn made(send: &OutboundMessage) -> Option<Attempts> {
     match &send.state {
         SendState::Attempting { since, epoch, attempts, refused, hold } => {
             Some(Attempts { since: *since, epoch: *epoch, permitted: *attempts, failed: *refused, hold: hold.clone() })
@@ -74,7 +74,7 @@ pub(crate) enum Repeats {
 
 impl Repeats {
     /// How it is with a send.
-    pub fn of(send: &Send, world: &World<'_>) -> Self {
+    pub fn of(send: &OutboundMessage, world: &World<'_>) -> Self {
         let Some(channel) = world.taxonomy.channels.get(&send.kind.channel) else { return Self::Always };
         let is_unkeyed = || {
             let of_step = world.message(send).map(|message| message.providers).unwrap_or_default();
@@ -101,7 +101,7 @@ impl Repeats {
 }
 
 /// [`made`], where an attempt is known to have ended: a send in the outbox has had a permit then.
-pub(crate) fn made_or_first(send: &Send) -> Option<Attempts> {
+pub(crate) fn made_or_first(send: &OutboundMessage) -> Option<Attempts> {
     made(send).or(match send.state {
         SendState::Released { at, epoch } => Some(Attempts { since: at, epoch, permitted: 1, failed: 0, hold: None }),
         _ => None,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_model::ids::{EnrolmentId, SendId, Visit};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, Send, SendState};
+use baton_model::send::{Category, OutboundMessage, SendState};
 use baton_model::text_id::StepId;
 
 use super::end::end;
@@ -18,7 +18,7 @@ use crate::world::World;
 pub fn cancel(enrolment: EnrolmentId, reason: &Reason, ledger: &mut Arc<Ledger>, world: &World<'_>) -> Vec<Decided> {
     // The enrolment has counted its overdue sends as sent, so completing the journey does not cancel them.
     let before = Arc::clone(ledger);
-    let stays = |send: &Send| {
+    let stays = |send: &OutboundMessage| {
         matches!(reason.code, ReasonCode::Completed | ReasonCode::StepBudget) && before.is_overdue(send.id)
     };
     cancel_all(|send| send.enrolment == enrolment && !stays(send), reason, ledger, world)
@@ -27,7 +27,8 @@ pub fn cancel(enrolment: EnrolmentId, reason: &Reason, ledger: &mut Arc<Ledger>,
 /// Lets the pending transactional sends of an enrolment outlive it, as overdue sends do, when it ends for lack of budget.
 pub fn detach_transactional(enrolment: EnrolmentId, carried: &Carried, ledger: &mut Arc<Ledger>) {
     let own = ledger.pending().filter(|send| send.enrolment == enrolment && !ledger.resends().contains_key(&send.id));
-    let kept: Vec<Send> = own.filter(|send| send.kind.category == Category::Transactional).cloned().collect();
+    let kept: Vec<OutboundMessage> =
+        own.filter(|send| send.kind.category == Category::Transactional).cloned().collect();
     for send in kept {
         let detached = Resend { of: send.id, carried: Some(carried.clone()) };
         Arc::make_mut(ledger).put_resend(send, detached);
@@ -41,13 +42,14 @@ pub fn cancel_visit(
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
 ) -> Vec<Decided> {
-    let is_of_it = |send: &Send| send.enrolment == enrolment && send.kind.step == *step && send.visit == visit;
+    let is_of_it =
+        |send: &OutboundMessage| send.enrolment == enrolment && send.kind.step == *step && send.visit == visit;
     cancel_all(is_of_it, reason, ledger, world)
 }
 
 /// Ends the pending sends that `which` selects, retries and resends included.
 pub fn cancel_where(
-    which: impl Fn(&Send) -> bool,
+    which: impl Fn(&OutboundMessage) -> bool,
     reason: &Reason,
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
@@ -57,13 +59,13 @@ pub fn cancel_where(
 }
 
 fn cancel_all(
-    which: impl Fn(&Send) -> bool,
+    which: impl Fn(&OutboundMessage) -> bool,
     reason: &Reason,
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
 ) -> Vec<Decided> {
     // Those that somebody asked for do not belong to the enrolment.
-    let ends = |send: &&Send| which(send) && !ledger.is_requested(send.id);
+    let ends = |send: &&OutboundMessage| which(send) && !ledger.is_requested(send.id);
     let pending: Vec<_> = ledger.pending().filter(ends).map(|send| send.id).collect();
     pending.into_iter().filter_map(|id| cancel_one(id, reason, ledger, world)).collect()
 }

@@ -16,10 +16,10 @@ mod turn;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_model::decision::{Check, Enrolled, Verdict};
+use baton_model::decision::{CheckRecord, DecisionOutcome, EnrolmentRef};
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, Send, SendState};
+use baton_model::send::{Category, OutboundMessage, SendState};
 use baton_model::text_id::PolicyId;
 use baton_rules::DecisionBudget;
 
@@ -97,7 +97,7 @@ struct Round<'r, 'w> {
 
 impl Round<'_, '_> {
     /// Notes the trials whose policies stand in the way of a send. Gives a check for each policy that is waived.
-    fn note_trials(&mut self, send: &Send, message: &Message<'_>) -> Vec<Check> {
+    fn note_trials(&mut self, send: &OutboundMessage, message: &Message<'_>) -> Vec<CheckRecord> {
         let subject = Subject { send, message, ledger: self.ledger, world: self.world };
         let mut checks = Vec::new();
         for policy in trials::blocking(&subject, self.budget) {
@@ -125,8 +125,9 @@ impl Round<'_, '_> {
         };
         let counts = |category: &Category| *category >= message.category;
         // A message to several devices counts once.
-        let is_first =
-            |send: &&Send| self.ledger.to_other_devices(send).all(|other| other.is_final() || send.id < other.id);
+        let is_first = |send: &&OutboundMessage| {
+            self.ledger.to_other_devices(send).all(|other| other.is_final() || send.id < other.id)
+        };
         let pending = self.ledger.pending().filter(is_first).map(|send| send.kind.category);
         let waiting = pending.chain(self.new_sends.iter().copied()).filter(counts).count();
         let channels = match message.strategy {
@@ -153,7 +154,7 @@ impl Round<'_, '_> {
     /// Queues what may have been blocked by a send that is gone; whether anybody waits for a turn.
     fn queue_unblocked(&mut self) -> bool {
         if std::mem::take(&mut self.displaced) {
-            let blocked = |send: &&Send| matches!(&send.state, SendState::Deferred { reason, .. } if reason.code == ReasonCode::MinGap);
+            let blocked = |send: &&OutboundMessage| matches!(&send.state, SendState::Deferred { reason, .. } if reason.code == ReasonCode::MinGap);
             for send in self.ledger.pending().filter(blocked).cloned() {
                 let message = self.world.message(&send);
                 self.queue.push(send, message.as_ref());
@@ -163,14 +164,14 @@ impl Round<'_, '_> {
     }
 
     /// Records that a message found no send to make.
-    fn no_send(&mut self, intent: &Intent, reason: Reason, checks: Vec<Check>) {
+    fn no_send(&mut self, intent: &Intent, reason: Reason, checks: Vec<CheckRecord>) {
         self.decided.push(Decided {
             blocked_by: Vec::new(),
             enrolment: intent.enrolment,
             step: intent.step.clone(),
             visit: intent.visit,
-            verdict: Verdict::NoSend {
-                enrolled: Enrolled {
+            verdict: DecisionOutcome::NoSend {
+                enrolled: EnrolmentRef {
                     enrolment: intent.enrolment,
                     journey: intent.journey.clone(),
                     version: intent.version,

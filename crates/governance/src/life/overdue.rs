@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::ids::SendId;
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_rules::DecisionBudget;
 
 use super::permit::{PermitAnswer, StepValues, permit};
@@ -40,8 +40,8 @@ pub fn overdue(
     }
     let detail =
         "dropped after a restore: it was due before the failure, so the lost cluster may have sent it".to_owned();
-    let check = Check { name: "catch_up".to_owned(), passed: false, detail, explain: None };
+    let check = CheckRecord { name: "catch_up".to_owned(), passed: false, detail, explain: None };
     let before = send.state.clone();
-    let send = Send { state: SendState::Unknown { at: world.at, given_up: false }, ..send };
+    let send = OutboundMessage { state: SendState::Unknown { at: world.at, given_up: false }, ..send };
     Some(transition(send, Some(&before), vec![check], ledger, world))
 }

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::{Check, SendFate};
+use baton_model::decision::{CheckRecord, SendStatusChange};
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Hold, Send, SendState};
-use baton_model::value::{Fields, Packed};
+use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
+use baton_model::value::{EncodedFields, Fields};
 use baton_rules::{DecisionBudget, Document, Rule, Scope};
 use jiff::Timestamp;
 
@@ -55,7 +55,7 @@ pub enum PermitAnswer {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StepValues<'a> {
     /// What the enrolment carries.
-    pub context: Option<&'a Packed>,
+    pub context: Option<&'a EncodedFields>,
     /// The variables with their catalog items. Without them a guard that reads them is skipped, so the permit must not lead to a delivery.
     pub vars: Option<&'a Fields>,
     /// The step's `to` gives no address.
@@ -70,7 +70,8 @@ pub fn permit(
     world: &World<'_>,
     budget: &mut DecisionBudget,
 ) -> Permit {
-    let in_outbox = |send: &Send| matches!(send.state, SendState::Released { .. } | SendState::Attempting { .. });
+    let in_outbox =
+        |send: &OutboundMessage| matches!(send.state, SendState::Released { .. } | SendState::Attempting { .. });
     let Some(send) = ledger.get(id).filter(in_outbox) else {
         return Permit { answer: PermitAnswer::Gone, decided: None };
     };
@@ -112,13 +113,13 @@ enum No {
 
 /// Makes every check of row 12.
 fn judge(
-    send: &Send,
+    send: &OutboundMessage,
     attempts: Option<&Attempts>,
     values: StepValues<'_>,
     ledger: &Ledger,
     world: &World<'_>,
     budget: &mut DecisionBudget,
-    checks: &mut Vec<Check>,
+    checks: &mut Vec<CheckRecord>,
 ) -> Option<No> {
     let Some(message) = world.message(send) else {
         return Some(No::Gone);
@@ -129,7 +130,7 @@ fn judge(
     }
     // A pause that is over but was not noticed yet: the time to wait starts anew.
     if !expiry::is_paused(&send.state) && expiry::deadline(send, &message, world) < world.at {
-        checks.push(Check { name: "max_defer".into(), passed: false, detail: String::new(), explain: None });
+        checks.push(CheckRecord { name: "max_defer".into(), passed: false, detail: String::new(), explain: None });
         return Some(No::Expired);
     }
     if attempts.is_some_and(|attempts| !Repeats::of(send, world).allows(attempts)) {
@@ -152,21 +153,21 @@ fn guard_holds(
     values: StepValues<'_>,
     subject: &Subject<'_>,
     budget: &mut DecisionBudget,
-    checks: &mut Vec<Check>,
+    checks: &mut Vec<CheckRecord>,
 ) -> bool {
     let scope = Scope { event: None, context: values.context, vars: values.vars, at: subject.world.at };
     let document = Document::journey(subject.send.kind.journey.as_str(), subject.send.kind.category);
     let explain = budget.explain(document, guard, &subject.world.facts(subject.ledger), &scope);
     let passed = explain.value;
-    checks.push(Check { name: "guard".into(), passed, detail: String::new(), explain: Some(explain) });
+    checks.push(CheckRecord { name: "guard".into(), passed, detail: String::new(), explain: Some(explain) });
     passed
 }
 
 /// One more attempt.
 fn grant(
-    mut send: Send,
+    mut send: OutboundMessage,
     attempts: Option<Attempts>,
-    checks: Vec<Check>,
+    checks: Vec<CheckRecord>,
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
 ) -> Permit {
@@ -181,12 +182,12 @@ fn grant(
     let number = attempts.permitted.saturating_add(1);
     let attempt = Attempt { epoch: world.epoch, number, failed: attempts.failed };
     send.state = Attempts { epoch: world.epoch, permitted: attempt.number, hold: None, ..attempts }.into_state();
-    let decided = transition_as(SendFate::Permitted, send, Some(&before), checks, ledger, world);
+    let decided = transition_as(SendStatusChange::Permitted, send, Some(&before), checks, ledger, world);
     Permit { answer: PermitAnswer::Granted { attempt, record_first }, decided: Some(decided) }
 }
 
 /// Where a "no" leaves the send, and the reason to tell.
-fn refuse(send: &Send, attempts: Option<Attempts>, no: No, world: &World<'_>) -> (SendState, Reason) {
+fn refuse(send: &OutboundMessage, attempts: Option<Attempts>, no: No, world: &World<'_>) -> (SendState, Reason) {
     let at = world.at;
     match no {
         No::Row(Row::Permission, Refusal { reason, .. }) => {
@@ -194,7 +195,7 @@ fn refuse(send: &Send, attempts: Option<Attempts>, no: No, world: &World<'_>) ->
         }
         No::Row(_, Refusal { reason, wake, .. }) => {
             let state = match attempts {
-                Some(attempts) => attempts.state_with(Some(Hold { reason: reason.clone(), wake })),
+                Some(attempts) => attempts.state_with(Some(AttemptDeferral { reason: reason.clone(), wake })),
                 None => SendState::Deferred { wake, reason: reason.clone() },
             };
             (state, reason)

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_model::ids::SendId;
-use baton_model::send::{Engagement, MessageStatus, SendState};
+use baton_model::send::{MessageEngagement, MessageStatus, SendState};
 use jiff::Timestamp;
 
 use super::settle::accepted;
@@ -89,7 +89,7 @@ fn proves_acceptance(status: MessageStatus) -> bool {
 }
 
 /// Notes the first instant of a status, whichever report comes first; `false` if it was known or is not the customer's.
-fn note(engagement: &mut Engagement, status: MessageStatus, at: Timestamp) -> bool {
+fn note(engagement: &mut MessageEngagement, status: MessageStatus, at: Timestamp) -> bool {
     let place = match status {
         MessageStatus::Delivered => &mut engagement.delivered,
         MessageStatus::Opened => &mut engagement.opened,

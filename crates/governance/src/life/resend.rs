@@ -5,10 +5,10 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Rare, Send, SendState};
+use baton_model::send::{OutboundMessage, SendState, SparseBox};
 use baton_model::text_id::ChannelId;
 use jiff::Timestamp;
 
@@ -31,24 +31,24 @@ pub fn resend(
 ) -> Option<Decided> {
     let first = ledger.get(message)?;
     let of = ledger.original(message);
-    let send = Send {
+    let send = OutboundMessage {
         id: again,
         decided_at: world.at,
         defer_base: world.at,
         state: SendState::Deferred { wake: Some(world.at), reason: Reason::new(ReasonCode::Operator, why) },
-        engagement: Rare::default(),
+        engagement: SparseBox::default(),
         went_to: None,
         ..first
     };
     Arc::make_mut(ledger).put_resend(send.clone(), Resend { of, carried: Some(carried) });
-    let link = Check { name: "accepted_before".to_owned(), passed: true, detail: of.to_string(), explain: None };
+    let link = CheckRecord { name: "accepted_before".to_owned(), passed: true, detail: of.to_string(), explain: None };
     Some(transition(send, None, vec![link], ledger, world))
 }
 
 /// Adds the retry of a failed message to the ledger, made of its step as it is at `version`. It is deferred, and the next
 /// [`decide`](crate::decide) runs the pipeline. `None` if that version has no such step.
 pub fn retry_failed(
-    failed: &Send,
+    failed: &OutboundMessage,
     version: DefinitionsVersion,
     carried: Carried,
     why: &str,
@@ -58,10 +58,13 @@ pub fn retry_failed(
     let intent = Intent { version, ..Intent::of(failed) };
     let message = world.messages.message(version, &intent.journey, &intent.step)?;
     let reason = Reason::new(ReasonCode::Operator, why);
-    let send =
-        Send { id: failed.id.retry(), ..alternate::first(&intent, &failed.kind.channel, &message, reason, world) };
+    let send = OutboundMessage {
+        id: failed.id.retry(),
+        ..alternate::first(&intent, &failed.kind.channel, &message, reason, world)
+    };
     Arc::make_mut(ledger).put_resend(send.clone(), Resend { of: failed.id, carried: Some(carried) });
-    let link = Check { name: "failed_before".to_owned(), passed: true, detail: failed.id.to_string(), explain: None };
+    let link =
+        CheckRecord { name: "failed_before".to_owned(), passed: true, detail: failed.id.to_string(), explain: None };
     Some(transition(send, None, vec![link], ledger, world))
 }
 
@@ -77,7 +80,7 @@ pub fn send_detached(
 ) -> Option<(SendId, Decided)> {
     let message = world.messages.message(intent.version, &intent.journey, &intent.step)?;
     let reason = Reason::new(ReasonCode::Operator, "written by an agent");
-    let send = Send { defer_base, ..alternate::first(intent, channel, &message, reason, world) };
+    let send = OutboundMessage { defer_base, ..alternate::first(intent, channel, &message, reason, world) };
     Arc::make_mut(ledger).put_resend(send.clone(), Resend { of: send.id, carried: Some(carried) });
     Some((send.id, transition(send, None, Vec::new(), ledger, world)))
 }

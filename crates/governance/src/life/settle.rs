@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::SendFate;
+use baton_model::decision::SendStatusChange;
 use baton_model::ids::SendId;
 use baton_model::reason::ReasonCode;
-use baton_model::send::{Engagement, Send, SendState};
+use baton_model::send::{MessageEngagement, OutboundMessage, SendState};
 
 use super::attempts::{self, Attempts, Repeats};
 use super::transition::{fate, transition_as};
@@ -20,7 +20,7 @@ use crate::world::World;
 pub fn settle(id: SendId, outcome: AttemptOutcome, ledger: &mut Arc<Ledger>, world: &World<'_>) -> Option<Decided> {
     let mut send = ledger.get(id)?;
     let gave_up = match &outcome {
-        AttemptOutcome::Exhausted { reason, .. } => Some(SendFate::Dead(reason.clone())),
+        AttemptOutcome::Exhausted { reason, .. } => Some(SendStatusChange::Dead(reason.clone())),
         _ => None,
     };
     let is_over_budget = outcome.is_over_budget();
@@ -33,7 +33,7 @@ pub fn settle(id: SendId, outcome: AttemptOutcome, ledger: &mut Arc<Ledger>, wor
     match outcome {
         AttemptOutcome::Prepared(items) => Arc::make_mut(ledger).keep_items(id, items),
         AttemptOutcome::Filed(message) => {
-            send.engagement = Engagement { delivered: Some(world.at), ..send.engagement.get() }.into();
+            send.engagement = MessageEngagement { delivered: Some(world.at), ..send.engagement.get() }.into();
             Arc::make_mut(ledger).file(id, message);
         }
         _ => {}
@@ -76,7 +76,7 @@ pub(super) fn accepted(state: &SendState, world: &World<'_>) -> Option<SendState
 }
 
 /// Where an attempt that was not accepted leaves the send. While another attempt is in doubt nothing says that it failed.
-fn ended(send: &Send, attempts: Attempts, outcome: AttemptOutcome, world: &World<'_>) -> SendState {
+fn ended(send: &OutboundMessage, attempts: Attempts, outcome: AttemptOutcome, world: &World<'_>) -> SendState {
     let at = world.at;
     let repeats = Repeats::of(send, world);
     let final_unless_in_doubt = |attempts: &Attempts, state: SendState| {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use baton_model::ids::SendId;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use jiff::Timestamp;
 
 use crate::ledger::{Ledger, newest};
@@ -19,9 +19,9 @@ pub fn forget_old(
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
     expiring: Range<Timestamp>,
-    is_needed: impl Fn(&Send) -> bool,
+    is_needed: impl Fn(&OutboundMessage) -> bool,
 ) -> Vec<SendId> {
-    let old: Vec<Send> = ledger.sends().ended().iter().filter(|send| newest(send) < expiring.end).collect();
+    let old: Vec<OutboundMessage> = ledger.sends().ended().iter().filter(|send| newest(send) < expiring.end).collect();
     let leaving = old.iter().filter(|send| !is_counted(send, world) && !is_needed(send));
     let leaving: BTreeSet<SendId> = leaving.map(|send| send.id).collect();
     if !leaving.is_empty() {
@@ -40,14 +40,14 @@ pub fn forget_old(
 pub fn forget_surplus(
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
-    is_awaited: impl Fn(&Send) -> bool,
+    is_awaited: impl Fn(&OutboundMessage) -> bool,
 ) -> BTreeSet<SendId> {
     let ended = ledger.sends().ended();
     let surplus = ended.len().saturating_sub(Ledger::ENDED_MAX);
     if surplus == 0 {
         return BTreeSet::new();
     }
-    let rank = |send: Send| (is_counted(&send, world), is_awaited(&send), newest(&send), send.id);
+    let rank = |send: OutboundMessage| (is_counted(&send, world), is_awaited(&send), newest(&send), send.id);
     let mut all: Vec<_> = ended.iter().map(rank).collect();
     all.sort_unstable();
     let leaving: BTreeSet<SendId> = all[..surplus].iter().map(|(.., id)| *id).collect();
@@ -55,6 +55,6 @@ pub fn forget_surplus(
     leaving
 }
 
-fn is_counted(send: &Send, world: &World<'_>) -> bool {
+fn is_counted(send: &OutboundMessage, world: &World<'_>) -> bool {
     send.counted_at().is_some_and(|counted| reaches_back_to(world.policies, send, counted, world.at))
 }

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::{Check, Enrolled, SendFate, Verdict};
+use baton_model::decision::{CheckRecord, DecisionOutcome, EnrolmentRef, SendStatusChange};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 
 use super::wake::wake_of;
 use crate::decided::{Decided, OutboxChange};
@@ -13,9 +13,9 @@ use crate::world::World;
 
 /// Puts `send` as it is now and says what was decided; `before` is the state that senders know of.
 pub(super) fn transition(
-    send: Send,
+    send: OutboundMessage,
     before: Option<&SendState>,
-    checks: Vec<Check>,
+    checks: Vec<CheckRecord>,
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
 ) -> Decided {
@@ -25,10 +25,10 @@ pub(super) fn transition(
 
 /// [`transition`] with a fate that the state alone does not tell.
 pub(super) fn transition_as(
-    fate: SendFate,
-    send: Send,
+    fate: SendStatusChange,
+    send: OutboundMessage,
     before: Option<&SendState>,
-    checks: Vec<Check>,
+    checks: Vec<CheckRecord>,
     ledger: &mut Arc<Ledger>,
     world: &World<'_>,
 ) -> Decided {
@@ -42,9 +42,9 @@ pub(super) fn transition_as(
         enrolment: send.enrolment,
         step: send.kind.step.clone(),
         visit: send.visit,
-        verdict: Verdict::Send {
+        verdict: DecisionOutcome::Send {
             send: send.id,
-            enrolled: Enrolled {
+            enrolled: EnrolmentRef {
                 enrolment: send.enrolment,
                 journey: send.kind.journey.clone(),
                 version: send.kind.version,
@@ -67,20 +67,20 @@ fn is_in_outbox(state: &SendState) -> bool {
 }
 
 /// What a record says of a send that came to that state.
-pub(super) fn fate(state: &SendState) -> SendFate {
+pub(super) fn fate(state: &SendState) -> SendStatusChange {
     match state {
-        SendState::Deferred { reason, .. } => SendFate::Deferred(reason.clone()),
-        SendState::Released { .. } | SendState::Attempting { hold: None, .. } => SendFate::Released,
-        SendState::Attempting { hold: Some(hold), .. } => SendFate::Held(hold.reason.clone()),
-        SendState::Accepted { after_exit: false, .. } => SendFate::Accepted,
-        SendState::Accepted { after_exit: true, .. } => SendFate::AcceptedAfterExit,
-        SendState::Failed { reason, .. } => SendFate::Failed(reason.clone()),
-        SendState::Unknown { .. } => SendFate::Unknown,
-        SendState::Dead { .. } => SendFate::Dead(Reason::new(ReasonCode::Provider, "")),
-        SendState::Dropped { reason, .. } => SendFate::Dropped(reason.clone()),
-        SendState::Cancelled { reason, .. } => SendFate::Cancelled(reason.clone()),
-        SendState::Expired { .. } => SendFate::Expired,
-        SendState::GuardFalse { .. } => SendFate::GuardFalse,
-        SendState::RenderError { reason, .. } => SendFate::RenderError(reason.clone()),
+        SendState::Deferred { reason, .. } => SendStatusChange::Deferred(reason.clone()),
+        SendState::Released { .. } | SendState::Attempting { hold: None, .. } => SendStatusChange::Released,
+        SendState::Attempting { hold: Some(hold), .. } => SendStatusChange::Held(hold.reason.clone()),
+        SendState::Accepted { after_exit: false, .. } => SendStatusChange::Accepted,
+        SendState::Accepted { after_exit: true, .. } => SendStatusChange::AcceptedAfterExit,
+        SendState::Failed { reason, .. } => SendStatusChange::Failed(reason.clone()),
+        SendState::Unknown { .. } => SendStatusChange::Unknown,
+        SendState::Dead { .. } => SendStatusChange::Dead(Reason::new(ReasonCode::Provider, "")),
+        SendState::Dropped { reason, .. } => SendStatusChange::Dropped(reason.clone()),
+        SendState::Cancelled { reason, .. } => SendStatusChange::Cancelled(reason.clone()),
+        SendState::Expired { .. } => SendStatusChange::Expired,
+        SendState::GuardFalse { .. } => SendStatusChange::GuardFalse,
+        SendState::RenderError { reason, .. } => SendStatusChange::RenderError(reason.clone()),
     }
 }

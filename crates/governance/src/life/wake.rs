@@ -1,6 +1,6 @@
 //! Wake: when something happens to a customer's sends by itself.
 
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::time::saturating_add;
 use jiff::{SignedDuration, Timestamp};
 
@@ -23,7 +23,7 @@ pub fn next_wake(ledger: &Ledger, world: &World<'_>) -> Option<Timestamp> {
 }
 
 /// When something happens to the send by itself: its row may pass, or it expires.
-pub(super) fn wake_of(send: &Send, world: &World<'_>) -> Option<Timestamp> {
+pub(super) fn wake_of(send: &OutboundMessage, world: &World<'_>) -> Option<Timestamp> {
     let wake = match &send.state {
         SendState::Deferred { wake, .. } => *wake,
         SendState::Attempting { hold: Some(hold), .. } => hold.wake,

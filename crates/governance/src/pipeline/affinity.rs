@@ -2,7 +2,7 @@
 
 use baton_learning::engagement::hits_on;
 use baton_learning::{real, to_share};
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::text_id::ChannelId;
 use jiff::Timestamp;
 
@@ -24,7 +24,7 @@ pub(super) fn chances<'w>(ledger: &Ledger, world: &World<'w>) -> impl Fn(&Channe
 }
 
 /// Records the chances by which the channel of a message is chosen.
-pub(crate) fn check(message: &Message<'_>, ledger: &Ledger, world: &World<'_>) -> Check {
+pub(crate) fn check(message: &Message<'_>, ledger: &Ledger, world: &World<'_>) -> CheckRecord {
     let chance = chances(ledger, world);
     let chances: Vec<_> = message.channels.iter().map(|id| format!("{id} {:.1}%", 100.0 * chance(id))).collect();
     let source = world.engagement.map_or_else(String::new, |(number, _)| format!(" and engagement fit {number}"));

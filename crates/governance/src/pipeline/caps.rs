@@ -4,11 +4,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use baton_model::cap_use::CapUse;
-use baton_model::decision::Check;
+use baton_model::cap_usage::CapUsage;
+use baton_model::decision::CheckRecord;
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, Send, SendState};
+use baton_model::send::{Category, OutboundMessage, SendState};
 use baton_model::text_id::{JourneyId, PolicyId};
 use jiff::Timestamp;
 
@@ -34,9 +34,9 @@ pub(super) struct Standing<'s> {
     pub id: &'s PolicyId,
     pub cap: &'s FrequencyCap,
     /// The sends that hold a place.
-    pub holders: Vec<&'s Send>,
+    pub holders: Vec<&'s OutboundMessage>,
     /// Those that were accepted, and when their places become free again.
-    pub accepted: Vec<(Send, Timestamp)>,
+    pub accepted: Vec<(OutboundMessage, Timestamp)>,
     /// When the deferred sends of higher priority are due for which places are kept.
     pub kept: Vec<Timestamp>,
     /// Which messages in which time, such as ` by email in March`.
@@ -85,7 +85,7 @@ impl Standing<'_> {
 
 /// Rows 9 and 10: looks for a place under every cap, and where one is full, for messages of lower priority that have to
 /// yield. Either all caps have a place or none is taken.
-pub(crate) fn reserve(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Place {
+pub(crate) fn reserve(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Place {
     let Subject { send, ledger, .. } = subject;
     if send.kind.category != Category::Marketing || ledger.is_exempt(send) {
         return Place::Reserved { displaced: Vec::new() };
@@ -104,18 +104,18 @@ pub(crate) fn reserve(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Place {
 }
 
 /// The caps under which a customer's messages take places now: what one more message of each of their kinds would meet.
-pub fn cap_uses(ledger: &Ledger, world: &World<'_>) -> Vec<CapUse> {
+pub fn cap_uses(ledger: &Ledger, world: &World<'_>) -> Vec<CapUsage> {
     let mut kinds = Vec::new();
     let mut uses = BTreeSet::new();
     for known in ledger.sends().iter().filter(|send| send.kind.category == Category::Marketing) {
         let Some(message) = world.message(&known).filter(|_| !kinds.contains(&known.kind)) else { continue };
         kinds.push(Arc::clone(&known.kind));
-        let send = Send { id: SendId(0), ..known };
+        let send = OutboundMessage { id: SendId(0), ..known };
         for Standing { id, cap, holders, accepted, of_what, .. } in
             standings(&Subject { send: &send, message: &message, ledger, world })
         {
             let used = u32::try_from(holders.len() + accepted.len()).unwrap_or(u32::MAX);
-            uses.insert(CapUse { policy: id.clone(), scope: of_what.trim().to_owned(), used, limit: cap.limit });
+            uses.insert(CapUsage { policy: id.clone(), scope: of_what.trim().to_owned(), used, limit: cap.limit });
         }
     }
     uses.into_iter().filter(|cap| cap.used > 0).collect()
@@ -125,7 +125,7 @@ pub fn cap_uses(ledger: &Ledger, world: &World<'_>) -> Vec<CapUse> {
 pub(super) fn blockers(subject: &Subject<'_>) -> Vec<JourneyId> {
     let mut journeys = Vec::new();
     for Standing { cap, holders, accepted, kept, .. } in standings(subject).iter().filter(|it| it.missing() > 0) {
-        let is_kept = |other: &&Send| {
+        let is_kept = |other: &&OutboundMessage| {
             !kept.is_empty() && other.kind.priority > subject.send.kind.priority && cap.joins(subject.send, other)
         };
         let others = holders.iter().copied().chain(accepted.iter().map(|(send, _)| send));
@@ -157,7 +157,7 @@ fn standings<'s>(subject: &Subject<'s>) -> Vec<Standing<'s>> {
 fn standing<'s>(subject: &Subject<'s>, id: &'s PolicyId, cap: &'s FrequencyCap) -> Standing<'s> {
     let Subject { send, ledger, world, .. } = *subject;
     let zone = world.zone_of(subject.message);
-    let joins = move |other: &Send| cap.joins(send, other) && ledger.counts_for_caps(other);
+    let joins = move |other: &OutboundMessage| cap.joins(send, other) && ledger.counts_for_caps(other);
     let pending = || ledger.pending().filter(move |other| joins(other));
     let changed = world.profile.zone_changed_at;
     let counted = ledger.sends().counted_after(cap.window.reach(world.at)).into_iter();
@@ -165,14 +165,14 @@ fn standing<'s>(subject: &Subject<'s>, id: &'s PolicyId, cap: &'s FrequencyCap) 
         .filter(|(_, other)| joins(other))
         .map(|(counted, other)| (other, cap.window.leaves(counted, world.at, zone, changed)));
     let soon = cap.look_ahead.map(|span| span.after(world.at, zone));
-    let due = |other: &Send| match other.state {
+    let due = |other: &OutboundMessage| match other.state {
         SendState::Deferred { wake: Some(wake), .. } if other.kind.priority > send.kind.priority => Some(wake),
         _ => None,
     };
     Standing {
         id,
         cap,
-        holders: pending().filter(|other| other.holds_slot()).collect(),
+        holders: pending().filter(|other| other.has_cap_reservation()).collect(),
         accepted: accepted.filter(|(_, leaves)| world.at < *leaves).collect(),
         kept: pending().filter_map(due).filter(|wake| soon.is_some_and(|soon| *wake <= soon)).collect(),
         of_what: [&cap.scope.words(send), " ", &cap.window.words(world.at, zone)].concat(),
@@ -188,7 +188,7 @@ fn refusal(subject: &Subject<'_>, standings: &[Standing<'_>]) -> Refusal {
         let reason = if only_kept {
             Reason::new(ReasonCode::Outranked, detail)
         } else {
-            Reason::of_check(ReasonCode::FrequencyCap, standing.cap.name(), detail)
+            Reason::for_check(ReasonCode::FrequencyCap, standing.cap.name(), detail)
         };
         let further = Refusal { reason, action: subject.message.on_capped, wake: standing.free_at() };
         Refusal::join(&mut refusal, further);

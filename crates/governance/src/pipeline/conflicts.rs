@@ -1,7 +1,7 @@
 //! Which journeys hold back another journey's message. Nothing that is decided depends on this.
 
 use baton_model::reason::ReasonCode;
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::JourneyId;
 
 use super::{Subject, caps, spacing};
@@ -9,7 +9,12 @@ use crate::ledger::Ledger;
 use crate::world::World;
 
 /// The other journeys whose messages have just made a send wait, or be dropped. Empty if it already lacked a place `before`.
-pub(crate) fn blockers(send: &Send, before: Option<&SendState>, ledger: &Ledger, world: &World<'_>) -> Vec<JourneyId> {
+pub(crate) fn blockers(
+    send: &OutboundMessage,
+    before: Option<&SendState>,
+    ledger: &Ledger,
+    world: &World<'_>,
+) -> Vec<JourneyId> {
     let cause = |state: &SendState| {
         let code = state.reason()?.code;
         matches!(code, ReasonCode::FrequencyCap | ReasonCode::Outranked | ReasonCode::MinGap).then_some(code)

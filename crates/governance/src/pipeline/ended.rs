@@ -1,6 +1,6 @@
 //! Row 2: the send has not ended. One that has keeps its old decision: nothing is decided twice.
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};
 
 use super::{Refusal, Subject, passed, refused};
@@ -9,7 +9,7 @@ use crate::message::OnRefusal;
 const NAME: &str = "ended";
 
 /// Refuses a send that the ledger knows as ended.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
     let known = subject.ledger.get(subject.send.id);
     if known.is_none_or(|send| !send.is_final()) {
         checks.push(passed(NAME, ""));

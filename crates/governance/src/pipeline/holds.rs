@@ -1,9 +1,9 @@
 //! Row 1: nobody holds the message: no kill switch, no pause of the customer, the journey or the channel, no merge, and no used-up budget.
 
-use baton_model::decision::Check;
-use baton_model::profile::Pause;
+use baton_model::decision::CheckRecord;
+use baton_model::profile::SendingPause;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use jiff::Timestamp;
 
 use super::{Refusal, Subject, budget, passed, rebuilding, refused};
@@ -13,7 +13,7 @@ use crate::world::World;
 const NAME: &str = "holds";
 
 /// Refuses while somebody holds the message; the row can pass when the last hold ends.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
     let Subject { send, world, .. } = subject;
     let holds = [
         ("cluster", ReasonCode::KillSwitch, world.holds.cluster),
@@ -53,7 +53,7 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
 
 /// Until a merge is complete, neither id knows all of the person's opt-outs and earlier messages. A send that may be in flight is held
 /// only when it asks for its next permit, which shows that the attempt has ended.
-pub(crate) fn merging(send: &Send, world: &World<'_>) -> Option<Refusal> {
+pub(crate) fn merging(send: &OutboundMessage, world: &World<'_>) -> Option<Refusal> {
     let until = world.holds.merging_until.filter(|until| world.at < *until)?;
     let waits = send.kind.category != Category::Transactional;
     waits.then(|| Refusal {
@@ -63,6 +63,6 @@ pub(crate) fn merging(send: &Send, world: &World<'_>) -> Option<Refusal> {
     })
 }
 
-fn holds_at(hold: &Pause, subject: &Subject<'_>) -> bool {
+fn holds_at(hold: &SendingPause, subject: &Subject<'_>) -> bool {
     hold.applies_to(subject.send.kind.category) && hold.until.is_none_or(|until| subject.world.at < until)
 }

@@ -1,7 +1,7 @@
 //! Row 8: it is no quiet hour where the customer is. Where that is only assumed, it must be none in the assumed zone and in
 //! every zone of the customer's country.
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::plural::counted;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::PolicyId;
@@ -44,7 +44,7 @@ impl<'s> Applicable<'s> {
 }
 
 /// Refuses in a quiet hour; the row can pass when none of the policies holds in any of the zones.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
     let Applicable { policies, zones } = Applicable::to(subject);
     let world = subject.world;
     let zone = zones[0];

@@ -1,9 +1,9 @@
 //! Row 3: the channel reaches the customer and carries messages of this role and topic.
 
-use baton_model::conversation::REPLY;
-use baton_model::decision::Check;
+use baton_model::conversation::AGENT_REPLY_ID;
+use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::SendKind;
+use baton_model::send::SendAttributes;
 use baton_model::text_id::{ChannelId, TopicId};
 use baton_model::value::Value;
 
@@ -20,7 +20,7 @@ const NAME: &str = "reachability";
 const PREFERRED: &str = "preferred_channel";
 
 /// Refuses a channel that cannot take the message. Only an input can change that.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
     let Subject { send, message, ledger, world } = subject;
     let provenance = world.provenance_of(send, ledger);
     let reached =
@@ -83,7 +83,7 @@ fn reaches<'w>(
         return no(ReasonCode::Unreachable, format!("channel `{channel}` is no longer published"));
     };
     // An agent replies where the customer has written, whatever journeys may send there.
-    let is_reply = message.template.as_str() == REPLY;
+    let is_reply = message.template.as_str() == AGENT_REPLY_ID;
     let carried =
         is_reply || known.roles.is_empty() || role.is_some_and(|role| known.roles.iter().any(|known| known == role));
     if !carried {
@@ -100,7 +100,7 @@ fn reaches<'w>(
         return no(ReasonCode::ChannelRole, format!("topic `{}` is not allowed on `{channel}`", topic.id));
     }
     // Another recipient's address is computed for the permit.
-    if role != Some(SendKind::OTHER_RECIPIENT) && provenance.address(known, world.profile).is_none() {
+    if role != Some(SendAttributes::OTHER_RECIPIENT) && provenance.address(known, world.profile).is_none() {
         return no(ReasonCode::Unreachable, format!("no address for `{channel}`"));
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! Row 7: the hour at which the customer is most likely to react, within the time that the message gives.
 
 use baton_learning::to_share;
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::plural::counted;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::time::saturating_add;
@@ -26,7 +26,7 @@ const HOURS_MAX: usize = 24;
 const TO_SPARE: SignedDuration = SignedDuration::from_mins(30);
 
 /// Refuses until the best hour that is left and not quiet. Which one that is follows from the reactions and the fit that are known now.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
     let Subject { send, message, world, ledger } = subject;
     let within = message.send_within?;
     let zone = world.zone_of(message);

@@ -1,8 +1,8 @@
 //! Row 6: no other message is pending, or was sent, within the distance that a policy lays down.
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 
@@ -11,7 +11,7 @@ use crate::policy::{Policy, PolicyCheck, Spacing, applicable};
 
 /// Refuses a message that would come too close to another. The row can pass at the end of the distance; while the other is
 /// pending, only its own outcome can tell when that is.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
     let mut refusal = None;
     for policy in applicable(subject.world, subject.message) {
         for check in &policy.checks {
@@ -38,7 +38,7 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<Check>) -> Option<Re
                 }
             };
             checks.push(refused(name, seen));
-            let reason = Reason::of_check(ReasonCode::MinGap, spacing.name(), detail);
+            let reason = Reason::for_check(ReasonCode::MinGap, spacing.name(), detail);
             Refusal::join(&mut refusal, Refusal { reason, action: spacing.action.into(), wake });
         }
     }
@@ -70,24 +70,25 @@ pub(super) fn blocks(subject: &Subject<'_>, policy: &Policy) -> bool {
 enum Nearest<'s> {
     Clear,
     /// A send that holds a place.
-    Pending(&'s Send),
+    Pending(&'s OutboundMessage),
     /// One that was sent; its distance ends then.
     Sent {
-        other: Send,
+        other: OutboundMessage,
         until: Timestamp,
     },
 }
 
 /// The other message, for people.
-fn told(other: &Send) -> String {
+fn told(other: &OutboundMessage) -> String {
     format!("{}/{} by {}", other.kind.journey, other.kind.step, other.kind.channel)
 }
 
 fn nearest<'s>(subject: &Subject<'s>, spacing: &Spacing) -> Nearest<'s> {
     let Subject { send, ledger, world, .. } = subject;
     let zone = world.zone_of(subject.message);
-    let joins = |other: &Send| other.id != send.id && spacing.joins(send, other) && !ledger.is_resend(other.id);
-    let mut pending = ledger.pending().filter(|other| other.holds_slot());
+    let joins =
+        |other: &OutboundMessage| other.id != send.id && spacing.joins(send, other) && !ledger.is_resend(other.id);
+    let mut pending = ledger.pending().filter(|other| other.has_cap_reservation());
     if let Some(other) = pending.find(|other| joins(other)) {
         return Nearest::Pending(other);
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::PolicyId;
 use baton_rules::{DecisionBudget, Document, Scope};
@@ -13,7 +13,11 @@ use crate::policy::{Policy, PolicyCheck, SuppressWhile, applicable};
 use crate::world::World;
 
 /// Refuses while a policy's rule holds; the row can pass at the rule's next flip, plus the cool-down.
-pub(super) fn check(subject: &Subject<'_>, budget: &mut DecisionBudget, checks: &mut Vec<Check>) -> Option<Refusal> {
+pub(super) fn check(
+    subject: &Subject<'_>,
+    budget: &mut DecisionBudget,
+    checks: &mut Vec<CheckRecord>,
+) -> Option<Refusal> {
     let mut refusal = None;
     for (id, policy) in applicable(subject.world, subject.message).flat_map(|policy| {
         policy.checks.iter().filter_map(|check| match check {
@@ -48,7 +52,7 @@ fn ask(
     id: &PolicyId,
     policy: &SuppressWhile,
     budget: &mut DecisionBudget,
-    checks: &mut Vec<Check>,
+    checks: &mut Vec<CheckRecord>,
 ) -> Option<Refusal> {
     let world = subject.world;
     let name = policy.silence.name();
@@ -65,7 +69,7 @@ fn ask(
     let (detail, seen, wake) = match (holds, cools_until) {
         (true, _) => (format!("`{id}`"), format!("`{id}`"), next_flip.map(cooled)),
         (false, Some(until)) => {
-            let resume = policy.resume.map(|resume| format!("{} ", resume.words())).unwrap_or_default();
+            let resume = policy.resume.map(|resume| format!("{} ", resume.in_words())).unwrap_or_default();
             let seen = format!("silent until {resume}after its rule was last true");
             (format!("`{id}` is waiting to resume"), seen, Some(until))
         }
@@ -76,7 +80,7 @@ fn ask(
     };
     checks.push(ruled(named(name, id), false, seen, explain));
     let action = policy.action.unwrap_or(subject.message.on_suppressed);
-    Some(Refusal { reason: Reason::of_check(ReasonCode::SuppressWhile, name, detail), action, wake })
+    Some(Refusal { reason: Reason::for_check(ReasonCode::SuppressWhile, name, detail), action, wake })
 }
 
 /// Notes for each policy with a cool-down whether its rule holds, or since when it does not.

@@ -1,7 +1,7 @@
 //! A policy as its author writes it, and what must be true of it to be published.
 
-use baton_model::document_kind::Kind;
-use baton_model::format::Format;
+use baton_model::document_kind::DocumentKind;
+use baton_model::format::DataFormat;
 use baton_model::send::Category;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{ChannelId, JourneyId, PolicyId, SegmentId, TopicId};
@@ -113,8 +113,8 @@ impl PolicyDocument {
         }
         let segment = self.customers.as_ref().map(|customers| customers.segment.clone());
         if let Some(segment) = &segment {
-            report.refer("for", Referent::Format(Format::LEARNING));
-            report.document("for.segment", Kind::Segment, segment, names.segments.contains(segment));
+            report.refer("for", Referent::Format(DataFormat::LEARNING));
+            report.document("for.segment", DocumentKind::Segment, segment, names.segments.contains(segment));
         }
         let trial = self.trial.as_ref().map(|trial| trial.compile((&self.id, &self.checks), names, &mut report).into());
         let applies_to_all = self.applies_to == AppliesTo::All;
@@ -143,7 +143,7 @@ impl CheckDocument {
                 check_scope("min_gap", &document.scope, names.taxonomy, report);
                 check_count("min_gap", &document.count, report);
                 if document.together.is_some() {
-                    report.refer("min_gap.together", Referent::Format(Format::CHANNELS_TOGETHER));
+                    report.refer("min_gap.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
                 }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
@@ -152,7 +152,7 @@ impl CheckDocument {
                 check_channels("spacing", channels, names.taxonomy, report);
                 check_count("spacing", &document.count, report);
                 if document.together.is_some() {
-                    report.refer("spacing.together", Referent::Format(Format::CHANNELS_TOGETHER));
+                    report.refer("spacing.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
                 }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
@@ -257,7 +257,7 @@ fn check_exempt(path: &str, exempt: &Exempt, names: &Names<'_>, report: &mut Rep
 
 fn check_journeys(path: &str, journeys: &[JourneyId], names: &Names<'_>, report: &mut Report) {
     for journey in journeys {
-        report.document(path, Kind::Journey, journey, names.journeys.contains_key(journey));
+        report.document(path, DocumentKind::Journey, journey, names.journeys.contains_key(journey));
     }
 }
 
@@ -276,7 +276,7 @@ fn check_channels<'a>(
     report: &mut Report,
 ) {
     for channel in channels {
-        report.document(path, Kind::Channel, channel, taxonomy.channels.contains_key(channel));
+        report.document(path, DocumentKind::Channel, channel, taxonomy.channels.contains_key(channel));
     }
 }
 
@@ -287,7 +287,7 @@ fn check_topics<'a>(
     report: &mut Report,
 ) {
     for topic in topics {
-        report.document(path, Kind::Topic, topic, taxonomy.topics.contains_key(topic));
+        report.document(path, DocumentKind::Topic, topic, taxonomy.topics.contains_key(topic));
     }
 }
 

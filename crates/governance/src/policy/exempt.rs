@@ -1,6 +1,6 @@
 //! Messages that a policy lets through.
 
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::{ChannelId, JourneyId, TopicId};
 use serde::Deserialize;
 
@@ -23,7 +23,7 @@ pub struct Exempt {
 
 impl Exempt {
     /// Whether the message passes.
-    pub(crate) fn covers(&self, send: &Send) -> bool {
+    pub(crate) fn covers(&self, send: &OutboundMessage) -> bool {
         self.journeys.contains(&send.kind.journey)
             || self.channels.contains(&send.kind.channel)
             || self.categories.contains(&send.kind.category)

@@ -1,8 +1,8 @@
 //! `frequency_cap`: at most so many messages within a window. Exact: one customer's actor counts them, and a message that
 //! is in the outbox holds its place from its decision on.
 
-use baton_model::send::{Category, Send};
-use baton_model::span::Span;
+use baton_model::send::{Category, OutboundMessage};
+use baton_model::span::CalendarSpan;
 use serde::Deserialize;
 
 use super::scope::{Scope, counts};
@@ -22,7 +22,7 @@ pub struct FrequencyCap {
     /// Reserves room under the cap for messages with a higher priority that are due within this time. By default
     /// nothing is reserved.
     #[serde(default)]
-    pub(crate) look_ahead: Option<Span>,
+    pub(crate) look_ahead: Option<CalendarSpan>,
     /// Set to `[service]` to count service messages too. Marketing messages always count, and transactional ones never
     /// do.
     #[serde(default)]
@@ -46,12 +46,12 @@ impl FrequencyCap {
     }
 
     /// Whether `other` takes a place that `send`, which is concerned, could need.
-    pub(crate) fn joins(&self, send: &Send, other: &Send) -> bool {
+    pub(crate) fn joins(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
         other.id != send.id && counts(other.kind.category, &self.count) && self.scope.joins(send, other)
     }
 
     /// Whether `other` can take a place at all.
-    pub(crate) fn counts(&self, other: &Send) -> bool {
+    pub(crate) fn counts(&self, other: &OutboundMessage) -> bool {
         counts(other.kind.category, &self.count) && self.scope.concerns(other)
     }
 }

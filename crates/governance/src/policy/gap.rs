@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -43,7 +43,7 @@ impl Gap {
     /// What it means to be too near, to be read before the other message: `less than 4 hours after`.
     pub fn words(&self) -> String {
         match self.0 {
-            Window::Rolling(span) => format!("less than {} after", span.words()),
+            Window::Rolling(span) => format!("less than {} after", span.in_words()),
             Window::Calendar(_) => "on the same day as".to_owned(),
         }
     }
@@ -56,7 +56,7 @@ impl FromStr for Gap {
         if text.trim() == "local day" {
             return Ok(Self(Window::Calendar(Unit::Day)));
         }
-        let span = text.parse::<Span>().ok().filter(Span::is_positive);
+        let span = text.parse::<CalendarSpan>().ok().filter(CalendarSpan::is_positive);
         span.map(|span| Self(Window::Rolling(span))).ok_or_else(|| ParseGapError { text: text.to_owned() })
     }
 }

@@ -1,7 +1,7 @@
 //! `quiet_hours`: a stretch of the local day in which messages wait. One that crosses midnight belongs to the day it starts.
 
 use baton_model::clock_time::ClockTime;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::ChannelId;
 use baton_model::time::to_millis;
 use baton_model::weekdays::Weekdays;
@@ -45,7 +45,7 @@ fn every_day() -> Weekdays {
 
 impl QuietHours {
     /// Whether a message to a customer of that country is concerned.
-    pub(crate) fn concerns(&self, send: &Send, country: Option<&str>) -> bool {
+    pub(crate) fn concerns(&self, send: &OutboundMessage, country: Option<&str>) -> bool {
         let channel = self.channels.is_empty() || self.channels.contains(&send.kind.channel);
         let here = |country: &str| self.countries.iter().any(|known| known.eq_ignore_ascii_case(country));
         channel && (self.countries.is_empty() || country.is_none_or(here)) && !self.exempt.covers(send)

@@ -2,8 +2,8 @@
 
 use std::fmt::Display;
 
-use baton_model::diagnostic::Code;
-use baton_model::document_kind::Kind;
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::document_kind::DocumentKind;
 use baton_rules::{Reference, Referent, Referrer, RuleError};
 
 #[derive(Default)]
@@ -14,7 +14,7 @@ pub(super) struct Report {
 
 impl Report {
     pub fn error(&mut self, path: impl Into<String>, message: impl Into<String>) {
-        self.errors.push(RuleError { code: Code::InvalidValue, path: path.into(), message: message.into() });
+        self.errors.push(RuleError { code: DiagnosticCode::InvalidValue, path: path.into(), message: message.into() });
     }
 
     pub fn refer(&mut self, path: &str, referent: Referent) {
@@ -22,12 +22,12 @@ impl Report {
     }
 
     /// Notes a reference to a document, which must exist.
-    pub fn document(&mut self, path: &str, kind: Kind, id: &impl Display, exists: bool) {
+    pub fn document(&mut self, path: &str, kind: DocumentKind, id: &impl Display, exists: bool) {
         self.refer(path, Referent::Document(kind, id.to_string()));
         if !exists {
             let kind = kind.name().to_lowercase();
             let message = format!("unknown {kind} `{id}`: publish it in the same set, or correct the name");
-            self.errors.push(RuleError { code: Code::UnknownDocument, path: path.to_owned(), message });
+            self.errors.push(RuleError { code: DiagnosticCode::UnknownDocument, path: path.to_owned(), message });
         }
     }
 

@@ -1,6 +1,6 @@
 //! Which messages a cap or a gap puts together.
 
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::{ChannelId, TopicId};
 use serde::Deserialize;
 
@@ -50,7 +50,7 @@ impl Default for Scope {
 
 impl Scope {
     /// Whether a message is concerned at all.
-    pub fn concerns(&self, send: &Send) -> bool {
+    pub fn concerns(&self, send: &OutboundMessage) -> bool {
         match self {
             Self::Same(_) => true,
             Self::Only(Only::Channel(channel)) => send.kind.channel == *channel,
@@ -59,7 +59,7 @@ impl Scope {
     }
 
     /// Whether `other` is put together with `send`, which is concerned.
-    pub fn joins(&self, send: &Send, other: &Send) -> bool {
+    pub fn joins(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
         match self {
             Self::Same(Same::Global) => true,
             Self::Same(Same::Channel) => other.kind.channel == send.kind.channel,
@@ -70,7 +70,7 @@ impl Scope {
     }
 
     /// Which messages are put together with `send`, to be read behind `messages`: ` by email`, ` about offers`.
-    pub fn words(&self, send: &Send) -> String {
+    pub fn words(&self, send: &OutboundMessage) -> String {
         let by = |channel: &ChannelId| format!(" by {channel}");
         let about = |topic: &TopicId| format!(" about {topic}");
         match self {

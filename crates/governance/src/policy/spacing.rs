@@ -1,6 +1,6 @@
 //! Row 6 of the pipeline: messages keep a distance, by scope (`min_gap`) or from channel to channel (`spacing`).
 
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::ChannelId;
 use serde::Deserialize;
 
@@ -64,7 +64,7 @@ impl Spacing {
     }
 
     /// Whether a message keeps it at all.
-    pub fn concerns(&self, send: &Send) -> bool {
+    pub fn concerns(&self, send: &OutboundMessage) -> bool {
         match &self.between {
             Between::Scope(scope) => scope.concerns(send),
             Between::Channels { channel, .. } => send.kind.channel == *channel,
@@ -72,7 +72,7 @@ impl Spacing {
     }
 
     /// Whether `send`, which is concerned, keeps it from `other`.
-    pub fn joins(&self, send: &Send, other: &Send) -> bool {
+    pub fn joins(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
         let one_visit =
             (send.enrolment, &send.kind.step, send.visit) == (other.enrolment, &other.kind.step, other.visit);
         if (one_visit && self.together) || !counts(other.kind.category, &self.count) {
@@ -85,7 +85,7 @@ impl Spacing {
     }
 
     /// Whether a message can have to keep it from `other`.
-    pub fn counts(&self, other: &Send) -> bool {
+    pub fn counts(&self, other: &OutboundMessage) -> bool {
         let joins = match &self.between {
             Between::Scope(scope) => scope.concerns(other),
             Between::Channels { after, .. } => after.contains(&other.kind.channel),

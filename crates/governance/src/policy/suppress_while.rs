@@ -1,7 +1,7 @@
 //! `suppress_while`: messages keep silent while a rule holds, such as an open ticket, and a cool-down after it. `require_before`:
 //! they keep silent until one holds, such as a first order.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_rules::{Rule, RuleDocument};
 use serde::Deserialize;
 
@@ -23,7 +23,7 @@ pub struct SuppressWhileDocument {
     pub(crate) action: Option<OnRefusal>,
     /// How long messages stay blocked after the rule was last true. Only one check in a policy can set it.
     #[serde(default)]
-    pub(crate) resume: Option<Span>,
+    pub(crate) resume: Option<CalendarSpan>,
 }
 
 /// Blocks marketing messages unless a rule is true, for example until the first order.
@@ -75,5 +75,5 @@ pub(crate) struct SuppressWhile {
     pub when: Rule,
     pub exempt: Exempt,
     pub action: Option<OnRefusal>,
-    pub resume: Option<Span>,
+    pub resume: Option<CalendarSpan>,
 }

@@ -1,8 +1,8 @@
 //! `trial`: a policy is waived for some customers, to find out what it does for a goal.
 
 use baton_model::bucket::HashVersion;
-use baton_model::format::Format;
-use baton_model::span::Span;
+use baton_model::format::DataFormat;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CustomerId, EventName, PolicyId};
 use baton_rules::{Expression, Names, Referent, Rule, RuleDocument, RulePlace};
 use serde::Deserialize;
@@ -43,7 +43,7 @@ pub struct TrialGoalDocument {
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
     /// For how long each participant is observed.
-    pub within: Span,
+    pub within: CalendarSpan,
     /// A CEL expression for the value of the conversion, such as `event.properties.total`.
     #[serde(default)]
     pub value: Option<String>,
@@ -61,7 +61,7 @@ pub struct PolicyTrial {
     /// What must be true of it.
     pub filter: Option<Rule>,
     /// For how long each participant is observed.
-    pub within: Span,
+    pub within: CalendarSpan,
     /// What a conversion is worth.
     pub value: Option<Expression>,
 }
@@ -69,7 +69,7 @@ pub struct PolicyTrial {
 impl PolicyTrial {
     /// Whether the policy is waived for a customer.
     pub fn waives(&self, customer: &CustomerId) -> bool {
-        HashVersion::V2.place(&self.seed, customer.as_str()) < self.share
+        HashVersion::V2.bucket(&self.seed, customer.as_str()) < self.share
     }
 
     /// What identifies its results. They start again when this changes.
@@ -108,7 +108,7 @@ impl TrialDocument {
                 report.error(format!("checks[{index}]"), message);
             }
         }
-        report.refer("trial", Referent::Format(Format::LEARNING));
+        report.refer("trial", Referent::Format(DataFormat::LEARNING));
         report.refer("trial.goal.event", Referent::Event(goal.event.to_string()));
         let filter = goal.filter.as_ref().map(|rule| Rule::compile(rule, RulePlace::ENTRY, names));
         let value = goal.value.as_ref().map(|source| Expression::compile(source, RulePlace::ENTRY));

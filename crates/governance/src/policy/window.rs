@@ -3,7 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::time::{month_name, saturating_add, to_millis};
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -17,7 +17,7 @@ use jiff::{SignedDuration, Timestamp, ToSpan};
 #[schemars(extend("examples" = ["rolling 7d", "calendar day", "calendar week", "calendar month"]))]
 pub(crate) enum Window {
     /// `(at - span, at]`.
-    Rolling(Span),
+    Rolling(CalendarSpan),
     /// The local day, week or month that holds `at`.
     Calendar(Unit),
 }
@@ -86,7 +86,7 @@ impl Window {
     /// The window that holds `at`, as people say it: `in 7 days`, `on 3 March`, `in March`.
     pub fn words(&self, at: Timestamp, zone: &TimeZone) -> String {
         let unit = match self {
-            Self::Rolling(span) => return ["in ", &span.words()].concat(),
+            Self::Rolling(span) => return ["in ", &span.in_words()].concat(),
             Self::Calendar(unit) => unit,
         };
         let first = unit.first_day(zone.to_datetime(at).date());
@@ -141,7 +141,7 @@ impl FromStr for Window {
             ("calendar", "week") => Ok(Self::Calendar(Unit::Week)),
             ("calendar", "month") => Ok(Self::Calendar(Unit::Month)),
             ("rolling", span) => {
-                let span = span.parse::<Span>().ok().filter(Span::is_positive).ok_or_else(unknown)?;
+                let span = span.parse::<CalendarSpan>().ok().filter(CalendarSpan::is_positive).ok_or_else(unknown)?;
                 Ok(Self::Rolling(span))
             }
             _ => Err(unknown()),

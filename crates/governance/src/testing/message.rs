@@ -1,7 +1,7 @@
 //! A message step of a test: `message promo priority=50 channels=email,push strategy=all on_capped=drop`.
 
 use baton_model::send::Category;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, PolicyId, PurposeId, TemplateId, TopicId};
 use baton_rules::{Names, Rule, RuleDocument, RulePlace};
 use jiff::tz::TimeZone;
@@ -23,8 +23,8 @@ pub(crate) struct TestMessage {
     pub policies: Vec<PolicyId>,
     pub guard: Option<Rule>,
     pub fallback_zone: Option<TimeZone>,
-    pub max_defer: Span,
-    pub send_within: Option<Span>,
+    pub max_defer: CalendarSpan,
+    pub send_within: Option<CalendarSpan>,
     pub on_capped: OnRefusal,
     pub on_suppressed: OnRefusal,
     pub on_unreachable: OnRefusal,

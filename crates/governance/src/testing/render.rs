@@ -1,6 +1,6 @@
 //! What was decided, as a line.
 
-use baton_model::decision::{SendFate, Verdict};
+use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use jiff::Timestamp;
 
 use crate::decided::{Decided, OutboxChange};
@@ -12,10 +12,12 @@ pub(crate) fn render(decided: &Decided) -> String {
         visit => format!("#{visit}"),
     };
     let (journey, rest) = match &decided.verdict {
-        Verdict::Send { enrolled, channel, fate, .. } => {
+        DecisionOutcome::Send { enrolled, channel, fate, .. } => {
             (&enrolled.journey, format!("{visit}/{channel} {}", word(fate)))
         }
-        Verdict::NoSend { enrolled, reason, .. } => (&enrolled.journey, format!("{visit} no_send {}", reason.name())),
+        DecisionOutcome::NoSend { enrolled, reason, .. } => {
+            (&enrolled.journey, format!("{visit} no_send {}", reason.name()))
+        }
         other => panic!("governance never decides {other:?}"),
     };
     let next = decided.next.map(|next| format!(" next {}", short(next))).unwrap_or_default();
@@ -33,21 +35,21 @@ pub(crate) fn short(instant: Timestamp) -> String {
     text.strip_suffix(":00Z").map_or(text.clone(), str::to_owned)
 }
 
-fn word(fate: &SendFate) -> String {
+fn word(fate: &SendStatusChange) -> String {
     match fate {
-        SendFate::Released => "released".into(),
-        SendFate::Deferred(reason) => format!("deferred {}", reason.name()),
-        SendFate::Dropped(reason) => format!("dropped {}", reason.name()),
-        SendFate::Cancelled(reason) => format!("cancelled {}", reason.name()),
-        SendFate::Expired => "expired".into(),
-        SendFate::Permitted => "permitted".into(),
-        SendFate::Held(reason) => format!("held {}", reason.name()),
-        SendFate::Accepted => "accepted".into(),
-        SendFate::AcceptedAfterExit => "accepted_after_exit".into(),
-        SendFate::Failed(reason) => format!("failed {}", reason.name()),
-        SendFate::Unknown => "unknown".into(),
-        SendFate::Dead(_) => "dead".into(),
-        SendFate::GuardFalse => "guard_false".into(),
-        SendFate::RenderError(reason) => format!("render_error {}", reason.name()),
+        SendStatusChange::Released => "released".into(),
+        SendStatusChange::Deferred(reason) => format!("deferred {}", reason.name()),
+        SendStatusChange::Dropped(reason) => format!("dropped {}", reason.name()),
+        SendStatusChange::Cancelled(reason) => format!("cancelled {}", reason.name()),
+        SendStatusChange::Expired => "expired".into(),
+        SendStatusChange::Permitted => "permitted".into(),
+        SendStatusChange::Held(reason) => format!("held {}", reason.name()),
+        SendStatusChange::Accepted => "accepted".into(),
+        SendStatusChange::AcceptedAfterExit => "accepted_after_exit".into(),
+        SendStatusChange::Failed(reason) => format!("failed {}", reason.name()),
+        SendStatusChange::Unknown => "unknown".into(),
+        SendStatusChange::Dead(_) => "dead".into(),
+        SendStatusChange::GuardFalse => "guard_false".into(),
+        SendStatusChange::RenderError(reason) => format!("render_error {}", reason.name()),
     }
 }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 
 use baton_model::capabilities::Capabilities;
 use baton_model::event::EventKind;
-use baton_model::history::{History, InputNumber, StoredEvent};
+use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_model::ids::{ClusterId, DefinitionsVersion, EnrolmentId, Epoch, Run, SendId, Visit};
-use baton_model::profile::{Consent, Device, Pause, Profile, Stated, Subscription, Ticket};
+use baton_model::profile::{Consent, Device, Profile, SendingPause, StatedFact, Subscription, SupportTicket};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic};
 use baton_model::text_id::{
     ChannelId, CustomerId, EventName, JourneyId, MessageId, Owner, PurposeId, SegmentId, StepId, TicketId, TopicId,
 };
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use baton_rules::{DecisionBudget, Names, RuleError};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -34,7 +34,7 @@ use crate::world::{Holds, World};
 /// The customer and the world around.
 pub(crate) struct Stage {
     pub profile: Profile,
-    history: History,
+    history: EventHistory,
     segments: BTreeMap<SegmentId, Timestamp>,
     customer: CustomerId,
     live_journeys: BTreeSet<JourneyId>,
@@ -42,9 +42,9 @@ pub(crate) struct Stage {
     pub capabilities: Capabilities,
     pub policies: Policies,
     pub messages: TestMessages,
-    cluster_hold: Option<Pause>,
-    journey_holds: BTreeMap<JourneyId, Pause>,
-    channel_holds: BTreeMap<ChannelId, Pause>,
+    cluster_hold: Option<SendingPause>,
+    journey_holds: BTreeMap<JourneyId, SendingPause>,
+    channel_holds: BTreeMap<ChannelId, SendingPause>,
     zone: TimeZone,
     zone_assumed: bool,
     erased: bool,
@@ -71,7 +71,7 @@ impl Default for Stage {
         profile.consents.insert(PurposeId::new("marketing").unwrap(), stated(Consent::Granted));
         Self {
             profile,
-            history: History::default(),
+            history: EventHistory::default(),
             segments: BTreeMap::new(),
             customer: CustomerId::new("ana").unwrap(),
             live_journeys: BTreeSet::new(),
@@ -92,8 +92,8 @@ impl Default for Stage {
     }
 }
 
-fn stated<T>(value: T) -> Stated<T> {
-    Stated::new(value, Timestamp::UNIX_EPOCH, "test")
+fn stated<T>(value: T) -> StatedFact<T> {
+    StatedFact::new(value, Timestamp::UNIX_EPOCH, "test")
 }
 
 fn taxonomy() -> Taxonomy {
@@ -312,7 +312,7 @@ impl Stage {
 
     /// Something becomes known, or is held.
     fn state(&mut self, fact: &str, words: &[&str]) {
-        let hold = |until: &[&str]| Pause {
+        let hold = |until: &[&str]| SendingPause {
             by: Owner::new("eve").unwrap(),
             reason: "incident".into(),
             since: self.at,
@@ -333,8 +333,8 @@ impl Stage {
                     occurred_at: self.at,
                     received_at: self.at,
                     historical: false,
-                    properties: Packed::default(),
-                    context: Packed::default(),
+                    properties: EncodedFields::default(),
+                    context: EncodedFields::default(),
                 }));
             }
             ("devices", tokens) => {
@@ -342,7 +342,7 @@ impl Stage {
             }
             ("untrait", [name]) => drop(self.profile.traits.remove(*name)),
             ("ticket", ["open"]) => {
-                self.profile.tickets.insert(ticket, Ticket { severity: "high".into(), opened_at: self.at });
+                self.profile.tickets.insert(ticket, SupportTicket { severity: "high".into(), opened_at: self.at });
             }
             ("ticket", ["resolved"]) => drop(self.profile.tickets.remove(&ticket)),
             ("consent", [value]) => {

@@ -36,7 +36,7 @@ impl FromRequestParts<Arc<Pages>> for Page {
 
     async fn from_request_parts(request: &mut Parts, pages: &Arc<Pages>) -> Result<Self, Infallible> {
         let brand = pages.preferences.brand();
-        let spoken = |tag: &str| Language::stated(tag).filter(|language| brand.speaks(language));
+        let spoken = |tag: &str| Language::from_locale(tag).filter(|language| brand.supports_language(language));
         let mut query = request.uri.query().unwrap_or_default().split('&');
         let chosen = query.find_map(|pair| spoken(pair.strip_prefix("lang=")?));
         let accepted = request.headers.get(ACCEPT_LANGUAGE).and_then(|list| list.to_str().ok()).unwrap_or_default();
@@ -57,7 +57,7 @@ impl Page {
     /// The page for a known recipient, whose language comes before their browser's.
     pub(super) fn of(self, recipient: &Recipient) -> Self {
         let Recipient { masked_address, language } = recipient.clone();
-        let language = language.filter(|language| !self.is_chosen && self.brand.speaks(language));
+        let language = language.filter(|language| !self.is_chosen && self.brand.supports_language(language));
         Self { language: language.unwrap_or(self.language), masked_address, ..self }
     }
 

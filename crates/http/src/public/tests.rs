@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Mutex;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use baton_model::access::Key;
+use baton_model::access::ApiKey;
 use baton_model::brand::Brand;
 use baton_model::text_id::TopicId;
 use baton_ports::callbacks::{Callback, Callbacks, Receipt};
@@ -114,7 +114,7 @@ impl InboxCalls for Told {
 }
 
 impl Intake for Told {
-    fn take(&self, _: Arc<Key>, _: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
+    fn take(&self, _: Arc<ApiKey>, _: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
         unreachable!("nobody has a key here")
     }
 

@@ -8,16 +8,16 @@ use baton_api::messages::reports::OutcomeReport;
 use baton_api::own_calls::{OwnCallError, SentMessage};
 use baton_delivery::providers::{RecipeAccount, standalone_delivery};
 use baton_governance::destination;
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::conversation::SURVEY_ANSWER;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
-use baton_model::opt_out::Number;
-use baton_model::redaction::without_provider_words;
+use baton_model::opt_out::OptOutNumber;
+use baton_model::redaction::redact_provider_response;
 use baton_model::send::MessageStatus;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{ChannelId, CustomerId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::channel::{Note, Outcome, Rendered};
 use baton_ports::events::{EventAnswer, IngestEvent};
 use baton_provider_recipe::{Keyword, Reply};
@@ -99,8 +99,9 @@ impl ProviderCallbacks {
                 return Ok(Some(customer.clone()));
             }
             let recipient = retry(|| self.calls.recipient_of(customer, last.id)).await?;
-            let went_there =
-                recipient.and_then(|to| Address::new(reply.from.kind(), &to)).is_some_and(|to| spellings.contains(&to));
+            let went_there = recipient
+                .and_then(|to| LookupAddress::new(reply.from.kind(), &to))
+                .is_some_and(|to| spellings.contains(&to));
             latest = latest.max(Some((went_there, last.at, customer)));
         }
         Ok(latest.map(|(.., customer)| customer.clone()))
@@ -167,7 +168,7 @@ impl ProviderCallbacks {
         tokio::spawn(async move {
             let outcome = courier.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
             if !matches!(outcome, Outcome::Accepted { .. }) {
-                let answer = without_provider_words(outcome.reason());
+                let answer = redact_provider_response(outcome.reason());
                 tracing::warn!(
                     provider = names[0],
                     keyword = keyword.name(),
@@ -180,8 +181,8 @@ impl ProviderCallbacks {
 }
 
 /// The keyword that a reply from a number is.
-fn keyword(reply: &Reply, kind: ChannelKind) -> Option<(Number, Keyword)> {
-    Number::new(kind, reply.from.as_str()).zip(reply.keyword)
+fn keyword(reply: &Reply, kind: ChannelKind) -> Option<(OptOutNumber, Keyword)> {
+    OptOutNumber::new(kind, reply.from.as_str()).zip(reply.keyword)
 }
 
 fn sender(reply: &Reply, kind: ChannelKind) -> CanonicalAddress {
@@ -219,7 +220,7 @@ fn event(provider: &str, kind: ChannelKind, reply: &Reply, keyword: Option<Keywo
             .filter_map(|(name, text)| Some((name.to_owned(), Value::String(text?))))
             .chain(reply.is_automatic.then(|| ("automatic".to_owned(), Value::Bool(true))))
             .collect(),
-        context: Packed::default(),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     }
 }

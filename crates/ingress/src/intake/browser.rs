@@ -1,7 +1,7 @@
 //! Events with a browser key: whole if the site has signed the customer's id, and else what anybody may say.
 
 use baton_customer::restrict_unsigned;
-use baton_model::access::{Key, SigningSecret};
+use baton_model::access::{ApiKey, SigningSecret};
 use baton_model::event::{CLASSIFIERS, EventWarning};
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::CustomerId;
@@ -12,7 +12,7 @@ use ring::hmac;
 
 /// The event as far as it can be believed, and what the site should know of it. That a visitor is not signed for is no news.
 pub(super) fn as_trusted(
-    key: &Key,
+    key: &ApiKey,
     Posted { mut event, identity }: Posted,
     taxonomy: &Taxonomy,
     now: Timestamp,

@@ -62,7 +62,8 @@ pub(super) fn gets(topic: &TopicId, stated: &Statements, default: Option<Subscri
 }
 
 pub(super) fn recipient(address: Option<&CanonicalAddress>, traits: &Fields) -> Recipient {
-    let language = ["language", "locale"].into_iter().find_map(|name| Language::stated(traits.get(name)?.as_str()?));
+    let language =
+        ["language", "locale"].into_iter().find_map(|name| Language::from_locale(traits.get(name)?.as_str()?));
     Recipient { masked_address: address.and_then(masked), language }
 }
 

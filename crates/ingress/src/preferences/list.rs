@@ -5,9 +5,11 @@ use std::collections::BTreeSet;
 use baton_api::own_calls::KnownCustomer;
 use baton_control::suppression::{BY_PAGE, new_id};
 use baton_delivery::links::Named;
-use baton_model::permission::{Contact, Listed, Person, Recipient, may_contact};
-use baton_model::profile::{Profile, Stated, Subscription};
-use baton_model::suppression::{Action, CanonicalAddress, Cause, Entry, Scope, Statement};
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
+use baton_model::profile::{Profile, StatedFact, Subscription};
+use baton_model::suppression::{
+    CanonicalAddress, SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionScope, SuppressionStatement,
+};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy, text_or_number};
 use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Value};
@@ -39,8 +41,8 @@ impl CustomerPreferences {
             ..Profile::default()
         };
         let address = self.address(named, known);
-        let channel = Channel::of_kind(address.as_ref().map_or(ChannelKind::Email, |address| address.kind));
-        let mut listed = Listed::default();
+        let channel = Channel::placeholder(address.as_ref().map_or(ChannelKind::Email, |address| address.kind));
+        let mut listed = RecipientSuppressions::default();
         if let Some(address) = address {
             self.list.catch_up().await.map_err(unavailable)?;
             let own = self.list.destination(address.kind, &address.text, &Fields::new());
@@ -52,17 +54,20 @@ impl CustomerPreferences {
                 .remove(0);
         }
         for record in &mut listed.own {
-            let is_on_channel =
-                |scope: &Scope| matches!(scope, Scope::Topic(id) if taxonomy.is_topic_on_channel(id.as_str()));
-            record.entries.retain(|entry| entry.cause == Cause::Unsubscribe && !is_on_channel(&entry.scope));
+            let is_on_channel = |scope: &SuppressionScope| matches!(scope, SuppressionScope::Topic(id) if taxonomy.is_topic_on_channel(id.as_str()));
+            record.entries.retain(|entry| entry.cause == SuppressionCause::Unsubscribe && !is_on_channel(&entry.scope));
         }
-        let person = Person { id: known.id.as_ref().unwrap_or(&named.customer), profile: &profile };
-        let recipient = Recipient { channel: &channel, person: Some(person), listed: &listed };
+        let person = CustomerRecipient { id: known.id.as_ref().unwrap_or(&named.customer), profile: &profile };
+        let recipient = ContactTarget { channel: &channel, person: Some(person), suppressions: &listed };
         let mut statements = known.subscriptions.clone();
         for topic in taxonomy.topics.keys().chain([&named.topic]) {
-            if let Err(reason) = may_contact(&Contact::about(topic.clone()), recipient, taxonomy, &mut Vec::new()) {
-                statements
-                    .insert(topic.clone(), Stated::new(Subscription::Unsubscribed, self.clock.now(), reason.detail));
+            if let Err(reason) =
+                may_contact(&ContactIntent::marketing_for(topic.clone()), recipient, taxonomy, &mut Vec::new())
+            {
+                statements.insert(
+                    topic.clone(),
+                    StatedFact::new(Subscription::Unsubscribed, self.clock.now(), reason.detail),
+                );
             }
         }
         for address in self.addresses(named, known) {
@@ -87,7 +92,9 @@ impl CustomerPreferences {
         let Some(address) = address else { return Ok(()) };
         let actions = match wish {
             Wish::OneClick | Wish::Unsubscribe => vec![action(&(named.topic.clone(), Subscription::Unsubscribed))],
-            Wish::UnsubscribeFromAll => vec![Action::Suppress(Cause::Unsubscribe, Scope::Marketing)],
+            Wish::UnsubscribeFromAll => {
+                vec![SuppressionAction::Suppress(SuppressionCause::Unsubscribe, SuppressionScope::Marketing)]
+            }
             Wish::Choose(_) => {
                 let library = self.definitions.newest();
                 let topics = &library.current().taxonomy.topics;
@@ -127,11 +134,11 @@ impl CustomerPreferences {
     async fn state(
         &self,
         address: &CanonicalAddress,
-        actions: Vec<Action>,
+        actions: Vec<SuppressionAction>,
         by: &str,
         is_gone: bool,
     ) -> Result<(), PreferencesError> {
-        let statement = |action| Statement {
+        let statement = |action| SuppressionStatement {
             address: address.clone(),
             action,
             at: None,
@@ -142,7 +149,7 @@ impl CustomerPreferences {
         let mut statements: Vec<_> = actions.into_iter().map(statement).collect();
         let audited = self.list.audit_lifts(&statements, None).await;
         // An opt-out must not wait for the audit log.
-        statements.retain(|statement| audited.is_ok() || !matches!(statement.action, Action::Lift(..)));
+        statements.retain(|statement| audited.is_ok() || !matches!(statement.action, SuppressionAction::Lift(..)));
         let written = if is_gone {
             self.list.state_concealed(statements).await
         } else {
@@ -152,16 +159,16 @@ impl CustomerPreferences {
     }
 }
 
-fn action((topic, value): &(TopicId, Subscription)) -> Action {
-    Action::of_subscription(topic, *value)
+fn action((topic, value): &(TopicId, Subscription)) -> SuppressionAction {
+    SuppressionAction::from_subscription(topic, *value)
 }
 
-fn unsubscribed(entry: &Entry) -> Stated<Subscription> {
-    Stated::new(Subscription::Unsubscribed, entry.at, &entry.by)
+fn unsubscribed(entry: &SuppressionEntry) -> StatedFact<Subscription> {
+    StatedFact::new(Subscription::Unsubscribed, entry.at, &entry.by)
 }
 
 /// The subjects such as `offers/sms` that the list records for addresses of that type.
 fn channel_topics(taxonomy: &Taxonomy, listed: ChannelKind) -> BTreeSet<TopicId> {
-    let kinds = taxonomy.channels.values().map(|channel| channel.kind).filter(|kind| kind.listed_as() == listed);
+    let kinds = taxonomy.channels.values().map(|channel| channel.kind).filter(|kind| kind.suppression_kind() == listed);
     kinds.flat_map(|kind| taxonomy.topics.keys().filter_map(move |topic| taxonomy.topic_on(topic, kind))).collect()
 }

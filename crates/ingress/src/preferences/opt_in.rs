@@ -2,7 +2,7 @@
 
 use baton_api::own_calls::{KnownCustomer, SentMessage};
 use baton_journey::definitions::Definitions;
-use baton_model::confirmation::{Confirmation, EVENT_ID, proven_trait};
+use baton_model::confirmation::{CONFIRMATION_ID_PREFIX, Confirmation, proven_trait};
 use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
@@ -108,7 +108,7 @@ impl CustomerPreferences {
                 ("source", &source),
                 ("consent", asked.purpose.as_str()),
             ];
-            event(&format!("{EVENT_ID}{id} {topic}"), "Subscription Changed", &properties)
+            event(&format!("{CONFIRMATION_ID_PREFIX}{id} {topic}"), "Subscription Changed", &properties)
         });
         let proof = [
             ("purpose", asked.purpose.as_str()),
@@ -119,7 +119,7 @@ impl CustomerPreferences {
             ("statement", &statement),
         ];
         // The consent comes last, so that a journey which it starts finds the subscription.
-        let events = subscription.chain([event(&format!("{EVENT_ID}{id}"), "Consent Changed", &proof)]);
+        let events = subscription.chain([event(&format!("{CONFIRMATION_ID_PREFIX}{id}"), "Consent Changed", &proof)]);
         let events: Vec<_> = events.map(|event| IngestEvent { customer: customer.clone(), event }).collect();
         match persist(&self.calls, &events.iter().collect::<Vec<_>>()).await.pop() {
             Some(EventAnswer::Accepted(_)) => Ok(Answered::Recorded),

@@ -8,7 +8,7 @@ use baton_api::customers::addresses::Holders;
 use baton_api::own_calls::OwnCallError;
 use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY};
 use baton_journey::step::StepKind;
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::confirmation::SIGN_UP_PREFIX;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::SendId;
@@ -90,7 +90,7 @@ impl CustomerPreferences {
     /// The customer who has a confirmed address. A new one gets the address as their id, like an imported contact, unless
     /// that id is taken or erased.
     pub(super) async fn subscriber(&self, email: &str, message: SendId) -> Result<CustomerId, PreferencesError> {
-        let address = Vec::from_iter(Address::new(AddressKind::Email, email));
+        let address = Vec::from_iter(LookupAddress::new(AddressKind::Email, email));
         let holders = retry(async || self.calls.find(address.clone()).await.map_err(|reason| OwnCallError { reason }))
             .await
             .map_err(unavailable)?;

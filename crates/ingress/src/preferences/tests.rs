@@ -31,7 +31,7 @@ fn stated(words: &str) -> Statements {
         let id = word.trim_end_matches(['+', '-']);
         let is_no = word.ends_with('-');
         let value = if is_no { Subscription::Unsubscribed } else { Subscription::Subscribed };
-        (topic(id), Stated::new(value, Timestamp::from_second(1).unwrap(), String::new()))
+        (topic(id), StatedFact::new(value, Timestamp::from_second(1).unwrap(), String::new()))
     };
     words.split_whitespace().map(statement).collect()
 }
@@ -77,7 +77,7 @@ fn topics_are_shown_as_their_documents_name_them_with_what_holds() {
 fn the_same_wish_is_the_same_event_until_something_else_is_stated() {
     let event = |before: Option<i64>, wish| {
         let stated =
-            |second| Stated::new(Subscription::Subscribed, Timestamp::from_second(second).unwrap(), String::new());
+            |second| StatedFact::new(Subscription::Subscribed, Timestamp::from_second(second).unwrap(), String::new());
         statement(&topic("offers"), Subscription::Unsubscribed, before.map(stated).as_ref(), &wish, "")
     };
     let first = event(None, Wish::OneClick);

@@ -12,9 +12,12 @@ use std::time::Duration;
 
 use baton_api::sources::activity::SeenOfPartition;
 use baton_api::sources::batch::Batch;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch};
-use baton_model::source::{Found, Leftover, Loss, Mark, PartitionId, Payload, Pin, Progress, SourceCounts, Stamp};
+use baton_model::source::{
+    PartitionId, PartitionProgress, PartitionWatermark, RecordLoss, RecordStamp, ReplayPin, ResolvedCustomers,
+    SkippedItem, SourceCounts, SourcePayload,
+};
 use baton_ports::broker::{Partition, Reading};
 use baton_ports::record_store::Records;
 use baton_source::{Origin, Source, Start};
@@ -45,8 +48,8 @@ pub(super) struct Reader {
 /// What the rows of a partition say, or are to say.
 #[derive(Clone, PartialEq)]
 struct Rows {
-    progress: Progress,
-    leftovers: Vec<Leftover>,
+    progress: PartitionProgress,
+    leftovers: Vec<SkippedItem>,
 }
 
 /// A partition that is open.
@@ -133,10 +136,10 @@ impl Reader {
     }
 
     /// Where to go on in a partition that has these offsets.
-    async fn within(&self, known: Option<Progress>, extent: &Range<u64>) -> Result<Progress, String> {
+    async fn within(&self, known: Option<PartitionProgress>, extent: &Range<u64>) -> Result<PartitionProgress, String> {
         let source = &self.id.source;
         let partition = self.id.number;
-        let mut progress = known.unwrap_or_else(|| Progress {
+        let mut progress = known.unwrap_or_else(|| PartitionProgress {
             partition: self.id.clone(),
             next: if self.start == Start::Earliest { extent.start } else { extent.end },
             pin: None,
@@ -144,22 +147,22 @@ impl Reader {
             loss: None,
             mark: None,
         });
-        let loss = |records| Some(Loss { at: self.sources().customers.clock.wall_now(), records });
+        let loss = |records| Some(RecordLoss { at: self.sources().customers.clock.wall_now(), records });
         if self.is_recreated(&progress, extent).await? {
             tracing::error!(%source, partition, "the topic was recreated; reading the partition from the beginning");
-            progress = Progress { next: extent.start, pin: None, mark: None, loss: loss(0), ..progress };
+            progress = PartitionProgress { next: extent.start, pin: None, mark: None, loss: loss(0), ..progress };
         } else if progress.next < extent.start {
             let records = extent.start - progress.next;
             tracing::error!(%source, partition, records, "the broker removed records before they were read");
             progress.next = extent.start;
             progress.loss = loss(records);
         } else if progress.mark.is_none() && progress.next > extent.start && self.writes_marks() {
-            progress.mark = self.sample(progress.next - 1).await?.map(|record| Mark::after(None, record));
+            progress.mark = self.sample(progress.next - 1).await?.map(|record| PartitionWatermark::after(None, record));
         }
         Ok(progress)
     }
 
-    async fn is_recreated(&self, progress: &Progress, extent: &Range<u64>) -> Result<bool, String> {
+    async fn is_recreated(&self, progress: &PartitionProgress, extent: &Range<u64>) -> Result<bool, String> {
         is_recreated(progress, extent, |from| self.sample(from)).await
     }
 
@@ -167,16 +170,20 @@ impl Reader {
         self.reading.broker.extent(&self.reading.topic.name, self.id.number).await.map_err(|error| error.0)
     }
 
-    async fn sample(&self, from: u64) -> Result<Option<Stamp>, String> {
+    async fn sample(&self, from: u64) -> Result<Option<RecordStamp>, String> {
         self.reading.broker.sample(&self.reading.topic.name, self.id.number, from).await.map_err(|error| error.0)
     }
 
     fn writes_marks(&self) -> bool {
-        self.sources().customers.system.format() >= Format::SOURCE_IDENTITIES
+        self.sources().customers.system.format() >= DataFormat::SOURCE_IDENTITIES
     }
 
     /// Takes as many of the first records as make a batch, and gives the others back.
-    async fn take_some(&self, open: &mut Open, mut waiting: VecDeque<Payload>) -> Result<VecDeque<Payload>, String> {
+    async fn take_some(
+        &self,
+        open: &mut Open,
+        mut waiting: VecDeque<SourcePayload>,
+    ) -> Result<VecDeque<SourcePayload>, String> {
         let sources = &self.reading.sources;
         open.rows.move_to(waiting.front().map_or(0, |first| first.offset));
         let pin = open.rows.progress.pin.take();
@@ -185,7 +192,7 @@ impl Reader {
         let format = self.sources().customers.system.format();
         let (mut batch, waiting) =
             sources.aside(move || (Batch::map(&source, &mut waiting, until, format), waiting)).await?;
-        let mut pin = pin.unwrap_or(Pin { until: batch.end(), version, found: Found::new() });
+        let mut pin = pin.unwrap_or(ReplayPin { until: batch.end(), version, found: ResolvedCustomers::new() });
         batch.address(&sources.calls, &mut pin.found).await?;
         open.rows.progress.pin = Some(pin);
         open.rows.progress.mark = batch.mark(open.rows.progress.mark).filter(|_| self.writes_marks());
@@ -195,7 +202,10 @@ impl Reader {
         }
         open.rows.move_to(batch.end());
         open.rows.progress.counts += batch.counts();
-        Leftover::keep(&mut open.rows.leftovers, batch.leftovers(self.sources().customers.clock.wall_now(), true));
+        SkippedItem::add_samples(
+            &mut open.rows.leftovers,
+            batch.leftovers(self.sources().customers.clock.wall_now(), true),
+        );
         self.sources().metrics.sources.count(&self.id.source, batch.counts(), 0);
         Ok(waiting)
     }
@@ -246,7 +256,7 @@ impl Reader {
         Ok(())
     }
 
-    fn see(&self, progress: &Progress) {
+    fn see(&self, progress: &PartitionProgress) {
         self.seen(|seen| (seen.next, seen.loss) = (Some(progress.next), progress.loss));
     }
 

@@ -5,11 +5,11 @@
 
 use std::ops::Range;
 
-use baton_model::source::{Progress, Stamp};
+use baton_model::source::{PartitionProgress, RecordStamp};
 
 /// `sample` is [`Broker::sample`](baton_ports::broker::Broker::sample) for the partition.
-pub(super) async fn is_recreated<F: Future<Output = Result<Option<Stamp>, String>>>(
-    progress: &Progress,
+pub(super) async fn is_recreated<F: Future<Output = Result<Option<RecordStamp>, String>>>(
+    progress: &PartitionProgress,
     extent: &Range<u64>,
     sample: impl Fn(u64) -> F,
 ) -> Result<bool, String> {
@@ -28,19 +28,19 @@ pub(super) async fn is_recreated<F: Future<Output = Result<Option<Stamp>, String
 
 #[cfg(test)]
 mod tests {
-    use baton_model::source::{Mark, PartitionId, SourceCounts};
+    use baton_model::source::{PartitionId, PartitionWatermark, SourceCounts};
 
     use super::*;
 
     #[tokio::test]
     async fn compaction_and_retention_are_told_from_a_new_topic() {
-        let progress = Progress {
+        let progress = PartitionProgress {
             partition: PartitionId { source: "s".parse().unwrap(), topic: "t".to_owned(), number: 0 },
             next: 5,
             pin: None,
             counts: SourceCounts::default(),
             loss: None,
-            mark: Some(Mark { last: Stamp { offset: 4, millis: 40 }, latest_millis: 50 }),
+            mark: Some(PartitionWatermark { last: RecordStamp { offset: 4, millis: 40 }, latest_millis: 50 }),
         };
         for (what, records, expected) in [
             ("unchanged", &[(1, 10), (4, 40), (5, 90)][..], false),
@@ -51,7 +51,7 @@ mod tests {
             ("new with old times", &[(1, 10), (4, 20), (5, 90)], true),
             ("new with a gap at the mark", &[(1, 90), (5, 90)], true),
         ] {
-            let stamps = || records.iter().map(|&(offset, millis)| Stamp { offset, millis });
+            let stamps = || records.iter().map(|&(offset, millis)| RecordStamp { offset, millis });
             let sample = |from| std::future::ready(Ok(stamps().find(|stamp| stamp.offset >= from)));
             let extent = records[0].0..records[records.len() - 1].0 + 1;
             assert_eq!(is_recreated(&progress, &extent, sample).await, Ok(expected), "{what}");

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_journey::definitions::Definitions;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::Epoch;
-use baton_model::source::{Loss, PartitionId};
+use baton_model::source::{PartitionId, RecordLoss};
 use baton_model::text_id::SourceId;
 use baton_ports::broker::Broker;
 use baton_source::{Origin, Source, Start, Topic};
@@ -111,7 +111,7 @@ impl Sources {
         let lacks = self.credentials.lacks(source);
         let state = self.activity.with(&source.id, |seen| {
             let partitions = || seen.partitions.values();
-            let is_recent = |loss: &Loss| now.duration_since(loss.at) < LOSS_TOLD_FOR;
+            let is_recent = |loss: &RecordLoss| now.duration_since(loss.at) < LOSS_TOLD_FOR;
             SourceState {
                 is_failing: lacks.is_some() || seen.signature_problem(now).is_some() || !seen.problems().is_empty(),
                 lag: partitions().filter_map(|seen| Some(seen.end?.saturating_sub(seen.next?))).sum(),
@@ -180,7 +180,7 @@ impl TopicReading {
     /// The number of partitions to which `start: latest` applies. It is stored, because a node that was down cannot tell which are new.
     async fn first_count(&self, now: u32) -> Option<u32> {
         let system = &self.sources.customers.system;
-        if self.topic.start == Start::Earliest || system.format() < Format::JOB_RUNS {
+        if self.topic.start == Start::Earliest || system.format() < DataFormat::JOB_RUNS {
             return Some(now);
         }
         let instance = format!("{} {}", self.source, self.topic.path());
@@ -237,7 +237,7 @@ mod tests {
     fn partitions_go_round_the_shards_from_one_that_never_changes() {
         let id =
             |number| PartitionId { source: SourceId::new("orders").unwrap(), topic: "shop/orders".to_owned(), number };
-        let shards: Vec<u32> = (0..5).map(|number| id(number).shard(4).0).collect();
+        let shards: Vec<u32> = (0..5).map(|number| id(number).initial_shard(4).0).collect();
         assert_eq!(shards, [0, 1, 2, 3, 0]);
     }
 }

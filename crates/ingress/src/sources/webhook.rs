@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use baton_api::sources::batch::Batch;
-use baton_model::source::{Found, Leftover, LeftoverKind, Payload, SourceCounts};
+use baton_model::source::{ResolvedCustomers, SkippedItem, SkippedItemKind, SourceCounts, SourcePayload};
 use baton_ports::webhooks::{Proof, WebhookError, WebhookReceipt, WebhookRequest, Webhooks};
 use baton_source::{Origin, Scheme, Signature, Signed, Source};
 use futures::FutureExt;
@@ -25,7 +25,8 @@ impl Webhooks for Sources {
                 return Err(WebhookError::NotYet("the source is paused".to_owned()));
             }
             let has_id = Scheme::has_request_id(signature(&source).map(|signed| &signed.scheme), &request.headers);
-            let payload = Payload { name, headers: request.headers, body: request.body, ..Payload::default() };
+            let payload =
+                SourcePayload { name, headers: request.headers, body: request.body, ..SourcePayload::default() };
             let mapped = Arc::clone(&source);
             let format = self.customers.system.format();
             let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
@@ -33,7 +34,7 @@ impl Webhooks for Sources {
             let large = u32::try_from(batch.weight.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
             let no_room = |_| WebhookError::NotYet("this node is handling too many large requests".to_owned());
             let _held = self.held_bytes.try_acquire_many(large).map_err(no_room)?;
-            batch.address(&self.calls, &mut Found::new()).await.map_err(WebhookError::NotYet)?;
+            batch.address(&self.calls, &mut ResolvedCustomers::new()).await.map_err(WebhookError::NotYet)?;
             if !has_id {
                 batch.renew_opt_outs();
             }
@@ -75,13 +76,13 @@ impl Sources {
     fn note(&self, source: &Source, batch: &Batch) -> WebhookReceipt {
         let counts = batch.counts();
         let leftovers = batch.leftovers(self.customers.clock.wall_now(), false);
-        let set_aside = leftovers.iter().filter(|leftover| leftover.kind == LeftoverKind::SetAside);
+        let set_aside = leftovers.iter().filter(|leftover| leftover.kind == SkippedItemKind::SetAside);
         let set_aside = set_aside.map(|leftover| leftover.reason.clone()).collect();
         self.metrics.sources.count(&source.id, counts, 0);
         self.activity.with(&source.id, |seen| {
             seen.counts += counts;
             seen.follow_scrubs(&self.customers.system.topology().scrubs);
-            Leftover::keep(&mut seen.leftovers, leftovers);
+            SkippedItem::add_samples(&mut seen.leftovers, leftovers);
         });
         WebhookReceipt { counts, set_aside }
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_backup::archive::{Archive, Report, Round, Schedule};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
 use baton_storage::records::NodeRecord;
@@ -30,7 +30,7 @@ impl Archiver {
         while !system.may_archive() {
             sleep(POLL_EVERY).await;
         }
-        system.check_format(Format::ARCHIVES)?;
+        system.check_format(DataFormat::ARCHIVES)?;
         self.confirm(system.group()).await?;
         system.refresh().await?;
         let mut round = match self.stored_round().await? {

@@ -2,10 +2,10 @@
 
 use baton_control::suppression::Hasher;
 use baton_customer::{FeedItem, HistoryRow, Input, MessageState, PermissionState};
-use baton_model::decision::Enrolled;
+use baton_model::decision::EnrolmentRef;
 use baton_model::feed::FeedPosition;
 use baton_model::send::MessageStatus;
-use baton_model::suppression::{Entry, Record};
+use baton_model::suppression::{SuppressionEntry, SuppressionRecord};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_storage::records::feed::customers::{CustomerEntry, FeedSubject, erased_at};
@@ -70,7 +70,7 @@ impl ChangeReader<'_> {
         position: FeedPosition,
         key: ListKey,
         at: Timestamp,
-        mut entries: Vec<Entry>,
+        mut entries: Vec<SuppressionEntry>,
     ) -> Result<Option<pb::Change>, ReadError> {
         let current = suppression_list::record(self.records, key)?.unwrap_or_default();
         for entry in &mut entries {
@@ -81,11 +81,16 @@ impl ChangeReader<'_> {
                 entry.clone_from(same);
             }
         }
-        Ok(self.of_record(position, key, Some(at), Record { entries, ..current }))
+        Ok(self.of_record(position, key, Some(at), SuppressionRecord { entries, ..current }))
     }
 
     /// The snapshot of an address.
-    pub(super) fn of_address(&self, position: FeedPosition, key: ListKey, record: Record) -> Option<pb::Change> {
+    pub(super) fn of_address(
+        &self,
+        position: FeedPosition,
+        key: ListKey,
+        record: SuppressionRecord,
+    ) -> Option<pb::Change> {
         if record.entries.is_empty() { None } else { self.of_record(position, key, None, record) }
     }
 
@@ -94,7 +99,7 @@ impl ChangeReader<'_> {
         position: FeedPosition,
         key: ListKey,
         at: Option<Timestamp>,
-        record: Record,
+        record: SuppressionRecord,
     ) -> Option<pb::Change> {
         let change = numbered(&self.header(position, format!("{:032x}", key.0), at), 0, "suppression");
         let address = crate::text(record.address.as_ref().map(|address| &address.text));
@@ -254,7 +259,7 @@ fn outcome(row: &HistoryRow) -> Option<pb::OutcomeChange> {
     })
 }
 
-fn journey(Enrolled { enrolment, journey, version }: &Enrolled) -> pb::JourneyChange {
+fn journey(EnrolmentRef { enrolment, journey, version }: &EnrolmentRef) -> pb::JourneyChange {
     pb::JourneyChange {
         journey: journey.to_string(),
         definitions_version: version.0,

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use baton_control::system::audit::Call;
-use baton_model::feed::{CHANGE_TYPES, FeedCursor, Interruption};
-use baton_model::format::Format;
+use baton_model::feed::{CHANGE_TYPES, FeedCursor, FeedCursorError};
+use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
 use baton_rpc::request::{RequestError, wrong};
@@ -90,7 +90,7 @@ impl Feed {
         let record = self.consumer(name).await?;
         let stored = self.cursor_of(&record).await?;
         if stored.origin != cursor.origin {
-            return Err(Failure::Feed(Interruption::Reset));
+            return Err(Failure::Feed(FeedCursorError::Reset));
         }
         if stored != *cursor {
             self.store(&ConsumerRecord { cursor: self.encrypt(cursor)?, ..record }).await?;
@@ -114,7 +114,7 @@ impl Feed {
     }
 
     pub(super) async fn consumers(&self) -> Result<Vec<ConsumerRecord>, ClusterError> {
-        self.customers.system.check_format(Format::FEED).map_err(ClusterError::refused)?;
+        self.customers.system.check_format(DataFormat::FEED).map_err(ClusterError::refused)?;
         let mut all = self.read_list(rows::consumers).await?;
         all.retain(|consumer| consumer.expires_at.is_none_or(|at| self.customers.clock.wall_now() < at));
         Ok(all)
@@ -141,7 +141,7 @@ impl Feed {
         }
         match self.decrypt(&record.cursor).await {
             // Only a restore changes the key.
-            Err(Failure::Request(_)) => Err(Failure::Feed(Interruption::Restored)),
+            Err(Failure::Request(_)) => Err(Failure::Feed(FeedCursorError::Restored)),
             other => other,
         }
     }

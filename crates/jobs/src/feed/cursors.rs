@@ -1,7 +1,7 @@
 //! Makes and checks cursors. Their text is encrypted, because a snapshot's position is a customer id, and consumers store and log it.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use baton_model::feed::{FeedCursor, FeedOrigin, FeedPosition, Interruption, PartitionCursor};
+use baton_model::feed::{FeedCursor, FeedCursorError, FeedOrigin, FeedPosition, PartitionCursor};
 use baton_ports::errors::{AskError, ClusterError};
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
@@ -82,7 +82,7 @@ impl Feed {
         if self.read_list(rows::incarnation).await? != Some(cursor.origin.incarnation)
             || cursor.origin.recovery != self.recovery()
         {
-            return Err(Failure::Feed(Interruption::Restored));
+            return Err(Failure::Feed(FeedCursorError::Restored));
         }
         cursor.follow_splits(&self.customers.system.topology().slots);
         Ok(cursor)

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_consensus::group::Group;
 use baton_customer::FeedItem;
-use baton_model::feed::{FeedOrigin, FeedPosition, Interruption, PartitionCursor};
+use baton_model::feed::{FeedCursorError, FeedOrigin, FeedPosition, PartitionCursor};
 use baton_model::ids::Slot;
 use baton_ports::errors::{AskError, ClusterError};
 use baton_ports::record_store::Records;
@@ -58,7 +58,7 @@ impl Feed {
     ) -> BoxFuture<'_, Result<(PartitionCursor, FeedPage), Failure>> {
         Box::pin(async move {
             if query.recovery != self.recovery() {
-                return Err(Failure::Feed(Interruption::Restored));
+                return Err(Failure::Feed(FeedCursorError::Restored));
             }
             let query = FeedQuery { cursor: rows::encode_partition(&cursor), ..query };
             let page = if let Some(slots) = cursor.slots {
@@ -76,7 +76,7 @@ impl Feed {
                 self.read_here(query).await?
             };
             if page.is_expired {
-                return Err(Failure::Feed(Interruption::Expired));
+                return Err(Failure::Feed(FeedCursorError::Expired));
             }
             Ok((rows::decode_partition(&page.cursor).map_err(AskError::internal)?, page))
         })

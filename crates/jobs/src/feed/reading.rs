@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_model::erasure::ErasureId;
-use baton_model::feed::{FeedCursor, Interruption, PartitionCursor};
+use baton_model::feed::{FeedCursor, FeedCursorError, PartitionCursor};
 use baton_ports::errors::ClusterError;
 use baton_rpc::request::RequestError;
 use baton_rpc::status::Failure;
@@ -150,7 +150,7 @@ impl Feed {
         if !request.cursor.is_empty() {
             cursor = match self.decrypt(&request.cursor).await {
                 Ok(given) if given.origin == origin => given,
-                Ok(_) | Err(Failure::Feed(_)) => return Err(Failure::Feed(Interruption::Reset)),
+                Ok(_) | Err(Failure::Feed(_)) => return Err(Failure::Feed(FeedCursorError::Reset)),
                 Err(error) => return Err(error),
             };
         }

@@ -8,7 +8,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use baton_delivery::providers::standalone_delivery;
-use baton_model::feed::{FeedCursor, Interruption};
+use baton_model::feed::{FeedCursor, FeedCursorError};
 use baton_model::ids::SendId;
 use baton_model::redaction::redacted;
 use baton_ports::channel::{Delivery, FeedNotice, Outcome, Rendered};
@@ -109,11 +109,11 @@ impl Webhook {
         let mut is_told = false;
         let mut pause = SAVE_EVERY;
         loop {
-            if let Err(Failure::Feed(interruption @ (Interruption::Expired | Interruption::Restored))) =
+            if let Err(Failure::Feed(interruption @ (FeedCursorError::Expired | FeedCursorError::Restored))) =
                 self.deliver(&mut is_told).await
                 && !is_told
             {
-                let reason = if interruption == Interruption::Expired { "expired" } else { "restored" };
+                let reason = if interruption == FeedCursorError::Expired { "expired" } else { "restored" };
                 let data =
                     json!({"consumer": self.settings.name, "reason": reason, "detail": interruption.to_string()});
                 is_told = self.post("feed.interrupted", crate::random().into(), &data).await.is_ok();

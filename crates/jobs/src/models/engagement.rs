@@ -7,7 +7,7 @@ use baton_journey::definitions::Definitions;
 use baton_journey::step::StepKind;
 use baton_learning::Fit;
 use baton_learning::engagement::{Counts, Engagement, INTERACTIONS_MIN, Test};
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::record_store::Records;
@@ -33,7 +33,7 @@ const SETTLED_AFTER: SignedDuration = SignedDuration::from_hours(48);
 const CHANGE_MIN: u32 = 100;
 
 /// The time between fits.
-pub(super) fn every() -> Span {
+pub(super) fn every() -> CalendarSpan {
     jiff::Span::new().days(30).into()
 }
 

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::definitions::requests::{ApplyRequest, Deleting};
-use baton_journey::document::Kind;
-use baton_model::format::Format;
+use baton_journey::document::DocumentKind;
+use baton_model::format::DataFormat;
 use baton_model::text_id::FitId;
 use baton_rpc::actor::Actor;
 use baton_rpc::deadline::{CALL_MAX, Deadline, WALK_MAX};
@@ -49,7 +49,7 @@ impl Models {
 
     /// Observation windows end by the day, so models are fitted when a day begins.
     fn fit_occasion(&self) -> Option<String> {
-        (self.customers.system.format() >= Format::LEARNING).then(|| today(&self.customers))
+        (self.customers.system.format() >= DataFormat::LEARNING).then(|| today(&self.customers))
     }
 
     async fn guard_all(self: Arc<Self>) -> Result<(), String> {
@@ -136,7 +136,7 @@ impl Models {
                 fits.is_ok_and(|fits| fits.iter().any(|(view, _)| now.duration_since(view.published_at) > UNUSED_AFTER))
             };
             if !used.contains(id) && is_old().await {
-                let delete = Deleting::Named(vec![(Kind::Fit.name().to_owned(), id.to_string())]);
+                let delete = Deleting::Named(vec![(DocumentKind::Fit.name().to_owned(), id.to_string())]);
                 self.backend
                     .publish(ApplyRequest { delete, by: Actor::component(LEARNING), ..ApplyRequest::default() })
                     .await?;

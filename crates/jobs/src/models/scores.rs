@@ -67,7 +67,7 @@ impl Models {
             return Ok(Fitted::TooLittleData(format!(
                 "it needs {CASES_MIN} customers for whom the prediction came true and {CASES_MIN} for whom it did not, but those \
                  with events from over {} ago are {outcomes} and {}",
-                prediction.within.short(),
+                prediction.within.short_form(),
                 customers - outcomes
             )));
         };
@@ -120,7 +120,7 @@ impl Models {
                 let case = customer.case(&rule, &prediction, &world.environment());
                 if let Some((signals, came_true)) = case {
                     oldest = customer.history().all().map(|event| event.occurred_at).fold(oldest, Ord::min);
-                    let is_test = HashVersion::V2.place("score test", customer.id().as_str()) < TEST_SHARE;
+                    let is_test = HashVersion::V2.bucket("score test", customer.id().as_str()) < TEST_SHARE;
                     let (customers, outcomes) = counts.entry((signals, is_test)).or_default();
                     *customers = *customers + 1;
                     *outcomes = *outcomes + u64::from(came_true);

@@ -263,7 +263,8 @@ impl JourneyResults {
         });
         let (donor, amount, most) = donors.min_by(|one, other| one.2.total_cmp(&other.2))?;
         // What a budget without periods has spent does not come back.
-        let spent = Money::of(donor.budget.as_ref()?.used).filter(|_| budget.per.is_none()).unwrap_or(Money::ZERO);
+        let spent =
+            Money::from_amount(donor.budget.as_ref()?.used).filter(|_| budget.per.is_none()).unwrap_or(Money::ZERO);
         let moved = Some(Money(amount.0 / 5).min(amount.minus(spent))).filter(|moved| *moved > Money::ZERO)?;
         let id = self.id();
         let from = donor.id();

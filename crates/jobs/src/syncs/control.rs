@@ -1,8 +1,8 @@
 //! What operators change about a sync: pause, resume, resync, confirm and abandon.
 
 use baton_control::system::audit::Call;
-use baton_model::format::Format;
-use baton_model::sync::{Brake, BrakeState, ExternalList};
+use baton_model::format::DataFormat;
+use baton_model::sync::{BrakeState, ExternalList, SyncBrake};
 use baton_model::text_id::SyncId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
@@ -38,7 +38,7 @@ impl Syncs {
         request: pb::ControlSyncRequest,
         by: &Actor,
     ) -> Result<pb::ControlSyncResponse, Failure> {
-        self.system.check_format(Format::FEED)?;
+        self.system.check_format(DataFormat::FEED)?;
         let id = SyncId::new(&request.sync).map_err(|error| wrong("sync", error))?;
         let may_be_unknown = match control {
             Control::Pause => request.unpublished,
@@ -76,7 +76,7 @@ impl Syncs {
         for List { record, revision, .. } in lists {
             self.change_control(&record.target, |stored| match control {
                 Control::Resync => *stored = ListControl { generation: crate::random(), incarnation, ..*stored },
-                Control::Confirm => stored.brake = Brake::accepting(revision),
+                Control::Confirm => stored.brake = SyncBrake::accepting(revision),
                 Control::Pause | Control::Resume => {}
             })
             .await?;

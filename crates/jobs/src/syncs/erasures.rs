@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::ShardId;
-use baton_model::sync::Response;
+use baton_model::sync::MemberResponse;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
@@ -39,7 +39,7 @@ pub fn outstanding_removals(
         let mut is_accepted = true;
         for key in holder.all_keys() {
             if let Some(sent) = rows::member(records, &target, key)? {
-                is_accepted &= sent.state.is_none() && sent.response == Response::Accepted;
+                is_accepted &= sent.state.is_none() && sent.response == MemberResponse::Accepted;
                 reason = reason.or(rows::refusal(records, &target, key)?.filter(|_| sent.state.is_none()));
             }
         }

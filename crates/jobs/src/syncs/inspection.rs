@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_control::suppression::Hasher;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::sync::{BrakeState, ExternalList};
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
@@ -62,7 +62,7 @@ impl Syncs {
 
     /// A page of the members whose latest change was refused.
     pub async fn refused(&self, request: pb::ListRefusedRequest) -> Result<pb::ListRefusedResponse, Failure> {
-        self.system.check_format(Format::FEED)?;
+        self.system.check_format(DataFormat::FEED)?;
         let name = format!("refused {}", request.sync);
         let limit = page::size(request.page_size)?;
         let after = page::place(&name, &request.page_token)?.unwrap_or_default();

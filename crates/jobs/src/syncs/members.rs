@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_control::suppression::{Addresses, Hasher, SuppressionList};
 use baton_journey::sync::{Exclusion, KEY_BYTES_MAX, ListSync, address_kind};
 use baton_model::ids::ShardId;
-use baton_model::permission::{Listed, Person};
+use baton_model::permission::{CustomerRecipient, RecipientSuppressions};
 use baton_model::profile::Profile;
 use baton_model::sync::ExternalList;
 use baton_model::taxonomy::{Channel, ChannelKind};
@@ -101,9 +101,9 @@ impl Syncs {
                     let addresses: Vec<_> = fields
                         .into_iter()
                         .filter_map(address_kind)
-                        .map(|kind| store.addresses_of(&Channel::of_kind(kind), profile))
+                        .map(|kind| store.addresses_of(&Channel::placeholder(kind), profile))
                         .collect();
-                    screen(records, hasher, &sync, member, Some(Person { id, profile }), &addresses)?;
+                    screen(records, hasher, &sync, member, Some(CustomerRecipient { id, profile }), &addresses)?;
                 }
                 Ok(found)
             });
@@ -172,7 +172,7 @@ fn screen(
     hasher: &Hasher,
     sync: &ListSync,
     member: &mut SyncMember,
-    person: Option<Person<'_>>,
+    person: Option<CustomerRecipient<'_>>,
     addresses: &[Addresses],
 ) -> Result<(), ReadError> {
     let if_listed = match member.eligibility() {
@@ -248,7 +248,9 @@ impl MemberReader {
             _ if identity.seal.is_some() || !identity.claims.is_empty() || is_parked(records, id)? => {
                 peer::Eligibility::Withdrawn
             }
-            Err(Exclusion::NoConsent) if sync.was_never_asked(Person { id, profile }) => peer::Eligibility::Left,
+            Err(Exclusion::NoConsent) if sync.was_never_asked(CustomerRecipient { id, profile }) => {
+                peer::Eligibility::Left
+            }
             Err(Exclusion::NoConsent) => peer::Eligibility::Withdrawn,
             Ok((keys, fields)) if is_in_segment => {
                 let mut keys = keys.into_iter();
@@ -261,7 +263,9 @@ impl MemberReader {
                 member.fields_json = if is_page || query.without_fields { String::new() } else { json };
                 peer::Eligibility::Member
             }
-            _ if !sync.may_share(Some(Person { id, profile }), Listed::default()) => peer::Eligibility::Withdrawn,
+            _ if !sync.may_share(Some(CustomerRecipient { id, profile }), RecipientSuppressions::default()) => {
+                peer::Eligibility::Withdrawn
+            }
             _ if is_in_segment => peer::Eligibility::Invalid,
             _ => peer::Eligibility::Left,
         };

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_model::erasure::ErasureId;
-use baton_model::sync::{ExternalList, KeyHolder, MemberState, Response, Sent};
+use baton_model::sync::{ExternalList, KeyHolder, MemberRequest, MemberResponse, MemberState};
 use baton_model::text_id::CustomerId;
 use baton_storage::records::ReadError;
 use baton_wire::pb::v1 as pb;
@@ -29,7 +29,7 @@ pub(super) struct Planner {
 
 #[derive(Default)]
 struct KeyState {
-    sent: Option<Sent>,
+    sent: Option<MemberRequest>,
     /// Of customers who share the key, the one with the lowest id provides the fields. This is their id and hash.
     holder: Option<(CustomerId, u64)>,
     former_holders: Vec<ErasureId>,
@@ -85,7 +85,7 @@ pub(super) struct Change {
     pub(super) customer: Option<CustomerId>,
     pub(super) former_holders: Vec<ErasureId>,
     pub(super) wanted: MemberState,
-    pub(super) sent: Option<Sent>,
+    pub(super) sent: Option<MemberRequest>,
 }
 
 /// The counts of `baton.v1.SyncStatus`, and those of the brake.
@@ -113,13 +113,15 @@ pub(super) struct Preview {
 
 impl Planner {
     /// For all keys, starting with those that were sent.
-    pub(super) fn of_all(sent: impl Iterator<Item = Result<(String, Sent), ReadError>>) -> Result<Self, ReadError> {
+    pub(super) fn of_all(
+        sent: impl Iterator<Item = Result<(String, MemberRequest), ReadError>>,
+    ) -> Result<Self, ReadError> {
         let keys = sent.map(|row| row.map(|(key, sent)| (key, KeyState { sent: Some(sent), ..KeyState::default() })));
         Ok(Self { keys: keys.collect::<Result<_, _>>()?, ..Self::default() })
     }
 
     /// For only these keys.
-    pub(super) fn of_some(sent: Vec<(String, Option<Sent>)>) -> Self {
+    pub(super) fn of_some(sent: Vec<(String, Option<MemberRequest>)>) -> Self {
         let keys = sent.into_iter().map(|(key, sent)| (key, KeyState { sent, ..KeyState::default() })).collect();
         Self { keys, is_partial: true, is_full: false }
     }
@@ -186,7 +188,7 @@ impl Plan {
         let Change { key, wanted, sent, former_holders, .. } = &change;
         let response = sent.filter(|sent| sent.state == *wanted).map(|sent| sent.response);
         let is_gone = wanted.is_none() && sent.is_none_or(|sent| sent.is_finished(now));
-        let is_listed = wanted.is_some() && response == Some(Response::Accepted);
+        let is_listed = wanted.is_some() && response == Some(MemberResponse::Accepted);
         for holder in former_holders.iter().filter(|_| is_gone || is_listed) {
             self.released.entry(*holder).or_default().push(key.clone());
         }
@@ -207,14 +209,14 @@ impl Plan {
         *self.counts.of(&change) += 1;
         self.counts.at_provider += u64::from(is_at_provider);
         self.counts.optional_removals += u64::from(action == Action::Removal);
-        if response != Some(Response::Accepted) {
+        if response != Some(MemberResponse::Accepted) {
             self.preview.add(&change, is_at_provider);
         }
         if sent.is_none_or(|sent| sent.is_due(*wanted, now)) {
             let attempt = match response {
-                None | Some(Response::Accepted) => Attempt::First,
-                Some(Response::Unknown) => Attempt::AfterFailure,
-                Some(Response::Refused) => Attempt::AfterRefusal,
+                None | Some(MemberResponse::Accepted) => Attempt::First,
+                Some(MemberResponse::Unknown) => Attempt::AfterFailure,
+                Some(MemberResponse::Refused) => Attempt::AfterRefusal,
             };
             let queue = self.queues.entry(Queue { attempt, action, is_second_key }).or_default();
             queue.extend((queue.len() < QUEUE_MAX).then_some(change));
@@ -238,11 +240,11 @@ impl Counts {
     /// The count that includes a member.
     pub(super) fn of(&mut self, change: &Change) -> &mut u64 {
         match (change.sent.filter(|sent| sent.state == change.wanted).map(|sent| sent.response), change.wanted) {
-            (None | Some(Response::Unknown), _) => &mut self.pending,
-            (Some(Response::Accepted), Some(_)) => &mut self.size,
-            (Some(Response::Accepted), None) => &mut self.removed,
-            (Some(Response::Refused), Some(_)) => &mut self.refused_additions,
-            (Some(Response::Refused), None) => &mut self.refused_removals,
+            (None | Some(MemberResponse::Unknown), _) => &mut self.pending,
+            (Some(MemberResponse::Accepted), Some(_)) => &mut self.size,
+            (Some(MemberResponse::Accepted), None) => &mut self.removed,
+            (Some(MemberResponse::Refused), Some(_)) => &mut self.refused_additions,
+            (Some(MemberResponse::Refused), None) => &mut self.refused_removals,
         }
     }
 
@@ -263,7 +265,7 @@ mod tests {
     #[test]
     fn a_full_list_takes_no_new_member_but_still_removes() {
         let now = Timestamp::UNIX_EPOCH;
-        let sent = Sent { response: Response::Accepted, ..Sent::next(None, Some(0), now, now) };
+        let sent = MemberRequest { response: MemberResponse::Accepted, ..MemberRequest::new(None, Some(0), now, now) };
         let mut planner = Planner::of_all((0..MEMBERS_MAX).map(|number| Ok((format!("{number:07}"), sent)))).unwrap();
         for key in ["new", "0000007"] {
             planner.add_member(key, &key.parse().unwrap(), 0);

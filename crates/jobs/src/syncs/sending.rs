@@ -8,10 +8,10 @@ use std::time::Duration;
 
 use baton_delivery::providers::standalone_delivery;
 use baton_model::erasure::ErasureId;
-use baton_model::kill_switch::Scope;
-use baton_model::queue::Route;
+use baton_model::kill_switch::KillSwitchScope;
+use baton_model::queue::DeliveryRoute;
 use baton_model::redaction::redacted;
-use baton_model::sync::{ExternalList, Response, Sent};
+use baton_model::sync::{ExternalList, MemberRequest, MemberResponse};
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{ListChange, Outcome, Rendered};
@@ -196,7 +196,7 @@ impl Pass<'_> {
                 change.customer.clone().and_then(|customer| current.remove(&(customer, change.key.clone()))).unzip();
             if is_removal || state.is_some() {
                 members.insert(change.key.clone(), fields.unwrap_or_default());
-                included.push((Sent::next(change.sent, state, now, now + self.repeat_after()), change));
+                included.push((MemberRequest::new(change.sent, state, now, now + self.repeat_after()), change));
             } else {
                 self.is_unfinished = true;
             }
@@ -223,24 +223,24 @@ impl Pass<'_> {
         Ok(Some(outcome))
     }
 
-    async fn record(&mut self, outcome: &Outcome, included: Vec<(Sent, &mut Change)>) -> Result<(), String> {
+    async fn record(&mut self, outcome: &Outcome, included: Vec<(MemberRequest, &mut Change)>) -> Result<(), String> {
         let is_alone = included.len() == 1;
         let reason = redacted(outcome.reason());
         let has_refusals = self.service.feed.exists();
         let mut results = Vec::new();
         for (sent, change) in included {
-            let may_have_refusal = change.sent.is_some_and(|earlier| earlier.response != Response::Accepted);
+            let may_have_refusal = change.sent.is_some_and(|earlier| earlier.response != MemberResponse::Accepted);
             *self.counts.of(change) -= 1;
             change.wanted = sent.state;
             change.sent = record_after(outcome, change.sent, sent, is_alone);
             *self.counts.of(change) += 1;
             let response = change.sent.map(|sent| sent.response);
             let is_refused = match outcome {
-                Outcome::FailedForGood { .. } => response == Some(Response::Refused),
+                Outcome::FailedForGood { .. } => response == Some(MemberResponse::Refused),
                 Outcome::Postponed { .. } => sent.state.is_none(),
                 _ => false,
             };
-            if has_refusals && (is_refused || (may_have_refusal && response == Some(Response::Accepted))) {
+            if has_refusals && (is_refused || (may_have_refusal && response == Some(MemberResponse::Accepted))) {
                 results.push(rows::refusal_write(self.target(), &change.key, is_refused.then_some(&reason)));
             }
             results.push(rows::member_write(self.target(), &change.key, change.sent));
@@ -261,10 +261,13 @@ impl Pass<'_> {
                         holders::holder(records, target, id)?.and_then(|holder| holder.merged_into).unwrap_or(id);
                     for key in holders::holder(records, target, person)?.unwrap_or_default().keys {
                         if let Some(sent) = rows::member(records, target, &key)?
-                            .filter(|sent| sent.state.is_some() && sent.response == Response::Accepted)
+                            .filter(|sent| sent.state.is_some() && sent.response == MemberResponse::Accepted)
                         {
-                            let write =
-                                rows::member_write(target, &key, Some(Sent { response: Response::Unknown, ..sent }));
+                            let write = rows::member_write(
+                                target,
+                                &key,
+                                Some(MemberRequest { response: MemberResponse::Unknown, ..sent }),
+                            );
                             repeated.insert(key, write);
                         }
                     }
@@ -284,7 +287,8 @@ impl Pass<'_> {
         changes: &[Change],
     ) -> Result<BTreeMap<(CustomerId, String), (u64, Fields)>, String> {
         let Syncs { system, providers, feed, .. } = self.service;
-        if system.kill_switches(providers.clock.now()).iter().any(|switch| switch.scope == Scope::Everything) {
+        if system.kill_switches(providers.clock.now()).iter().any(|switch| switch.scope == KillSwitchScope::Everything)
+        {
             return Err("the kill switch for everything is on, so members are only removed".to_owned());
         }
         if !feed.exists() && self.namesakes.iter().any(|other| other.sync.is_none()) {
@@ -331,7 +335,7 @@ impl Pass<'_> {
     }
 
     /// Why the provider takes no request. If it is failing, its last response says more than that it is paused.
-    fn obstacle(&self, route: &Route) -> String {
+    fn obstacle(&self, route: &DeliveryRoute) -> String {
         let earlier = self.service.progress.update(self.target(), |report| report.error.clone());
         let courier = &self.service.providers.courier;
         let is_failing = courier.broken().contains(&self.target().provider.as_str());
@@ -340,9 +344,14 @@ impl Pass<'_> {
 }
 
 /// A member's record after a request, which was announced as `sent`.
-fn record_after(outcome: &Outcome, previous: Option<Sent>, sent: Sent, is_alone: bool) -> Option<Sent> {
+fn record_after(
+    outcome: &Outcome,
+    previous: Option<MemberRequest>,
+    sent: MemberRequest,
+    is_alone: bool,
+) -> Option<MemberRequest> {
     match outcome {
-        Outcome::Accepted { .. } => Some(Sent { response: Response::Accepted, ..sent }),
+        Outcome::Accepted { .. } => Some(MemberRequest { response: MemberResponse::Accepted, ..sent }),
         Outcome::FailedForGood { .. } => Some(sent.refused(previous, is_alone)),
         // Additions to a mistyped list must leave nobody to remove. A removal is recorded, and so retried apart from the others.
         Outcome::Postponed { .. } if sent.state.is_some() => previous,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use baton_control::suppression::{Hasher, SuppressionList};
 use baton_model::erasure::ErasureId;
 use baton_model::feed::FeedCursor;
-use baton_model::sync::{Eligibility, KeyHolder};
+use baton_model::sync::{KeyHolder, SyncEligibility};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_rpc::status::Failure;
@@ -66,12 +66,12 @@ impl Tracker {
     }
 
     /// Returns whether so many holders of that kind are stored. Beyond that they are only counted, and every pass reads the whole segment.
-    fn count(&mut self, eligibility: Eligibility, change: i64) -> bool {
+    fn count(&mut self, eligibility: SyncEligibility, change: i64) -> bool {
         let count = match eligibility {
-            Eligibility::Member => &mut self.members,
-            Eligibility::Invalid => &mut self.invalid,
-            Eligibility::Suppressed => &mut self.suppressed,
-            Eligibility::Outside => return true,
+            SyncEligibility::Member => &mut self.members,
+            SyncEligibility::Invalid => &mut self.invalid,
+            SyncEligibility::Suppressed => &mut self.suppressed,
+            SyncEligibility::Outside => return true,
         };
         *count = count.saturating_add_signed(change);
         *count <= MEMBERS_MAX
@@ -339,11 +339,11 @@ impl HolderUpdate {
             .unwrap_or_else(|| KeyHolder { since: self.now, ..KeyHolder::default() });
         let seen = member.eligibility();
         let eligibility = match seen {
-            _ if self.list.sync.is_none() => Eligibility::Outside,
-            peer::Eligibility::Member => Eligibility::Member,
-            peer::Eligibility::Invalid => Eligibility::Invalid,
-            peer::Eligibility::Suppressed => Eligibility::Suppressed,
-            _ => Eligibility::Outside,
+            _ if self.list.sync.is_none() => SyncEligibility::Outside,
+            peer::Eligibility::Member => SyncEligibility::Member,
+            peer::Eligibility::Invalid => SyncEligibility::Invalid,
+            peer::Eligibility::Suppressed => SyncEligibility::Suppressed,
+            _ => SyncEligibility::Outside,
         };
         let mut new = KeyHolder {
             customer: (seen != peer::Eligibility::Erased).then_some(customer),
@@ -352,7 +352,7 @@ impl HolderUpdate {
             merged_into: member.merged_into.parse().ok().map(|primary| hasher.erasure_id(&primary)),
             ..old.clone()
         };
-        new.set_keys(if eligibility == Eligibility::Member { keys_of(&member) } else { Vec::new() });
+        new.set_keys(if eligibility == SyncEligibility::Member { keys_of(&member) } else { Vec::new() });
         let mut tags: BTreeSet<_> =
             new.all_keys().map(|key| key_tag(hasher, target, key)).chain(member.address_tags).collect();
         for former in &mut new.former_keys {

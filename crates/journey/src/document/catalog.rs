@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CatalogId, ItemId, Owner};
 use baton_model::value::Value;
 
@@ -47,9 +47,9 @@ pub struct ServiceDocument {
     pub provider: Option<String>,
     /// How long each node caches a response.
     #[schemars(extend("default" = format!("{CACHE:?}")))]
-    pub cache: Option<Span>,
+    pub cache: Option<CalendarSpan>,
     /// How long to wait for a response.
     #[schemars(description = format!("How long to wait for a response, up to `{TIMEOUT_MAX:?}`."))]
     #[schemars(extend("default" = format!("{TIMEOUT:?}")))]
-    pub timeout: Option<Span>,
+    pub timeout: Option<CalendarSpan>,
 }

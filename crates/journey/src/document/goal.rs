@@ -1,7 +1,7 @@
 //! A journey's `goal` and `holdout`.
 
 use baton_model::send::MessageStatus;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, StepId};
 use baton_rules::RuleDocument;
 
@@ -36,7 +36,7 @@ pub struct GoalDocument {
     /// How long after entry the goal counts, even if the enrolment has ended. By default it only counts while the
     /// enrolment is active. Experiments need it: an A/B test observes each participant for this long after the split.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
     /// A CEL expression for the value of the conversion, such as `event.properties.total`.
     #[serde(default)]
     pub value: Option<String>,

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_model::budget::Budget;
 use baton_model::send::Category;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
 use baton_rules::{Moment, RuleDocument};
 use jiff::civil::DateTime;
@@ -118,7 +118,7 @@ pub struct JourneyDocument {
     /// unsent, and its step's `on_failed` applies.
     #[serde(default)]
     #[schemars(extend("default" = MAX_DEFER_DEFAULT))]
-    pub max_defer: Option<Span>,
+    pub max_defer: Option<CalendarSpan>,
     /// What happens to the active enrolments of earlier versions when this version is published.
     #[serde(default)]
     pub running: RunningDocument,
@@ -153,7 +153,7 @@ pub struct EntryDocument {
     /// The period over which the entries of existing members are spread. Requires `existing`. By default they all enter
     /// at once.
     #[serde(default)]
-    pub spread: Option<Span>,
+    pub spread: Option<CalendarSpan>,
     /// A rule that must be true for the trigger to count, such as `event.properties.value > 20`.
     #[serde(rename = "where", default)]
     pub filter: Option<RuleDocument>,
@@ -191,13 +191,13 @@ pub struct ScheduleDocument {
     pub at: Option<String>,
     /// The period after `at` over which the entries of a broadcast are spread. By default they all enter at once.
     #[serde(default)]
-    pub spread: Option<Span>,
+    pub spread: Option<CalendarSpan>,
     /// Repeats the date. Requires `at`. By default a customer enters once for each date.
     #[serde(default)]
     pub every: Option<Every>,
     /// A duration that is added to the date, such as `-7d` for a week earlier. Requires `at`.
     #[serde(default)]
-    pub offset: Option<Span>,
+    pub offset: Option<CalendarSpan>,
     /// The time of day on that date. Requires `at`. Defaults to the date's own time, or midnight if it has none.
     #[serde(default)]
     pub local_time: Option<ClockTime>,
@@ -243,7 +243,7 @@ pub struct ReentryDocument {
     pub policy: ReentryPolicy,
     /// The minimum time between two entries. By default there is none.
     #[serde(default)]
-    pub min_interval: Option<Span>,
+    pub min_interval: Option<CalendarSpan>,
     /// The maximum number of active enrolments that one customer can have in this journey, across all correlation keys.
     #[serde(default)]
     #[schemars(range(min = 1))]
@@ -312,7 +312,7 @@ pub struct LimitsDocument {
     pub max_visits: Option<u32>,
     /// How long an enrolment can last from its entry. It then ends with the reason `max_age`.
     #[serde(default)]
-    pub max_age: Option<Span>,
+    pub max_age: Option<CalendarSpan>,
 }
 
 /// The period in which customers can enter a journey. Active enrolments continue after it ends.

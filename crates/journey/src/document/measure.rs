@@ -1,6 +1,6 @@
 //! `kind: Measure`.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, MeasureId, Owner};
 use baton_rules::RuleDocument;
 
@@ -41,10 +41,10 @@ pub struct MeasureDocument {
     pub key: Option<String>,
     /// Ignores events that follow the earlier one sooner than this. Requires `since`.
     #[serde(default)]
-    pub at_least: Option<Span>,
+    pub at_least: Option<CalendarSpan>,
     /// Ignores events that follow the earlier one later than this. Requires `since`.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
     /// A CEL expression whose values group the results, such as `event.properties.plan`. The first 50 values are kept
     /// apart. They outlive erasures, so do not group by personal data.
     #[serde(default)]
@@ -57,5 +57,5 @@ pub struct MeasureDocument {
     /// to 365 days.
     #[serde(default)]
     #[schemars(length(max = BUCKETS_MAX))]
-    pub durations: Vec<Span>,
+    pub durations: Vec<CalendarSpan>,
 }

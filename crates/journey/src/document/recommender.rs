@@ -1,6 +1,6 @@
 //! `kind: Recommender`.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CatalogId, EventName, ItemId, Owner, RecommenderId};
 use serde::Deserialize;
 
@@ -43,5 +43,5 @@ pub struct ItemSourceDocument {
     pub items: String,
     /// Only uses events from this period before now. By default the whole retained history is used.
     #[serde(default)]
-    pub within: Option<Span>,
+    pub within: Option<CalendarSpan>,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::EventName;
 use baton_rules::RuleDocument;
 
@@ -35,7 +35,7 @@ pub struct RevenueDocument {
     pub margin: Option<f64>,
     /// How long verdicts wait for late orders after a window has ended. Defaults to `3d`, and can be up to `30d`.
     #[serde(default)]
-    pub grace: Option<Span>,
+    pub grace: Option<CalendarSpan>,
     /// What reduces the value of an earlier order.
     #[serde(default)]
     pub refund: Option<RefundDocument>,

@@ -1,6 +1,6 @@
 //! `kind: Score`.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, Owner, ScoreId};
 use baton_rules::RuleDocument;
 use serde::Deserialize;
@@ -40,7 +40,7 @@ pub struct PredictsDocument {
     #[serde(default)]
     pub not: Option<EventName>,
     /// How far the score looks ahead.
-    pub within: Span,
+    pub within: CalendarSpan,
 }
 
 /// A rule that changes a score while it holds. Set either `when` or `history`.
@@ -71,7 +71,7 @@ pub struct FitScheduleDocument {
     /// How often it is fitted: at least `1d`.
     #[serde(default)]
     #[schemars(extend("default" = "7d"))]
-    pub every: Option<Span>,
+    pub every: Option<CalendarSpan>,
     /// How a new fit takes effect. One that does not beat its baseline always becomes a proposal.
     #[serde(default)]
     pub approve: Approve,

@@ -1,6 +1,6 @@
 //! One item of `steps`: what every step has, and exactly one key that says what it does.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{PurposeId, StepId, TopicId};
 
 pub mod approval;
@@ -102,13 +102,13 @@ pub struct StepDocument {
     pub retry: Option<RetryDocument>,
     /// The longest time that a `wait_for` step waits. By default it waits indefinitely.
     #[serde(default)]
-    pub timeout: Option<Span>,
+    pub timeout: Option<CalendarSpan>,
     /// The step to continue at when a `wait_for` step times out. Defaults to the next step.
     #[serde(default)]
     pub on_timeout: Option<StepId>,
     /// How long a `wait_for` step stays open after its timeout, for events that occurred in time but arrive late.
     #[serde(default)]
-    pub grace: Option<Span>,
+    pub grace: Option<CalendarSpan>,
     /// Sends a message.
     #[serde(default)]
     pub message: Option<MessageDocument>,
@@ -198,7 +198,7 @@ pub struct RetryDocument {
     #[schemars(range(min = 1, max = RETRIES_MAX))]
     pub max: u32,
     /// The wait before the first retry.
-    pub backoff: Span,
+    pub backoff: CalendarSpan,
     /// The factor by which each further wait grows.
     #[serde(default)]
     #[schemars(range(min = 1), extend("default" = FACTOR_DEFAULT))]
@@ -206,5 +206,5 @@ pub struct RetryDocument {
     /// The longest wait between two attempts.
     #[serde(default)]
     #[schemars(extend("default" = MAX_BACKOFF_DEFAULT))]
-    pub max_backoff: Option<Span>,
+    pub max_backoff: Option<CalendarSpan>,
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{Owner, PurposeId, SegmentId, SyncId};
 
 /// Keeps a list in another tool, such as an ad audience, equal to the consenting members of a segment.
@@ -36,11 +36,11 @@ pub struct SyncDocument {
     pub key: Option<String>,
     /// How often changes are sent, from `1s` to `1d`. Opt-outs and erasures do not wait for it. Defaults to `1m`.
     #[serde(default)]
-    pub every: Option<Span>,
+    pub every: Option<CalendarSpan>,
     /// The longest time that the provider may take to apply a request, from `1s` to `1d`. If a member changes twice
     /// within it, the second change is repeated afterwards. Defaults to `15m`.
     #[serde(default)]
-    pub repeat_after: Option<Span>,
+    pub repeat_after: Option<CalendarSpan>,
     /// If `false`, an edit may remove most of the list without `baton sync confirm`. Defaults to `true`.
     #[serde(default)]
     pub brake: Option<bool>,

@@ -2,7 +2,7 @@
 //!
 //! The size of the files is no such bound: through YAML aliases, a few kilobytes can stand for gigabytes.
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::text::node::{Data, Node};
 
 const VALUES_MAX: usize = 500_000;
@@ -28,7 +28,7 @@ pub(super) struct Size {
 impl Size {
     /// Adds a document. The error names the limit that is now exceeded.
     pub(super) fn add(&mut self, document: &Node) -> Result<(), String> {
-        self.add_value(document, document.get("kind").and_then(Node::as_str) != Some(Kind::Template.name()));
+        self.add_value(document, document.get("kind").and_then(Node::as_str) != Some(DocumentKind::Template.name()));
         let counts = [
             (self.values, VALUES_MAX, "values"),
             (self.maps, MAPS_MAX, "maps"),

@@ -1,7 +1,7 @@
 //! Checks the blocks of a template, and derives its bodies and variables from them.
 
 use baton_model::brand::{Brand, LANGUAGES};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::value::Value;
 
@@ -16,7 +16,7 @@ const PRODUCTS_DEFAULT: usize = 3;
 
 pub(super) fn check(body: &TemplateDocument, reporter: &mut Reporter<'_>) {
     for (path, _) in body.all_texts() {
-        reporter.require(Format::BLOCKS, &path, &["to_check"]);
+        reporter.require(DataFormat::BLOCKS, &path, &["to_check"]);
         let [text, html, mjml, preview_text] = ["text", "html", "mjml", "preview_text"]
             .map(|field| Some(path.field(field)).filter(|field| reporter.tree.find(field).is_some()));
         if body.blocks.is_some() {
@@ -29,7 +29,7 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut Reporter<'_>) {
     }
     let Some(blocks) = &body.blocks else { return check_texts(body, reporter) };
     let list = Path::root().field("blocks");
-    reporter.require(Format::BLOCKS, &Path::root(), &["blocks"]);
+    reporter.require(DataFormat::BLOCKS, &Path::root(), &["blocks"]);
     if !(1..=BLOCKS_MAX).contains(&blocks.len()) {
         return reporter.add(&list, format!("expected 1 to {BLOCKS_MAX} blocks"));
     }

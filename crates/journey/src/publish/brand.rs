@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use baton_model::address::is_email;
 use baton_model::brand::{Brand, Rgb, Text};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::language::Language;
 
 use crate::document::brand::BrandDocument;
@@ -44,9 +44,9 @@ pub(crate) fn compile(document: &Document, faults: &mut Faults) -> Option<Brand>
             );
         }
     }
-    reporter.require(Format::BLOCKS, &Path::root(), &["typeface", "sender_address", "sender_name"]);
+    reporter.require(DataFormat::BLOCKS, &Path::root(), &["typeface", "sender_address", "sender_name"]);
     if body.logo.as_ref().is_some_and(|url| url.starts_with("http://")) {
-        reporter.require(Format::BLOCKS, &Path::root(), &["logo"]);
+        reporter.require(DataFormat::BLOCKS, &Path::root(), &["logo"]);
     }
     let [colour, background] = [("colour", &body.colour), ("background", &body.background)].map(|(name, written)| {
         let colour = written.as_deref().and_then(rgb);
@@ -69,7 +69,7 @@ pub(crate) fn compile(document: &Document, faults: &mut Faults) -> Option<Brand>
         language: body.language.as_ref().and_then(|tag| language(tag, &field("language"), reporter)),
         texts: body.texts.iter().filter_map(|(tag, written)| texts(tag, written, reporter)).collect(),
     };
-    if brand.language.as_ref().is_some_and(|language| !brand.speaks(language)) {
+    if brand.language.as_ref().is_some_and(|language| !brand.supports_language(language)) {
         reporter.add(&field("language"), "there are no texts in this language: add them under `texts`");
     }
     Some(brand)

@@ -1,12 +1,12 @@
 //! Warnings about broadcasts that some of their audience will not get.
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};
 
 use crate::broadcast::Broadcast;
 use crate::definitions::Definitions;
-use crate::document::{Document, Kind};
+use crate::document::{Document, DocumentKind};
 use crate::error::{DocumentError, Faults};
 use crate::publish::reporter;
 use crate::text::path::Path;
@@ -23,14 +23,14 @@ pub fn broadcast_warnings(
 ) -> Vec<DocumentError> {
     let mut warnings = Faults::default();
     let path = Path::root().join("entry.schedule.at");
-    for document in submitted.iter().filter(|document| document.kind == Kind::Journey) {
+    for document in submitted.iter().filter(|document| document.kind == DocumentKind::Journey) {
         let Some(journey) = next.journeys.get(document.id.as_str()) else { continue };
         let Some(broadcast) = journey.entry.broadcast() else { continue };
         let mut reporter = reporter(document, &mut warnings);
         if next.is_cancelled(&journey.id) {
             let message =
                 "this broadcast was cancelled, so it sends nothing: to send it, resume it or give it a new time";
-            reporter.add_coded(Code::BroadcastCancelled, &path, message);
+            reporter.add_coded(DiagnosticCode::BroadcastCancelled, &path, message);
             continue;
         }
         if before.journeys.get(&journey.id).is_some_and(|earlier| earlier.digest == journey.digest) {
@@ -40,13 +40,13 @@ pub fn broadcast_warnings(
         let is_ahead = earlier.is_some_and(|earlier| earlier.date.is_some() && passed(earlier, now).is_none());
         if before.knows(&journey.id) && !is_ahead {
             let message = "customers who have had this broadcast will not enter again: only a new id reaches them";
-            reporter.add_coded(Code::BroadcastBegun, &path, message);
+            reporter.add_coded(DiagnosticCode::BroadcastBegun, &path, message);
         }
         if broadcast.date.is_none() {
             let (code, message) = match next.scheduled_since.get(&journey.id).filter(|since| **since < now) {
-                None => (Code::BroadcastStarts, "publishing starts this broadcast immediately".to_owned()),
+                None => (DiagnosticCode::BroadcastStarts, "publishing starts this broadcast immediately".to_owned()),
                 Some(since) => (
-                    Code::BroadcastBegun,
+                    DiagnosticCode::BroadcastBegun,
                     format!(
                         "this broadcast began at {since:.0}, so new members of its audience can miss it: to reach them, choose \
                      a future time"
@@ -59,7 +59,7 @@ pub fn broadcast_warnings(
                 "this time has already passed {zones}, so customers there can miss the broadcast: choose a later time \
                  or `now`"
             );
-            reporter.add_coded(Code::BroadcastLate, &path, message);
+            reporter.add_coded(DiagnosticCode::BroadcastLate, &path, message);
         }
     }
     warnings.finish(()).err().unwrap_or_default()

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::CatalogId;
 use baton_model::value::Fields;
 
@@ -42,7 +42,7 @@ fn service(
         let message = format!("invalid URL: expected a fixed host with `{{id}}` after it, such as `{example}`");
         reporter.add(&path.field("url"), message);
     }
-    let length = |span: &Span| Duration::try_from_secs_f64(span.nominal_seconds()).unwrap_or_default();
+    let length = |span: &CalendarSpan| Duration::try_from_secs_f64(span.nominal_seconds()).unwrap_or_default();
     let timeout = timeout.as_ref().map_or(TIMEOUT, length);
     if timeout.is_zero() || timeout > TIMEOUT_MAX {
         reporter.add(

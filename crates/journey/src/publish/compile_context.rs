@@ -9,7 +9,7 @@ use baton_rules::{Expression, Rule, RuleDocument, RulePlace};
 use crate::binding::Binding;
 use crate::document::binding::BindingDocument;
 use crate::document::journey::JourneyDocument;
-use crate::document::{Kind, WORD_BYTES_MAX};
+use crate::document::{DocumentKind, WORD_BYTES_MAX};
 use crate::error::Reporter;
 use crate::nearest::nearest;
 use crate::publish::Shared;
@@ -137,7 +137,7 @@ impl<'a> CompileContext<'a> {
     pub(crate) fn check_segment(&mut self, id: &SegmentId, path: &Path) -> bool {
         self.reporter.document(
             path,
-            Kind::Segment,
+            DocumentKind::Segment,
             id.as_str(),
             self.shared.names.segments.iter().map(SegmentId::as_str),
         )

@@ -1,6 +1,6 @@
 //! Dates that something follows from: `at`, and what stands beside it.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::value::Value;
 use baton_rules::{Expression, Moment, RulePlace};
 
@@ -25,7 +25,7 @@ pub(crate) struct DateDocument<'d> {
     /// Whether it comes again.
     pub every: Option<Every>,
     /// Added to it.
-    pub offset: Option<Span>,
+    pub offset: Option<CalendarSpan>,
     /// The time of that day.
     pub local_time: Option<ClockTime>,
 }

@@ -1,12 +1,12 @@
 //! A journey's `goal` and `holdout`.
 
 use baton_model::bucket::holdout_seed;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::StepId;
 use baton_rules::{Referent, RulePlace};
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::document::goal::{GoalDocument, HoldoutDocument};
 use crate::document::journey::JourneyDocument;
 use crate::experiment::Holdout;
@@ -18,10 +18,10 @@ use crate::text::path::Path;
 /// A goal without a fault.
 pub(super) fn compile(goal: &GoalDocument, cx: &mut CompileContext<'_>) -> Option<Goal> {
     let path = Path::root().field("goal");
-    cx.reporter.require(Format::TRIALS, &path, &["message", "outcome", "status"]);
-    cx.reporter.require(Format::REVENUE, &path, &["revenue"]);
+    cx.reporter.require(DataFormat::TRIALS, &path, &["message", "outcome", "status"]);
+    cx.reporter.require(DataFormat::REVENUE, &path, &["revenue"]);
     if goal.revenue {
-        cx.reporter.refer(&path.field("revenue"), Referent::Document(Kind::Revenue, "default".to_owned()));
+        cx.reporter.refer(&path.field("revenue"), Referent::Document(DocumentKind::Revenue, "default".to_owned()));
         return of_revenue(goal, &path, cx);
     }
     let trigger = match (&goal.event, goal.status) {
@@ -87,7 +87,7 @@ fn check_status(status: MessageStatus, step: Option<&StepId>, path: &Path, cx: &
 pub(super) fn holdout(journey: &JourneyDocument, cx: &mut CompileContext<'_>) -> Holdout {
     let HoldoutDocument { share, experiment, seed } = journey.holdout.clone();
     let path = Path::root().field("holdout");
-    cx.reporter.require(Format::TRIALS, &path, &["experiment", "seed"]);
+    cx.reporter.require(DataFormat::TRIALS, &path, &["experiment", "seed"]);
     if !(0.0..=1.0).contains(&share) {
         cx.fault(&path.field("share"), format!("invalid share `{share}`: expected a number from 0 to 1, such as 0.05"));
     }

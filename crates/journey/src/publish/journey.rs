@@ -1,9 +1,9 @@
 //! One journey: its head, its ways out, its steps.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{PolicyId, PurposeId, TopicId};
 use baton_rules::{Expression, Referent, Referrer, RulePlace};
 use jiff::tz::TimeZone;
@@ -14,7 +14,7 @@ use crate::document::journey::{
     COMPARED_MAX, EXITS_MAX, ExitRuleDocument, JourneyDocument, MAX_DEFER_DEFAULT, Meaning, POLICIES_MAX,
     PRIORITY_DEFAULT, PRIORITY_MAX, SENSITIVE_MAX, STEPS_MAX,
 };
-use crate::document::{Body, Document, Kind};
+use crate::document::{Body, Document, DocumentKind};
 use crate::error::Faults;
 use crate::journey::{
     Entry, ExitRule, ExitTrigger, Journey, Limits, Reentry, ReentryPolicy, STARTED_JOURNEY, Validity,
@@ -95,10 +95,10 @@ fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
             format!("invalid priority `{priority}`: expected a number from 0 to {PRIORITY_MAX}"),
         );
     }
-    cx.reporter.require(Format::BUDGETS, &root, &["budget"]);
-    cx.reporter.require(Format::ANALYTICS, &root, &["compare"]);
-    cx.reporter.require(Format::SURVEYS, &root, &["why"]);
-    cx.reporter.require(Format::SENSITIVE_VALUES, &root, &["sensitive"]);
+    cx.reporter.require(DataFormat::BUDGETS, &root, &["budget"]);
+    cx.reporter.require(DataFormat::ANALYTICS, &root, &["compare"]);
+    cx.reporter.require(DataFormat::SURVEYS, &root, &["why"]);
+    cx.reporter.require(DataFormat::SENSITIVE_VALUES, &root, &["sensitive"]);
     check_names(body, cx);
     check_sensitive(body, cx);
     if let Some(why) = &body.why {
@@ -190,12 +190,17 @@ fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     let taxonomy = cx.shared.names.taxonomy;
     if let Some(topic) = &body.topic {
         let known = taxonomy.topics.keys().map(TopicId::as_str);
-        cx.reporter.document(&root.field("topic"), Kind::Topic, topic.as_str(), known);
+        cx.reporter.document(&root.field("topic"), DocumentKind::Topic, topic.as_str(), known);
     }
     if let Some(purpose) = &body.purpose {
         let path = root.field("purpose");
 
-        cx.reporter.document(&path, Kind::Purpose, purpose.as_str(), taxonomy.purposes.keys().map(PurposeId::as_str));
+        cx.reporter.document(
+            &path,
+            DocumentKind::Purpose,
+            purpose.as_str(),
+            taxonomy.purposes.keys().map(PurposeId::as_str),
+        );
 
         if body.category != Category::Marketing {
             let message = "only marketing journeys check consent: set `category: marketing`, or remove `purpose`";
@@ -213,14 +218,14 @@ fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     let policies = cx.shared.policies;
     for (index, policy) in body.policies.iter().enumerate() {
         let path = root.field("policies").item(index);
-        cx.reporter.document(&path, Kind::Policy, policy.as_str(), policies.iter().map(PolicyId::as_str));
+        cx.reporter.document(&path, DocumentKind::Policy, policy.as_str(), policies.iter().map(PolicyId::as_str));
     }
 }
 
 /// A span that must be longer than nothing.
-pub(crate) fn check_positive(span: Option<Span>, path: &Path, cx: &mut CompileContext<'_>) {
+pub(crate) fn check_positive(span: Option<CalendarSpan>, path: &Path, cx: &mut CompileContext<'_>) {
     if let Some(span) = span.filter(|span| !span.is_positive()) {
-        cx.fault(path, format!("invalid duration `{}`: expected a positive duration such as `1d`", span.short()));
+        cx.fault(path, format!("invalid duration `{}`: expected a positive duration such as `1d`", span.short_form()));
     }
 }
 

@@ -1,6 +1,6 @@
 //! How an error says that something is not there: with the name that was probably meant.
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::nearest::{nearest, one_of};
 
 /// How an error says that something is not in one of a few.
@@ -14,7 +14,7 @@ pub(crate) fn unknown<'a>(what: &str, id: &str, known: impl IntoIterator<Item = 
 }
 
 /// `unknown <kind> <id>`, and what to write: the nearest known id, or the document that is missing.
-pub(crate) fn absent<'a>(kind: Kind, id: &str, known: impl IntoIterator<Item = &'a str>) -> String {
+pub(crate) fn absent<'a>(kind: DocumentKind, id: &str, known: impl IntoIterator<Item = &'a str>) -> String {
     let what = kind.name().to_lowercase();
     let known: Vec<_> = known.into_iter().collect();
     match nearest(id, &known) {

@@ -3,7 +3,7 @@
 use baton_model::text_id::TemplateId;
 
 use crate::definitions::Definitions;
-use crate::document::{Body, Document, Kind};
+use crate::document::{Body, Document, DocumentKind};
 use crate::error::{DocumentError, Faults};
 use crate::publish::reporter;
 use crate::step::StepKind;
@@ -17,7 +17,8 @@ pub fn check_links(
     next: &Definitions,
     prints_link: &dyn Fn(&TemplateId) -> bool,
 ) -> Result<(), Vec<DocumentError>> {
-    let is_changed = |kind: Kind, id: &str| changed.iter().any(|document| document.kind == kind && document.id == id);
+    let is_changed =
+        |kind: DocumentKind, id: &str| changed.iter().any(|document| document.kind == kind && document.id == id);
     let mut faults = Faults::default();
     for document in documents {
         let Body::Journey(body) = &document.body else { continue };
@@ -25,7 +26,8 @@ pub fn check_links(
         for (index, step) in steps {
             let StepKind::Message(message) = &step.kind else { continue };
             let template = &message.template;
-            let is_new = is_changed(Kind::Journey, &document.id) || is_changed(Kind::Template, template.as_str());
+            let is_new = is_changed(DocumentKind::Journey, &document.id)
+                || is_changed(DocumentKind::Template, template.as_str());
             if is_new && message.topic.is_none() && prints_link(template) {
                 let message = format!(
                     "template `{template}` uses `unsubscribe_url`, which is set only for messages with a topic: add a \

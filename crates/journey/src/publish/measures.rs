@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::ids::DefinitionsVersion;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::MeasureId;
 use baton_rules::{Expression, Names, Rule, RuleDocument, RulePlace};
 
@@ -58,7 +58,7 @@ fn measure(
     let [value, key, by] = [("value", &body.value), ("key", &body.key), ("by", &body.by)].map(|(field, source)| {
         reporter.compiled(&root.join(field), Expression::compile(source.as_ref()?, RulePlace::ENTRY))
     });
-    let seconds = |span: Option<Span>, default| span.map_or(default, |span| span.nominal_seconds());
+    let seconds = |span: Option<CalendarSpan>, default| span.map_or(default, |span| span.nominal_seconds());
     let quantity = match (body.since.clone(), value) {
         (Some(name), _) => Quantity::Duration {
             since: Events { name, filter: since_filter },
@@ -70,7 +70,8 @@ fn measure(
     if matches!(&quantity, Quantity::Duration { seconds, .. } if seconds.is_empty() || *seconds.start() < 0.0) {
         reporter.add(&Path::root().field("within"), "no duration would count: expected 0 ≤ `at_least` ≤ `within`");
     }
-    let bounds: Vec<f64> = body.durations.iter().map(Span::nominal_seconds).chain(body.buckets.clone()).collect();
+    let bounds: Vec<f64> =
+        body.durations.iter().map(CalendarSpan::nominal_seconds).chain(body.buckets.clone()).collect();
     if bounds.len() > BUCKETS_MAX || !bounds.is_sorted_by(|lower, upper| lower < upper) {
         let field = if body.buckets.is_empty() { "durations" } else { "buckets" };
         reporter.add(&Path::root().field(field), format!("expected at most {BUCKETS_MAX} bounds, in ascending order"));

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use baton_learning::classifier::embedding::{Descriptions, ORDINARY_TEXTS};
 use baton_learning::classifier::{ABSTAIN_MAX, Labelling, words};
 use baton_learning::to_parts;
-use baton_model::format::Format;
-use baton_model::span::Span;
+use baton_model::format::DataFormat;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::CatalogId;
 use baton_rules::Formula;
 
@@ -20,7 +20,7 @@ use crate::document::classifier::ClassifierDocument;
 use crate::document::recommender::RecommenderDocument;
 use crate::document::score::FitScheduleDocument;
 use crate::document::step::split::Approve;
-use crate::document::{Body, Document, Kind};
+use crate::document::{Body, Document, DocumentKind};
 use crate::error::{Faults, Reporter};
 use crate::property_path::PropertyPath;
 use crate::recommender::Recommender;
@@ -66,7 +66,7 @@ pub(super) fn compile(documents: &[Document], set: &mut Definitions, faults: &mu
 }
 
 /// The time between fits, and whether they need no approval.
-pub(super) fn schedule(learn: Option<&FitScheduleDocument>, reporter: &mut Reporter<'_>) -> (Span, bool) {
+pub(super) fn schedule(learn: Option<&FitScheduleDocument>, reporter: &mut Reporter<'_>) -> (CalendarSpan, bool) {
     let every = learn.and_then(|learn| learn.every).unwrap_or(days(7));
     if every.nominal_seconds() < days(1).nominal_seconds() {
         reporter.add(&Path::root().join("learn.every"), "models are fitted when a day begins: expected at least `1d`");
@@ -136,11 +136,11 @@ fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classif
 /// `None` for a classifier that uses no embeddings.
 fn descriptions(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Option<Descriptions> {
     let root = Path::root();
-    reporter.require(Format::CONVERSATIONS, &root, &["otherwise", "embeddings"]);
+    reporter.require(DataFormat::CONVERSATIONS, &root, &["otherwise", "embeddings"]);
     let mut labels = BTreeMap::new();
     for (name, label) in &body.labels {
         let path = root.field("labels").field(name);
-        reporter.require(Format::CONVERSATIONS, &path, &["description"]);
+        reporter.require(DataFormat::CONVERSATIONS, &path, &["description"]);
         if label.description.as_ref().is_some_and(|text| text.trim().is_empty()) {
             reporter.add(&path.field("description"), "the description is empty: write one sentence, or remove it");
         }
@@ -172,7 +172,7 @@ fn recommender(
 
     reporter.document(
         &root.field("catalog"),
-        Kind::Catalog,
+        DocumentKind::Catalog,
         body.catalog.as_str(),
         catalogs.keys().map(CatalogId::as_str),
     );

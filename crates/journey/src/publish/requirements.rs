@@ -1,18 +1,18 @@
 //! Whether the cluster has what documents need: a data format that knows their features, and a long enough history.
 
-use baton_model::diagnostic::Code;
-use baton_model::format::Format;
-use baton_model::span::Span;
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::format::DataFormat;
+use baton_model::span::CalendarSpan;
 use baton_rules::Referent;
 
 use super::{reporter, scores};
 use crate::definitions::Definitions;
-use crate::document::{Document, Kind};
+use crate::document::{Document, DocumentKind};
 use crate::error::{DocumentError, Faults};
 use crate::text::path::Path;
 
 /// Refuses those documents of `set` that some node could not read. Such a node would neither decide nor start.
-pub fn check_format(documents: &[Document], set: &Definitions, format: Format) -> Result<(), Vec<DocumentError>> {
+pub fn check_format(documents: &[Document], set: &Definitions, format: DataFormat) -> Result<(), Vec<DocumentError>> {
     let mut faults = Faults::default();
     let kind = Path::root().field("kind");
     for document in documents {
@@ -28,53 +28,53 @@ pub fn check_format(documents: &[Document], set: &Definitions, format: Format) -
                 "this feature needs data format {required}, which nodes of an earlier release cannot read: publish it \
                  after every node has been upgraded"
             );
-            faults.push(document.diagnostic(Code::FormatTooOld, path, message));
+            faults.push(document.diagnostic(DiagnosticCode::FormatTooOld, path, message));
         }
     }
     faults.finish(())
 }
 
 /// Windows over messages that are longer than `history`. They are warnings, because published documents may have them.
-pub fn long_message_windows(document: &Document, set: &Definitions, history: Span) -> Vec<DocumentError> {
+pub fn long_message_windows(document: &Document, set: &Definitions, history: CalendarSpan) -> Vec<DocumentError> {
     let references = set.references.of(&document.name()).iter();
     references
         .filter_map(|(location, referent)| {
             let Referent::MessageWindow(within) = referent else { return None };
-            Some(location.diagnostic(document, Code::WindowTooLong, excess(*within, history)?))
+            Some(location.diagnostic(document, DiagnosticCode::WindowTooLong, excess(*within, history)?))
         })
         .collect()
 }
 
 /// Refuses rules that look back further than events are kept, because they would silently miss some.
-pub(super) fn check_history(documents: &[Document], set: &Definitions, history: Span, faults: &mut Faults) {
+pub(super) fn check_history(documents: &[Document], set: &Definitions, history: CalendarSpan, faults: &mut Faults) {
     for document in documents {
         let mut reporter = reporter(document, faults);
         for (location, referent) in set.references.of(&document.name()) {
             if let Referent::EventWindow(within) = referent
                 && let Some(message) = excess(*within, history)
             {
-                reporter.add_coded(Code::WindowTooLong, &location.path, message);
+                reporter.add_coded(DiagnosticCode::WindowTooLong, &location.path, message);
             }
         }
-        let score = set.scores.get(document.id.as_str()).filter(|_| document.kind == Kind::Score);
+        let score = set.scores.get(document.id.as_str()).filter(|_| document.kind == DocumentKind::Score);
         let needed = score.and_then(|score| Some(score.prediction.as_ref()?.days_needed));
         if let Some(days) = needed.filter(|days| *days > scores::in_days(history)) {
             let message = format!(
                 "learning needs {days} days of events, for this period and the longest window of a signal, but they \
                  are kept for `{}`: shorten one of the two, or raise `cluster.history_days`",
-                history.short()
+                history.short_form()
             );
-            reporter.add_coded(Code::WindowTooLong, &Path::root().join("predicts.within"), message);
+            reporter.add_coded(DiagnosticCode::WindowTooLong, &Path::root().join("predicts.within"), message);
         }
     }
 }
 
-fn excess(within: Span, history: Span) -> Option<String> {
+fn excess(within: CalendarSpan, history: CalendarSpan) -> Option<String> {
     (within.nominal_seconds() > history.nominal_seconds()).then(|| {
         format!(
             "the window `{}` exceeds the event retention period: expected at most `{}`",
-            within.short(),
-            history.short()
+            within.short_form(),
+            history.short_form()
         )
     })
 }
@@ -98,7 +98,8 @@ mod tests {
                 &[parse_all(&[Source::new("channels.yaml", CHANNELS)]).unwrap(), documents.clone()].concat(),
                 &mut Faults::default(),
             );
-            let found = check_format(&documents, &set, Format(format)).err().map(|errors| errors[0].path.to_string());
+            let found =
+                check_format(&documents, &set, DataFormat(format)).err().map(|errors| errors[0].path.to_string());
             assert_eq!(found.as_deref(), expected, "{text}");
         };
         let policy = |gap: &str| {

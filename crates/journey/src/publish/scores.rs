@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_learning::Fit;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, FitId, ScoreId};
 use baton_rules::{DidDocument, Names, Reads, Referent, Referrer, Rule, RuleDocument, RulePlace, Scale, Signal, Times};
 
@@ -59,11 +59,11 @@ pub(super) fn compile(
     scores
 }
 
-pub(super) fn in_days(span: Span) -> f64 {
+pub(super) fn in_days(span: CalendarSpan) -> f64 {
     span.nominal_seconds() / days(1).nominal_seconds()
 }
 
-pub(super) fn days(count: i32) -> Span {
+pub(super) fn days(count: i32) -> CalendarSpan {
     jiff::Span::new().days(count).into()
 }
 

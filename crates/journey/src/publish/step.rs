@@ -2,7 +2,7 @@
 
 use baton_model::text_id::{PurposeId, TopicId};
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::document::journey::Meaning;
 use crate::document::step::start_journey::WaitDocument;
 use crate::document::step::{
@@ -122,12 +122,12 @@ fn act(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -> Opt
     let taxonomy = cx.shared.names.taxonomy;
     if let Some(body) = &document.consent {
         let known: Vec<&str> = taxonomy.purposes.keys().map(PurposeId::as_str).collect();
-        let compiled = statement::compile(body, Kind::Purpose, &known, &path.field("consent"), cx);
+        let compiled = statement::compile(body, DocumentKind::Purpose, &known, &path.field("consent"), cx);
         return compiled.map(StepKind::Consent);
     }
     if let Some(body) = &document.subscription {
         let known: Vec<&str> = taxonomy.topics.keys().map(TopicId::as_str).collect();
-        let compiled = statement::compile(body, Kind::Topic, &known, &path.field("subscription"), cx);
+        let compiled = statement::compile(body, DocumentKind::Topic, &known, &path.field("subscription"), cx);
         return compiled.map(StepKind::Subscription);
     }
     if let Some(body) = &document.list {

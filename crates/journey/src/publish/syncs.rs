@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::Format;
-use baton_model::span::Span;
+use baton_model::format::DataFormat;
+use baton_model::span::CalendarSpan;
 use baton_model::sync::ExternalList;
 use baton_model::text_id::{PurposeId, SegmentId, SyncId};
 use baton_rules::{Formula, Names, Referent};
@@ -13,7 +13,7 @@ use baton_rules::{Formula, Names, Referent};
 use super::reporter;
 use crate::digest::Digest;
 use crate::document::sync::SyncDocument;
-use crate::document::{Body, Document, Kind, WORD_BYTES_MAX};
+use crate::document::{Body, Document, DocumentKind, WORD_BYTES_MAX};
 use crate::error::{Faults, Reporter};
 use crate::sync::{EVERY, ListSync, REPEAT_AFTER};
 use crate::text::path::Path;
@@ -33,7 +33,7 @@ pub(super) fn compile(
         let mut reporter = reporter(document, faults);
         let root = Path::root();
         check_names(body, names, &mut reporter);
-        reporter.require(Format::FEED, &root, &["brake"]);
+        reporter.require(DataFormat::FEED, &root, &["brake"]);
         let sync = ListSync {
             id: body.id.clone(),
             digest: Digest::of(std::slice::from_ref(document)),
@@ -68,7 +68,7 @@ fn check_names(body: &SyncDocument, names: &Names<'_>, reporter: &mut Reporter<'
 
     reporter.document(
         &root.field("segment"),
-        Kind::Segment,
+        DocumentKind::Segment,
         body.segment.as_str(),
         names.segments.iter().map(SegmentId::as_str),
     );
@@ -76,7 +76,7 @@ fn check_names(body: &SyncDocument, names: &Names<'_>, reporter: &mut Reporter<'
     if let Some(purpose) = &body.purpose {
         reporter.document(
             &root.field("purpose"),
-            Kind::Purpose,
+            DocumentKind::Purpose,
             purpose.as_str(),
             purposes.keys().map(PurposeId::as_str),
         );
@@ -130,7 +130,7 @@ fn fields(body: &SyncDocument, reporter: &mut Reporter<'_>) -> Vec<(String, Form
     compiled
 }
 
-fn duration(field: &str, written: Option<Span>, reporter: &mut Reporter<'_>) -> Option<Duration> {
+fn duration(field: &str, written: Option<CalendarSpan>, reporter: &mut Reporter<'_>) -> Option<Duration> {
     let seconds = Some(written?.nominal_seconds()).filter(|seconds| (1.0..=86_400.0).contains(seconds));
     if seconds.is_none() {
         reporter.add(&Path::root().field(field), "expected a duration from `1s` to `1d`");

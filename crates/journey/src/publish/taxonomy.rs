@@ -1,11 +1,11 @@
 //! Topics, purposes and channels.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic};
 use baton_model::text_id::ChannelId;
 
 use crate::document::channel::{ChannelDocument, CostPer};
-use crate::document::{Body, Document, Kind};
+use crate::document::{Body, Document, DocumentKind};
 use crate::error::Faults;
 use crate::publish::reporter;
 use crate::step::call::CALL;
@@ -18,8 +18,8 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, faults: &
         let mut reporter = reporter(document, faults);
         match &document.body {
             Body::Topic(topic) => {
-                reporter.require(Format::TOPIC_TEXTS, &root, &["name", "description"]);
-                reporter.require(Format::RECIPIENT_PAGES, &root, &["languages", "hidden"]);
+                reporter.require(DataFormat::TOPIC_TEXTS, &root, &["name", "description"]);
+                reporter.require(DataFormat::RECIPIENT_PAGES, &root, &["languages", "hidden"]);
                 let id = topic.id.clone();
                 let default = topic.default.into();
                 let channels = topic.channels.clone();
@@ -34,12 +34,12 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, faults: &
                 if let Some(message) = wrong_trait(channel) {
                     reporter.add(&root.field("trait"), message);
                 }
-                reporter.require(Format::ANALYTICS, &root, &["cost"]);
-                reporter.require(Format::MESSAGE_OPTIONS, &root, &["ignore_machines"]);
-                reporter.require(Format::REVENUE, &root, &["cost_per"]);
+                reporter.require(DataFormat::ANALYTICS, &root, &["cost"]);
+                reporter.require(DataFormat::MESSAGE_OPTIONS, &root, &["ignore_machines"]);
+                reporter.require(DataFormat::REVENUE, &root, &["cost_per"]);
                 match channel.address {
-                    ChannelKind::Voice => reporter.require(Format::VOICE, &root, &["type"]),
-                    ChannelKind::Chat | ChannelKind::Inbox => reporter.require(Format::CHATS, &root, &["type"]),
+                    ChannelKind::Voice => reporter.require(DataFormat::VOICE, &root, &["type"]),
+                    ChannelKind::Chat | ChannelKind::Inbox => reporter.require(DataFormat::CHATS, &root, &["type"]),
                     _ => {}
                 }
                 taxonomy.channels.insert(channel.id.clone(), compile_channel(channel));
@@ -97,7 +97,7 @@ fn check_topics(documents: &[Document], taxonomy: &Taxonomy, faults: &mut Faults
             let path = Path::root().field("channels").item(index);
             reporter(document, faults).document(
                 &path,
-                Kind::Channel,
+                DocumentKind::Channel,
                 channel.as_str(),
                 taxonomy.channels.keys().map(ChannelId::as_str),
             );

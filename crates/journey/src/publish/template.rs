@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_model::brand::Brand;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CatalogId, PurposeId, RecommenderId, TemplateId};
@@ -13,7 +13,7 @@ use baton_rules::Referent;
 use super::blocks;
 use crate::definitions::Definitions;
 use crate::document::template::{TemplateDocument, VariableDocument};
-use crate::document::{Body, Document, Kind};
+use crate::document::{Body, Document, DocumentKind};
 use crate::error::{Faults, Reporter};
 use crate::publish::reporter;
 use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
@@ -40,10 +40,10 @@ pub(crate) fn compile(
             reporter.add(&Path::root().field("vars").field(name), message);
         }
         let root = Path::root();
-        reporter.require(Format::TEMPLATE_LANGUAGES, &root, &["from", "reply_to", "languages"]);
-        reporter.require(Format::MESSAGE_OPTIONS, &root, &["cc", "bcc", "headers", "attachments", "utm"]);
+        reporter.require(DataFormat::TEMPLATE_LANGUAGES, &root, &["from", "reply_to", "languages"]);
+        reporter.require(DataFormat::MESSAGE_OPTIONS, &root, &["cc", "bcc", "headers", "attachments", "utm"]);
         for (path, texts) in body.all_texts() {
-            reporter.require(Format::PROVIDER_TEMPLATES, &path, &["mjml", "held", "track"]);
+            reporter.require(DataFormat::PROVIDER_TEMPLATES, &path, &["mjml", "held", "track"]);
             if texts.html.is_some() && texts.mjml.is_some() {
                 reporter.add(&path.field("mjml"), "`mjml` and `html` both define the HTML body: remove one of them");
             }
@@ -65,7 +65,7 @@ pub(crate) fn compile(
         }
         blocks::lay_out(body, None, &set.brand, &mut texts);
         if body.blocks.is_some() && set.brand.name.is_some() {
-            reporter.refer(&root.field("blocks"), Referent::Document(Kind::Brand, super::brand::ID.to_owned()));
+            reporter.refer(&root.field("blocks"), Referent::Document(DocumentKind::Brand, super::brand::ID.to_owned()));
         }
         let texts = Arc::new(texts);
         let languages = Arc::new(languages(body, &set.brand, &mut reporter));
@@ -83,14 +83,14 @@ fn variable(path: &Path, written: VariableDocument, set: &Definitions, reporter:
     if let Some(id) = &catalog {
         reporter.document(
             &path.field("catalog"),
-            Kind::Catalog,
+            DocumentKind::Catalog,
             id.as_str(),
             set.catalogs.keys().map(CatalogId::as_str),
         );
     }
     if let Some(id) = &recommender {
         let known = set.recommenders.keys().map(RecommenderId::as_str);
-        reporter.document(&path.field("recommender"), Kind::Recommender, id.as_str(), known);
+        reporter.document(&path.field("recommender"), DocumentKind::Recommender, id.as_str(), known);
     }
     if recommender.is_some() && (catalog.is_some() || default.is_some()) {
         reporter.add(path, "a recommender has its own `catalog` and `fallback`: remove `catalog` and `default` here");
@@ -136,7 +136,7 @@ fn check_tracking(body: &TemplateDocument, taxonomy: &Taxonomy, reporter: &mut R
     let (Some(tracking), path) = (&body.track, Path::root().field("track")) else { return };
 
     let known = taxonomy.purposes.keys().map(PurposeId::as_str);
-    reporter.document(&path.field("consent"), Kind::Purpose, tracking.consent.as_str(), known);
+    reporter.document(&path.field("consent"), DocumentKind::Purpose, tracking.consent.as_str(), known);
 
     if !tracking.opens && !tracking.clicks {
         reporter.add(&path, "nothing is tracked: set `opens: true` or `clicks: true`, or remove `track`");

@@ -9,7 +9,7 @@ mod warnings;
 mod ways;
 
 use baton_model::ids::DefinitionsVersion;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 
 use crate::definitions::Definitions;
 use crate::error::DocumentError;
@@ -18,7 +18,7 @@ use crate::publish::{check_dates, publish};
 use crate::text::Source;
 
 /// How long the tests keep events.
-fn history() -> Span {
+fn history() -> CalendarSpan {
     "400d".parse().unwrap()
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use baton_model::conversation::AgentAction;
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::event::MESSAGE_RECEIVED;
 use baton_model::event_names::EventNames;
 use baton_model::identity::CUSTOMER_MERGED;
@@ -47,7 +47,7 @@ pub fn unseen_names(documents: &[Document], set: &Definitions, arrived: &EventNa
                 let advice = nearest(name, &candidates)
                     .map_or_else(|| "check its spelling".to_owned(), |other| format!("did you mean `{other}`?"));
                 let message = format!("no {sort} `{name}` has arrived since {since:.0}: {advice}");
-                warnings.push(location.diagnostic(document, Code::UnseenName, message));
+                warnings.push(location.diagnostic(document, DiagnosticCode::UnseenName, message));
             }
         }
     }
@@ -59,7 +59,7 @@ pub fn unseen_names(documents: &[Document], set: &Definitions, arrived: &EventNa
 pub(super) fn missing_documents(document: &Document, set: &Definitions, reporter: &mut Reporter<'_>) {
     for (location, (kind, id)) in set.references.documents_of(&document.name()) {
         if !set.contains(kind, &id) {
-            reporter.add_coded(Code::UnknownDocument, &location.path, absent(kind, &id, set.ids(kind)));
+            reporter.add_coded(DiagnosticCode::UnknownDocument, &location.path, absent(kind, &id, set.ids(kind)));
         }
     }
 }

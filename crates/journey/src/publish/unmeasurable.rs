@@ -1,6 +1,6 @@
 //! Warnings about conditions and goals that depend on opens or clicks which Baton does not track.
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::send::MessageStatus;
 use baton_model::taxonomy::ChannelKind;
 use baton_rules::Referent;
@@ -23,7 +23,7 @@ pub(super) fn check(document: &Document, set: &Definitions, reporter: &mut Repor
                 "Baton cannot tell whether `{template}` was {statuses}, unless your provider reports it: send an email \
                  with an HTML body and `track`"
             );
-            reporter.add_coded(Code::Unmeasurable, &location.path, message);
+            reporter.add_coded(DiagnosticCode::Unmeasurable, &location.path, message);
         }
     }
 }

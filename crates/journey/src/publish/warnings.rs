@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::diagnostic::Code;
+use baton_model::diagnostic::DiagnosticCode;
 use baton_model::money::Money;
 use baton_model::taxonomy::ChannelKind;
 
@@ -34,7 +34,7 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
         if look_alikes::advice(&document.id).is_some() {
             // The reporter names the curly quote or invisible character, as a word processor adds them.
             let message = format!("the id of this {} is `{}`, exactly as written", document.kind, document.id);
-            reporter.add_coded(Code::LikelyMistake, &Path::root().field("id"), message);
+            reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("id"), message);
         }
         unknown_names::missing_documents(document, next, &mut reporter);
         unmeasurable::check(document, next, &mut reporter);
@@ -55,14 +55,14 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
             Body::Score(body) if next.fits.contains_key(body.id.as_str()) && next.is_unfitted(&body.id) => {
                 let message = "the fit does not apply to these `predicts` and `signals`, so the score's segments are not \
                                updated until you fit it again";
-                reporter.add_coded(Code::UnfittedScore, &Path::root().field("signals"), message);
+                reporter.add_coded(DiagnosticCode::UnfittedScore, &Path::root().field("signals"), message);
             }
             Body::Channel(body)
                 if body.address == ChannelKind::Sms && body.cost > Some(Money::ZERO) && body.cost_per.is_none() =>
             {
                 let message = "a long SMS is costed as one message, but providers usually bill each of its parts: add \
                                `cost_per: part`, or `cost_per: message` if this price covers all parts";
-                reporter.add_coded(Code::LikelyMistake, &Path::root().field("cost"), message);
+                reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("cost"), message);
             }
             Body::Revenue(_) => {
                 for journey in next.journeys.values() {
@@ -83,7 +83,7 @@ fn existing_without_fit(journey: &Journey, set: &Definitions, reporter: &mut Rep
             "no existing customers enter, because the score `{score}` has no fit yet: publish the journey after \
              its first fit"
         );
-        reporter.add_coded(Code::UnfittedScore, &Path::root().field("entry"), message);
+        reporter.add_coded(DiagnosticCode::UnfittedScore, &Path::root().field("entry"), message);
     }
 }
 
@@ -94,7 +94,7 @@ fn bypassed_revenue(journey: &Journey, set: &Definitions, path: &Path, reporter:
         let problem =
             "so rates, refunds and the margin do not apply: replace its `event` and `value` by `revenue: true`";
         reporter.add_coded(
-            Code::LikelyMistake,
+            DiagnosticCode::LikelyMistake,
             path,
             format!("the goal of `{}` has its own value, {problem}", journey.id),
         );
@@ -115,7 +115,7 @@ fn learning_without_value(journey: &Journey, set: &Definitions, reporter: &mut R
     if learns && journey.goal.as_ref().is_some_and(|goal| goal.value.is_none()) && has_cost(journey, set) {
         let message = "the split ignores the cost of messages as it learns, because the goal has no `value`: add one, \
              such as `event.properties.total`";
-        reporter.add_coded(Code::LikelyMistake, &Path::root().field("goal"), message);
+        reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("goal"), message);
     }
 }
 
@@ -127,7 +127,7 @@ fn budget_without_effect(journey: &Journey, set: &Definitions, reporter: &mut Re
         (Some(_), true) => return,
     };
     reporter.add_coded(
-        Code::Ignored,
+        DiagnosticCode::Ignored,
         &Path::root().field("budget"),
         format!("the budget has no effect, because {reason}"),
     );
@@ -144,7 +144,7 @@ fn experiments_without_verdict(journey: &Journey, reporter: &mut Reporter<'_>) {
     for experiment in journey.experiments().iter().filter(|it| it.obstacle == Some(Obstacle::LateMessages)) {
         let problem = "a group gets its first message after the window has ended: make `within` longer than its delays";
         reporter.add_coded(
-            Code::Unmeasurable,
+            DiagnosticCode::Unmeasurable,
             &Path::root().field("goal"),
             format!("the experiment `{}` gets no verdict, because {problem}", experiment.name),
         );
@@ -153,22 +153,22 @@ fn experiments_without_verdict(journey: &Journey, reporter: &mut Reporter<'_>) {
     if journey.holdout.share > 0.0 && journey.goal.is_some() && !journey.has_event_goal() {
         let message = "the hold-out gets no verdict, because its customers get no message whose status could be the \
              goal: use a goal with `event`";
-        reporter.add_coded(Code::Unmeasurable, &holdout, message);
+        reporter.add_coded(DiagnosticCode::Unmeasurable, &holdout, message);
     } else if journey.holdout.share > 0.0 && journey.window().is_none() {
-        reporter.add_coded(Code::Unmeasurable, &holdout, no_window("the hold-out"));
+        reporter.add_coded(DiagnosticCode::Unmeasurable, &holdout, no_window("the hold-out"));
     }
     for (index, step) in journey.steps.iter().enumerate() {
         let StepKind::Split(split) = &step.kind else { continue };
         let path = Path::root().field("steps").item(index).field("split");
         let name = &split.experiment;
         if journey.window().is_none() {
-            reporter.add_coded(Code::Unmeasurable, &path, no_window(&format!("the experiment `{name}`")));
+            reporter.add_coded(DiagnosticCode::Unmeasurable, &path, no_window(&format!("the experiment `{name}`")));
         } else if split.has_shared_units() {
             let message = format!(
                 "the experiment `{name}` gets no verdict, because customers who share a unit do not behave \
                  independently: use `unit: customer` or `unit: enrolment` if you need one"
             );
-            reporter.add_coded(Code::Unmeasurable, &path.field("unit"), message);
+            reporter.add_coded(DiagnosticCode::Unmeasurable, &path.field("unit"), message);
         }
     }
 }
@@ -202,7 +202,7 @@ fn merging_variants(steps: &[Step], documents: &[StepDocument], reporter: &mut R
                          customers get the messages of both: add `next` to skip that branch, or `next: {id}` if this \
                          is intended"
                     );
-                    reporter.add_coded(Code::LikelyMistake, &Path::root().field("steps").item(last), message);
+                    reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("steps").item(last), message);
                 }
             }
         }
@@ -217,7 +217,7 @@ fn ignored_fields(journey: &Node, reporter: &mut Reporter<'_>) {
             for name in map.fields().iter().map(|field| field.name.as_str()).filter(|name| *name != known) {
                 let path = Path::root().field("steps").item(index).field("message").field(setting).field(form);
                 reporter.add_coded(
-                    Code::Ignored,
+                    DiagnosticCode::Ignored,
                     &path.field(name),
                     format!("unknown field `{name}` is ignored: `{form}` only has `{known}`"),
                 );
@@ -238,7 +238,7 @@ fn empty_scopes(policy: &Node, reporter: &mut Reporter<'_>) {
                      one {name}, or `scope: {name}` if this is intended"
                 );
                 reporter.add_coded(
-                    Code::LikelyMistake,
+                    DiagnosticCode::LikelyMistake,
                     &Path::root().field("checks").item(index).field(&check.name).field("scope"),
                     message,
                 );

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 
 use super::json_schema;
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::parse::parse;
 use crate::text::node::{Data, Node};
 use crate::text::{Source, yaml};
@@ -19,7 +19,7 @@ fn repository(path: &str) -> PathBuf {
 }
 
 /// A function that checks a document against the schema of `kinds`.
-fn validator(kinds: &[Kind]) -> impl Fn(&Value) -> Result<(), String> + use<> {
+fn validator(kinds: &[DocumentKind]) -> impl Fn(&Value) -> Result<(), String> + use<> {
     let mut compiler = boon::Compiler::new();
     let mut schemas = boon::Schemas::new();
     compiler.add_resource("urn:baton:schema", serde_json::from_str(&json_schema(kinds)).unwrap()).unwrap();
@@ -42,7 +42,7 @@ fn to_json(node: &Node) -> Value {
 }
 
 /// The documents of the examples and of the scenarios, each with the name of its file.
-fn corpus() -> Vec<(String, Kind, Value)> {
+fn corpus() -> Vec<(String, DocumentKind, Value)> {
     let mut corpus = Vec::new();
     for directory in ["journeys", "sources", "tests/journeys", "tests/journeys/documents"] {
         let before = corpus.len();
@@ -63,7 +63,7 @@ fn corpus() -> Vec<(String, Kind, Value)> {
 
 #[test]
 fn the_generated_files_are_current() {
-    let schema = json_schema(&Kind::ALL);
+    let schema = json_schema(&DocumentKind::ALL);
     let page = reference::page(&serde_json::from_str(&schema).unwrap());
     for (path, text) in [("docs/reference/baton.schema.json", schema), ("docs/reference/fields.md", page)] {
         if std::env::var("BATON_GOLDEN").is_ok_and(|value| value == "write") {
@@ -76,8 +76,8 @@ fn the_generated_files_are_current() {
 
 #[test]
 fn the_examples_and_scenarios_are_valid() {
-    let all = validator(&Kind::ALL);
-    let each = Kind::ALL.map(|kind| (kind, validator(&[kind])));
+    let all = validator(&DocumentKind::ALL);
+    let each = DocumentKind::ALL.map(|kind| (kind, validator(&[kind])));
     for (file, kind, document) in corpus() {
         assert_eq!(all(&document), Ok(()), "{file}");
         for (only, validate) in &each {
@@ -100,7 +100,7 @@ fn maps(value: &Value, pointer: &str) -> Vec<String> {
 
 #[test]
 fn the_schema_and_the_parser_agree_on_missing_unknown_and_mistyped_fields() {
-    let validate = validator(&Kind::ALL);
+    let validate = validator(&DocumentKind::ALL);
     let mut seen = BTreeSet::new();
     let mut disagreements = Vec::new();
     for (_, kind, document) in corpus() {
@@ -126,7 +126,7 @@ fn the_schema_and_the_parser_agree_on_missing_unknown_and_mistyped_fields() {
 
 #[test]
 fn short_forms_are_valid_and_mistakes_are_not() {
-    let validate = validator(&Kind::ALL);
+    let validate = validator(&DocumentKind::ALL);
     let check = |text: &str, is_valid: bool| {
         let source = Source::new("test.yaml", text);
         assert_eq!(parse(&source).is_ok(), is_valid, "the parser: {text}");

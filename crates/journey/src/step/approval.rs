@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 
 use crate::binding::Binding;
 use crate::step::Target;
@@ -15,7 +15,7 @@ pub struct Approval {
     /// What they are shown, by name.
     pub show: BTreeMap<String, Binding>,
     /// The longest wait for an answer.
-    pub timeout: Option<Span>,
+    pub timeout: Option<CalendarSpan>,
     /// Where it goes after a yes.
     pub on_approve: Target,
     /// Where it goes after a no; `None` ends it: `rejected`.

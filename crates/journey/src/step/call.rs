@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, TemplateId};
 
 use crate::binding::Binding;
@@ -25,7 +25,7 @@ pub struct Call {
     /// Fields of the JSON that it gets; no body without any.
     pub body: BTreeMap<String, Binding>,
     /// How long to wait for an answer, with all tries.
-    pub timeout: Span,
+    pub timeout: CalendarSpan,
     /// Where in the context the answer is kept.
     pub output: Option<String>,
     /// Where it goes after an answer of 200 to 299.

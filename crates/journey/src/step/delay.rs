@@ -1,6 +1,6 @@
 //! A delay step: one absolute deadline, computed when the step is entered, and again when what it follows from changes.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::weekdays::Weekdays;
 use jiff::civil::Time;
 
@@ -20,9 +20,9 @@ pub struct Delay {
 #[derive(Debug, Clone)]
 pub enum Deadline {
     /// That long after the base of the step.
-    For(Span),
+    For(CalendarSpan),
     /// That long after the entry into the journey.
-    SinceEntry(Span),
+    SinceEntry(CalendarSpan),
     /// An instant that follows from a date.
     At(DueDate),
     /// The first such local time not before the base, on one of the days.
@@ -35,9 +35,9 @@ pub enum Deadline {
     /// A length between the two, by a hash of enrolment, step and visit, so that it is the same whenever it is computed.
     Random {
         /// The shortest.
-        min: Span,
+        min: CalendarSpan,
         /// The longest; not shorter than `min`.
-        max: Span,
+        max: CalendarSpan,
     },
 }
 

@@ -1,6 +1,6 @@
 //! A digest step: one enrolment gathers what others bring, and goes on with all of it.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::weekdays::Weekdays;
 use baton_rules::Expression;
 use jiff::civil::Time;
@@ -25,13 +25,13 @@ pub struct Digest {
 #[derive(Debug, Clone, Copy)]
 pub enum Window {
     /// That long from the first item on.
-    Fixed(Span),
+    Fixed(CalendarSpan),
     /// Until nothing came for that long, or until it has been open for `longest`.
     Sliding {
         /// The silence that ends it.
-        silence: Span,
+        silence: CalendarSpan,
         /// The longest time in all.
-        longest: Option<Span>,
+        longest: Option<CalendarSpan>,
     },
     /// Until the next such time on the customer's clock.
     LocalTime {

@@ -6,8 +6,8 @@ use baton_governance::Devices;
 pub use baton_governance::Strategy;
 use baton_model::confirmation::Confirmation;
 use baton_model::money::Money;
-use baton_model::span::Span;
-use baton_model::survey::Question;
+use baton_model::span::CalendarSpan;
+use baton_model::survey::SurveyQuestion;
 use baton_model::text_id::{ChannelId, TemplateId, TopicId};
 use baton_rules::Rule;
 
@@ -26,7 +26,7 @@ pub struct Message {
     /// The recipient's address, if that is not the customer.
     pub to: Option<Binding>,
     /// How long it stays in an inbox.
-    pub expires_after: Option<Span>,
+    pub expires_after: Option<CalendarSpan>,
     /// What it is rendered from.
     pub template: TemplateId,
     /// The template's variables; computed when a sender is permitted to send.
@@ -38,13 +38,13 @@ pub struct Message {
     /// Tested when it would be rendered; false → it is not sent.
     pub guard: Option<Rule>,
     /// It goes out at the hour, within this time, at which the customer reacts most often.
-    pub send_within: Option<Span>,
+    pub send_within: Option<CalendarSpan>,
     /// Whom to ask for delivery; those of the channel if there is none.
     pub providers: Vec<String>,
     /// What it costs beyond the price of its channels.
     pub cost: Money,
     /// The survey question that it asks.
-    pub ask: Option<Question>,
+    pub ask: Option<SurveyQuestion>,
     /// The consent that it asks the customer to confirm.
     pub confirm: Option<Confirmation>,
     /// When the enrolment goes on.
@@ -69,7 +69,7 @@ pub enum Advance {
     /// When it arrived.
     OnDelivered {
         /// The longest wait for it, from its acceptance; then the enrolment goes on all the same.
-        timeout: Span,
+        timeout: CalendarSpan,
     },
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 
 use crate::binding::Binding;
 
@@ -24,7 +24,7 @@ pub struct Recommend {
     /// Who has to approve a choice that counts; never called as the model is.
     pub requires_approval: Option<String>,
     /// How long to wait for both.
-    pub timeout: Span,
+    pub timeout: CalendarSpan,
 }
 
 /// A share of 0 to 1 in thousandths.

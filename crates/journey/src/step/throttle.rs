@@ -1,6 +1,6 @@
 //! A throttle step: only so many enrolments of a customer pass within a window.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_rules::Expression;
 
 use crate::step::Target;
@@ -13,7 +13,7 @@ pub struct Throttle {
     /// How many pass within the window.
     pub limit: u32,
     /// How long one that passed counts.
-    pub window: Span,
+    pub window: CalendarSpan,
     /// What happens to further ones.
     pub over: Over,
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::send::MessageStatus;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::SegmentId;
 use baton_rules::{Expression, Rule};
 
@@ -16,11 +16,11 @@ pub struct WaitFor {
     /// What it waits for; the first that is satisfied, in this order, wins. Never empty.
     pub branches: Vec<WaitBranch>,
     /// The longest wait, from the base of the step.
-    pub timeout: Option<Span>,
+    pub timeout: Option<CalendarSpan>,
     /// Where an enrolment goes then.
     pub on_timeout: Target,
     /// How long the wait stays open after its timeout, for events that happened in time and arrive late.
-    pub grace: Option<Span>,
+    pub grace: Option<CalendarSpan>,
 }
 
 /// One thing a step waits for.

@@ -1,205 +1,226 @@
-//! Whether a call is served.
+//! Authenticates and authorises a call against the keyring, which is the node's copy of the cluster's API keys. A
+//! *secured* cluster requires TLS and a key, and an *open* cluster does not.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
 
-use super::{Key, KeyHash, Keyring, Need, Role};
+use super::{AccessRequirement, ApiKey, KeyHash, Keyring, Role};
 use crate::text_id::KeyName;
 
-/// A node whose keys may be older than this could miss a revocation, and takes only events and reads.
-const TRUSTED_FOR: Duration = Duration::from_secs(10);
+/// A keyring that is staler than this could lack a revocation, so the node rejects privileged calls. It still accepts
+/// events and reads.
+const PRIVILEGED_KEYRING_AGE_MAX: Duration = Duration::from_secs(10);
 
-/// One whose keys may be older than this could miss a new key, and sends those whom it does not know to other nodes.
-const COMPLETE_FOR: Duration = Duration::from_secs(1);
+/// A keyring that is staler than this could lack a new key, so the node refers callers with an unknown key to other
+/// nodes.
+const COMPLETE_KEYRING_AGE_MAX: Duration = Duration::from_secs(1);
 
-/// How a caller has come.
+/// The type of connection on which a call arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Transport {
-    /// TCP, for everybody on the way to read.
+pub enum CallerTransport {
+    /// Unencrypted TCP.
     Plain,
     /// TLS.
     Tls,
-    /// The Unix socket in the data folder. Whoever can open it has the data anyway.
+    /// The Unix socket in the data directory. It needs no key, because a user who can open it can also read the data.
     Socket,
 }
 
-/// A call, and what the node knows when it comes.
+/// The input of an access check: an incoming call, and the node's state when it arrives.
 #[derive(Debug, Clone)]
-pub struct Attempt {
-    /// What it needs.
-    pub need: Need,
-    /// How it has come.
-    pub transport: Transport,
-    /// Of the secret that it shows.
+pub struct AccessRequest {
+    /// The credentials that the method or route requires.
+    pub requirement: AccessRequirement,
+    /// The type of the caller's connection.
+    pub transport: CallerTransport,
+    /// The hash of the secret that the caller presented, if any.
     pub key: Option<KeyHash>,
     /// The wall clock.
     pub now: Timestamp,
-    /// The node knows that the cluster is closed, even if its keyring is not that far yet.
-    pub is_closed: bool,
-    /// For how long changes of the keyring may not have reached the node.
+    /// Whether the node knows that the cluster is secured, even if its keyring does not show that yet.
+    pub is_secured: bool,
+    /// An upper bound on how far the node's keyring lags behind the cluster's.
     pub keyring_age: Duration,
 }
 
-/// Who is served.
+/// The identity of an admitted caller.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Principal {
-    /// Anybody: the cluster is open, or the call needs nothing.
+    /// An unauthenticated caller: the cluster is open, or the call requires no credentials.
     Anonymous,
-    /// Whoever runs the node.
+    /// A local operator on the node's Unix socket.
     Socket,
     /// The bearer of a key.
-    Key(Arc<Key>),
+    Key(Arc<ApiKey>),
     /// A user of the console who has logged in with single sign-on.
-    Person(Arc<Person>),
+    Person(Arc<SsoUser>),
 }
 
 /// A user whom an identity provider has authenticated.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Person {
-    /// Identifies them in records. It contains no parentheses.
+pub struct SsoUser {
+    /// Identifies the user in records. It contains no parentheses.
     pub id: String,
-    /// The roles of their groups.
+    /// The roles that the user's groups grant.
     pub roles: Vec<Role>,
 }
 
-/// Why a call is not served. Nothing of it was tried.
+/// Why a call was rejected. No part of the call was executed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Refusal {
-    /// Without TLS.
+pub enum AccessError {
+    /// The cluster is secured, but the call did not use TLS.
     #[error("this cluster is secured and requires TLS: connect to `https://HOST:PORT` with an API key")]
     Plaintext,
-    /// Without a key.
+    /// The call requires an API key, but has none.
     #[error(
         "this call requires an API key: send it as `authorization: Bearer baton_…`. On a node's own machine, the admin \
          socket works without one: --endpoint unix:DATA_DIR/admin.sock"
     )]
     NoKey,
-    /// With a secret of no key.
+    /// The secret matches no API key.
     #[error("unknown API key: it was revoked, rotated or mistyped, or belongs to another cluster")]
     UnknownKey,
-    /// The same, from where many come.
+    /// The secret matches no API key, and the caller's address has sent many such secrets.
     #[error("unknown API key: this address has sent many unknown API keys, so responses to them are delayed")]
     ManyFailures,
-    /// With a secret that has ended.
+    /// The secret of this key expired at this time.
     #[error("this secret of API key `{0}` expired at {1}: use the new secret from `baton key rotate`")]
     Expired(KeyName, Timestamp),
-    /// With a key for something else.
+    /// The key lacks the required role.
     #[error("API key `{key}` cannot make this call, which requires the role {}", Role::join(.needed, " or "))]
     Role {
-        /// Which.
+        /// The name of the key.
         key: KeyName,
-        /// One of these.
+        /// Any one of these roles would allow the call.
         needed: &'static [Role],
     },
-    /// By a person whose groups do not allow it.
+    /// The groups of a single sign-on user grant none of these roles.
     #[error("this requires the role {}, which none of your groups has", Role::join(.0, " or "))]
     Groups(&'static [Role]),
-    /// With a browser key, for something else than events.
+    /// A browser key was used for a call other than sending events.
     #[error("`{0}` is a browser key, which is public: it can only send events to the Segment API")]
     BrowserKey(KeyName),
-    /// From a page that the key is not for.
+    /// The browser key does not allow the origin of the web page.
     #[error("API key `{0}` is not allowed for this origin: `baton key list` shows its allowed origins")]
     Origin(KeyName),
-    /// From a page, with a key that should be in none.
+    /// A web page sent a key that must stay secret.
     #[error(
         "API key `{0}` is secret, but was sent from a web page: revoke it, and create a browser key with \
          `baton key create --browser`"
     )]
     SecretInPage(KeyName),
-    /// At a node that may not know the keys of now.
+    /// The node's keyring may be too old to verify the key.
     #[error(
         "this node has lost contact with the cluster and cannot verify the API key: try another node, or use this \
          node's admin socket"
     )]
-    OutOfTouch,
-    /// Too fast.
+    StaleKeyring,
+    /// The key exceeded its rate limit.
     #[error(
         "API key `{key}` exceeded its request rate limit of {rate} per second per node: send fewer, larger requests"
     )]
     Rate {
-        /// Which.
+        /// The name of the key.
         key: KeyName,
-        /// Its rate.
+        /// The limit, in requests per second and node.
         rate: u32,
-        /// When the next one is taken.
+        /// The wait until the next request is accepted.
         after: Duration,
     },
-    /// On a connection beyond the bound.
+    /// The node has reached its connection limit.
     #[error(
         "this node has reached its connection limit (limits.connections_max): reuse connections, or try another node"
     )]
     Connections,
-    /// A stream beyond the bound.
+    /// The node has reached its stream limit.
     #[error("this node has reached its stream limit (limits.streams_max): reuse streams, or try another node")]
     Streams,
-    /// Too slowly.
+    /// The request did not arrive in time.
     #[error("the request did not arrive within limits.request_seconds")]
     Slow,
 }
 
 impl Keyring {
-    /// Decides about a call.
-    pub fn admit(&self, attempt: &Attempt) -> Result<Principal, Refusal> {
-        let need = attempt.need;
-        let is_closed = self.is_closed || attempt.is_closed;
-        let hash = match (attempt.transport, &attempt.key) {
-            (Transport::Socket, _) => return Ok(Principal::Socket),
-            _ if need == Need::Nothing => return Ok(Principal::Anonymous),
-            (Transport::Plain, _) if is_closed => return Err(Refusal::Plaintext),
-            (_, None) if is_closed || matches!(need, Need::AdminAlways | Need::WriteKey | Need::SecretWriteKey) => {
-                return Err(Refusal::NoKey);
+    /// Authenticates and authorises a call, and returns the caller's identity.
+    pub fn admit(&self, request: &AccessRequest) -> Result<Principal, AccessError> {
+        let requirement = request.requirement;
+        let is_secured = self.is_secured || request.is_secured;
+        let hash = match (request.transport, &request.key) {
+            (CallerTransport::Socket, _) => return Ok(Principal::Socket),
+            _ if requirement == AccessRequirement::Nothing => return Ok(Principal::Anonymous),
+            (CallerTransport::Plain, _) if is_secured => return Err(AccessError::Plaintext),
+            (_, None)
+                if is_secured
+                    || matches!(
+                        requirement,
+                        AccessRequirement::AdminAlways
+                            | AccessRequirement::WriteKey
+                            | AccessRequirement::SecretWriteKey
+                    ) =>
+            {
+                return Err(AccessError::NoKey);
             }
             (_, None) => return Ok(Principal::Anonymous),
             (_, Some(hash)) => hash,
         };
-        let unknown = if attempt.keyring_age > COMPLETE_FOR { Refusal::OutOfTouch } else { Refusal::UnknownKey };
-        let (key, end) = self.find(hash).ok_or(unknown)?;
-        if let Some(end) = end.filter(|end| *end <= attempt.now) {
-            return Err(Refusal::Expired(key.name.clone(), end));
+        let unknown = if request.keyring_age > COMPLETE_KEYRING_AGE_MAX {
+            AccessError::StaleKeyring
+        } else {
+            AccessError::UnknownKey
+        };
+        let (key, expires_at) = self.find(hash).ok_or(unknown)?;
+        if let Some(expires_at) = expires_at.filter(|expires_at| *expires_at <= request.now) {
+            return Err(AccessError::Expired(key.name.clone(), expires_at));
         }
-        let needed = need.roles();
+        let needed = requirement.roles();
         if key.browser.is_some() {
-            if need != Need::WriteKey {
-                return Err(Refusal::BrowserKey(key.name.clone()));
+            if requirement != AccessRequirement::WriteKey {
+                return Err(AccessError::BrowserKey(key.name.clone()));
             }
-        } else if !needed.is_empty() && !needed.iter().any(|role| key.has(*role)) {
-            return Err(Refusal::Role { key: key.name.clone(), needed });
+        } else if !needed.is_empty() && !needed.iter().any(|role| key.has_role(*role)) {
+            return Err(AccessError::Role { key: key.name.clone(), needed });
         }
-        if need.is_privileged() && attempt.keyring_age > TRUSTED_FOR {
-            return Err(Refusal::OutOfTouch);
+        if requirement.is_privileged() && request.keyring_age > PRIVILEGED_KEYRING_AGE_MAX {
+            return Err(AccessError::StaleKeyring);
         }
         Ok(Principal::Key(Arc::clone(key)))
     }
 }
 
-impl Person {
-    /// Decides about a call that the console makes for them.
-    pub fn admit(self: &Arc<Self>, need: Need, transport: Transport, is_closed: bool) -> Result<Principal, Refusal> {
+impl SsoUser {
+    /// Authorises a call that the console makes on behalf of this user.
+    pub fn admit(
+        self: &Arc<Self>,
+        requirement: AccessRequirement,
+        transport: CallerTransport,
+        is_secured: bool,
+    ) -> Result<Principal, AccessError> {
         let principal = Principal::Person(Arc::clone(self));
-        if is_closed && transport == Transport::Plain {
-            Err(Refusal::Plaintext)
-        } else if principal.may(need) {
+        if is_secured && transport == CallerTransport::Plain {
+            Err(AccessError::Plaintext)
+        } else if principal.is_authorised(requirement) {
             Ok(principal)
         } else {
-            Err(Refusal::Groups(need.roles()))
+            Err(AccessError::Groups(requirement.roles()))
         }
     }
 }
 
 impl Principal {
-    /// Whether their roles allow a call. Callers without a key or a login are not limited by roles.
-    pub fn may(&self, need: Need) -> bool {
+    /// Returns whether the caller's roles allow a call. Callers without a key or a login are not limited by roles.
+    pub fn is_authorised(&self, requirement: AccessRequirement) -> bool {
         let own = match self {
             Self::Anonymous | Self::Socket => return true,
             Self::Key(key) => &key.roles,
             Self::Person(person) => &person.roles,
         };
-        need.roles().is_empty() || need.roles().iter().any(|needed| own.iter().any(|role| role.includes(*needed)))
+        requirement.roles().is_empty()
+            || requirement.roles().iter().any(|needed| own.iter().any(|role| role.includes(*needed)))
     }
 
-    /// What records and the audit log say beside the name that the caller gives.
+    /// Describes the verified credential, which records and the audit log show next to the caller's self-reported name.
     pub fn credential(&self) -> Option<String> {
         match self {
             Self::Anonymous => None,
@@ -210,8 +231,8 @@ impl Principal {
     }
 }
 
-impl Refusal {
-    /// One word, for metrics.
+impl AccessError {
+    /// Returns the label of this error in metrics.
     pub fn reason(&self) -> &'static str {
         match self {
             Self::Plaintext => "plaintext",
@@ -221,7 +242,7 @@ impl Refusal {
             Self::Expired(..) => "expired_key",
             Self::Role { .. } | Self::Groups(_) | Self::BrowserKey(_) => "role",
             Self::Origin(_) | Self::SecretInPage(_) => "origin",
-            Self::OutOfTouch => "out_of_touch",
+            Self::StaleKeyring => "out_of_touch",
             Self::Rate { .. } => "rate",
             Self::Connections => "connections",
             Self::Streams => "streams",

@@ -1,64 +1,66 @@
-//! Browser keys. They stand in pages and apps, so everybody has them: they send events and do nothing else, and an event counts as the
-//! customer's own only if the site's server has signed the customer's id.
+//! Browser keys: API keys that are embedded in web pages and apps, and are therefore public. They can only send events.
+//! Such an event is trusted to be from the customer only if the site's server has signed the customer id.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// What a browser key has beside what every key has.
+/// The additional settings of an API key that is a browser key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Browser {
-    /// The pages that may use it. Apps name no origin.
+pub struct BrowserKeySettings {
+    /// The origins of the pages that may use the key. Native apps send no origin.
     pub origins: Vec<WebOrigin>,
-    /// With this the site's server signs the ids of customers.
+    /// The secret with which the site's server signs customer ids.
     pub signing: SigningSecret,
-    /// The one before the last rotation. It ends with [`Key::previous`](super::Key::previous).
+    /// The signing secret before the last rotation. It expires together with the key's [previous
+    /// secret](super::ApiKey::previous).
     pub previous_signing: Option<SigningSecret>,
 }
 
-/// The key of an HMAC, as its text. Nodes need it whole to check a signature.
+/// An HMAC key. It is stored unhashed, because nodes need it to verify signatures.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SigningSecret(pub String);
 
-/// An origin as browsers send it (RFC 6454), such as `https://shop.example`; or all below a domain: `https://*.shop.example`.
+/// An origin as browsers send it (RFC 6454), such as `https://shop.example`, or a wildcard for subdomains, such as
+/// `https://*.shop.example`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WebOrigin(String);
 
-/// A text that is no origin.
+/// A string is not a valid [`WebOrigin`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid origin `{text}`: {advice}")]
-pub struct NoOrigin {
+pub struct ParseOriginError {
     text: String,
     advice: &'static str,
 }
 
-impl Browser {
-    /// Whether a page with this header `Origin` may use the key.
+impl BrowserKeySettings {
+    /// Returns whether a page with this `Origin` header may use the key.
     pub fn allows(&self, origin: &str) -> bool {
         self.origins.iter().any(|allowed| allowed.matches(origin))
     }
 }
 
 impl WebOrigin {
-    /// The longest: a scheme, the longest host name, and a port.
+    /// Enough for a scheme, the longest host name and a port.
     const BYTES_MAX: usize = 300;
 
-    /// In small letters, without the default port.
+    /// Returns the origin in lower case, without the default port.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     fn matches(&self, origin: &str) -> bool {
         let Some((scheme, domain)) = self.0.split_once('*') else { return self.0 == origin };
-        let below = origin.strip_prefix(scheme).and_then(|rest| rest.strip_suffix(domain));
-        below.is_some_and(is_name)
+        let subdomain = origin.strip_prefix(scheme).and_then(|rest| rest.strip_suffix(domain));
+        subdomain.is_some_and(is_name)
     }
 }
 
 impl FromStr for WebOrigin {
-    type Err = NoOrigin;
+    type Err = ParseOriginError;
 
-    fn from_str(text: &str) -> Result<Self, NoOrigin> {
-        let refuse = |advice| Err(NoOrigin { text: text.to_owned(), advice });
+    fn from_str(text: &str) -> Result<Self, ParseOriginError> {
+        let refuse = |advice| Err(ParseOriginError { text: text.to_owned(), advice });
         let lower = text.trim().to_ascii_lowercase();
         let Some((scheme, authority)) = lower.split_once("://").filter(|(scheme, _)| is_name(scheme)) else {
             return refuse("include the scheme, as in `https://shop.example`");
@@ -104,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_origin_is_kept_as_browsers_send_it() {
+    fn origins_are_validated_and_normalised() {
         for (typed, expected) in [
             (" HTTPS://Shop.Example/ ", Ok("https://shop.example")),
             ("https://shop.example:443", Ok("https://shop.example")),
@@ -130,7 +132,7 @@ mod tests {
     }
 
     #[test]
-    fn a_star_stands_for_subdomains_and_nothing_else() {
+    fn wildcard_matches_only_subdomains() {
         for (allowed, origin, expected) in [
             ("https://shop.example", "https://shop.example", true),
             ("https://shop.example", "http://shop.example", false),

@@ -1,38 +1,43 @@
-//! What a gRPC method or HTTP route requires of its caller. The table of all methods is in `baton-wire`, so that adding a
-//! method does not rebuild the pure crates.
+//! The credentials that a gRPC method or HTTP route requires. The table of all methods is in `baton-wire`, so that
+//! adding a method does not rebuild the crates that depend on this one.
+//!
+//! An *open* cluster, which has not been secured yet, also accepts most calls without a key. A *browser key* is a
+//! public key that can only send events.
 
 use super::Role;
 
-/// What a caller has to show.
+/// The credentials that a caller must present.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Need {
-    /// Nothing, not even TLS: probes, and links, webhooks and inboxes, which have a proof of their own.
+pub enum AccessRequirement {
+    /// No key and no TLS. For probes, and for links, webhooks and inboxes, which have their own authentication.
     Nothing,
-    /// A key, whatever its roles; but no browser key.
+    /// Any API key except a browser key.
     AnyKey,
     /// A key that includes one of these roles.
     OneOf(&'static [Role]),
-    /// An admin's key even while the cluster is open: or a stranger would make one that outlasts its closing.
+    /// An admin key, even in an open cluster. Otherwise an intruder could create a key that still works after the
+    /// cluster is secured.
     AdminAlways,
-    /// A key that includes `ingest`, or a browser key, even while the cluster is open: the whole world reaches the port.
+    /// A key that includes `ingest`, or a browser key. It is required even in an open cluster, because the listener is
+    /// public.
     WriteKey,
-    /// The same, but no browser key.
+    /// Like `WriteKey`, but browser keys are rejected.
     SecretWriteKey,
 }
 
-/// A row of the role table.
+/// The access rule of one gRPC method or HTTP route.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Method {
-    /// Of a gRPC method, or an HTTP route.
+pub struct MethodAccess {
+    /// The path of the method or route.
     pub path: &'static str,
-    /// What it needs.
-    pub need: Need,
-    /// It may stay open for long.
+    /// The credentials that a call requires.
+    pub requirement: AccessRequirement,
+    /// Whether a call may stay open for a long time.
     pub is_stream: bool,
 }
 
-impl Need {
-    /// The roles of which one is needed; none if any key will do.
+impl AccessRequirement {
+    /// Returns the roles of which the caller needs one. Empty if no role is required.
     pub fn roles(self) -> &'static [Role] {
         match self {
             Self::Nothing | Self::AnyKey => &[],
@@ -42,7 +47,7 @@ impl Need {
         }
     }
 
-    /// Whether it takes more than sending events and reading.
+    /// Returns whether a role other than `ingest`, `read` and `proposer` is among the required ones.
     pub fn is_privileged(self) -> bool {
         self.roles().iter().any(|role| !matches!(role, Role::Ingest | Role::Read | Role::Proposer))
     }

@@ -1,35 +1,35 @@
-//! What a key is for.
+//! The roles that grant permissions to API keys and console users.
 
 use std::fmt;
 use std::str::FromStr;
 
-/// What a key is for.
+/// A set of permissions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Role {
-    /// Sends events and reports. Reads no customer.
+    /// Sends events and delivery reports. Cannot read customers.
     Ingest,
     /// Reads customers, messages and documents.
     Read,
-    /// Reads documents and statistics, and proposes changes. Reads no customer.
+    /// Reads documents and statistics, and proposes changes. Cannot read customers.
     Proposer,
     /// Publishes documents.
     Author,
-    /// Decides about single customers and messages.
+    /// Acts on individual customers and messages.
     Approver,
-    /// Looks after nodes and shards.
+    /// Manages nodes and shards.
     Operator,
     /// Erases customers.
     Privacy,
     /// Takes backups, and so reads everything.
     Backup,
-    /// Everything.
+    /// Has every permission.
     Admin,
 }
 
-/// A word that names no role.
+/// A string is not the name of a role.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("unknown role `{0}`: expected ingest, read, proposer, author, approver, operator, privacy, backup or admin")]
-pub struct UnknownRole(String);
+pub struct ParseRoleError(String);
 
 impl Role {
     /// Every role.
@@ -45,7 +45,7 @@ impl Role {
         Self::Admin,
     ];
 
-    /// As people write it.
+    /// Returns the role's name in the API and the CLI.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ingest => "ingest",
@@ -60,23 +60,24 @@ impl Role {
         }
     }
 
-    /// Whether this role may do all that `other` may. Whoever changes something has to see it.
+    /// Returns whether this role has all permissions of `other`. Most roles include `Read`, because changing data
+    /// requires seeing it.
     pub fn includes(self, other: Self) -> bool {
         self == other || self == Self::Admin || (other == Self::Read && !matches!(self, Self::Ingest | Self::Proposer))
     }
 
-    /// Some roles in a sentence.
-    pub fn join(roles: &[Self], between: &str) -> String {
-        roles.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(between)
+    /// Joins the names of `roles` for an error message.
+    pub fn join(roles: &[Self], separator: &str) -> String {
+        roles.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(separator)
     }
 }
 
 impl FromStr for Role {
-    type Err = UnknownRole;
+    type Err = ParseRoleError;
 
-    fn from_str(text: &str) -> Result<Self, UnknownRole> {
+    fn from_str(text: &str) -> Result<Self, ParseRoleError> {
         let named = Self::ALL.into_iter().find(|role| role.as_str().eq_ignore_ascii_case(text.trim()));
-        named.ok_or_else(|| UnknownRole(text.to_owned()))
+        named.ok_or_else(|| ParseRoleError(text.to_owned()))
     }
 }
 

@@ -5,11 +5,12 @@ use super::{Brand, Rgb};
 const COLOUR_DEFAULT: Rgb = [0x1f, 0x5f, 0xbf];
 const BACKGROUND_DEFAULT: Rgb = [0xf4, 0xf5, 0xf7];
 
-/// The least luminance of a light background, and the most of text on it.
+/// The minimum luminance of a light background.
 const BACKGROUND_MIN: f64 = 0.8;
+/// The maximum luminance of text on a light background.
 const ON_LIGHT_MAX: f64 = 0.135;
 
-/// The least luminance of text on the backgrounds of dark mode.
+/// The minimum luminance of text in dark mode.
 const ON_DARK_MIN: f64 = 0.45;
 
 /// Colours in the notation of CSS.
@@ -24,21 +25,22 @@ pub struct Palette {
 }
 
 impl Brand {
-    /// The colours of pages and emails.
+    /// Returns the colours of pages and emails.
     pub fn palette(&self) -> Palette {
         let colour = self.colour.unwrap_or(COLOUR_DEFAULT);
         Palette {
-            accent: adjusted(colour, darker, |luminance| luminance <= ON_LIGHT_MAX),
-            accent_on_dark: adjusted(colour, lighter, |luminance| luminance >= ON_DARK_MIN),
-            background: adjusted(self.background.unwrap_or(BACKGROUND_DEFAULT), lighter, |luminance| {
+            accent: adjust_until_readable(colour, darker, |luminance| luminance <= ON_LIGHT_MAX),
+            accent_on_dark: adjust_until_readable(colour, lighter, |luminance| luminance >= ON_DARK_MIN),
+            background: adjust_until_readable(self.background.unwrap_or(BACKGROUND_DEFAULT), lighter, |luminance| {
                 luminance >= BACKGROUND_MIN
             }),
         }
     }
 }
 
-/// The steps end at black or white, which are always readable.
-fn adjusted(mut colour: Rgb, step: fn(u8) -> u8, is_readable: fn(f64) -> bool) -> String {
+/// Applies `step` to each channel until the luminance is readable, and returns the CSS colour. The loop ends, because
+/// the steps lead to black or white.
+fn adjust_until_readable(mut colour: Rgb, step: fn(u8) -> u8, is_readable: fn(f64) -> bool) -> String {
     while !is_readable(luminance(colour)) {
         colour = colour.map(step);
     }
@@ -54,7 +56,7 @@ fn lighter(channel: u8) -> u8 {
     channel.saturating_add(4)
 }
 
-/// The relative luminance of an sRGB colour, from 0 to 1.
+/// Returns the relative luminance of an sRGB colour, from 0 to 1.
 fn luminance(colour: Rgb) -> f64 {
     let linear = |value: f64| if value <= 0.04045 { value / 12.92 } else { ((value + 0.055) / 1.055).powf(2.4) };
     let [red, green, blue] = colour.map(|channel| linear(f64::from(channel) / 255.0));

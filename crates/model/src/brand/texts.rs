@@ -1,11 +1,12 @@
-//! The built-in texts of the recipient's pages. `{}` stands for a value, such as the name of a topic.
+//! The built-in translations for the web pages that recipients see, such as the unsubscribe page. `{}` is a placeholder
+//! for a value, such as the name of a topic.
 
-/// The languages of the built-in texts, in their order. The first is the last resort.
+/// The built-in languages, in the order of each text's translations. The first is the fallback.
 pub const LANGUAGES: [&str; 4] = ["en", "de", "fr", "es"];
 
 macro_rules! texts {
     ($($variant:ident $name:literal [$english:literal, $($other:literal),*])*) => {
-        /// A text of the recipient's pages.
+        /// Identifies a translatable text.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         pub enum Text {
             $(#[doc = concat!("`", $name, "`")] $variant,)*
@@ -15,12 +16,12 @@ macro_rules! texts {
             /// Every text.
             pub const ALL: &[Self] = &[$(Self::$variant),*];
 
-            /// The name under which a brand replaces it.
+            /// Returns the name under which a brand overrides this text.
             pub fn name(self) -> &'static str {
                 [$($name),*][self as usize]
             }
 
-            /// Its wording in each of the [`LANGUAGES`].
+            /// Returns the translation for each of the [`LANGUAGES`].
             pub fn built_in(self) -> [&'static str; 4] {
                 [$([$english, $($other),*]),*][self as usize]
             }

@@ -1,7 +1,9 @@
-//! The history against a plain list that is sorted whenever it is asked.
+//! Compares the time-window queries of `EventHistory` with a reference model: a sorted list of
+//! `(second, input number)`.
 
 use super::*;
 
+/// Creates the customer's input number `number`: an event that happened `second` seconds after the Unix epoch.
 fn event(number: u64, name: &str, second: i64) -> Arc<StoredEvent> {
     let at = Timestamp::from_second(second).unwrap();
     Arc::new(StoredEvent {
@@ -13,16 +15,16 @@ fn event(number: u64, name: &str, second: i64) -> Arc<StoredEvent> {
         occurred_at: at,
         received_at: at,
         historical: false,
-        properties: Packed::default(),
-        context: Packed::default(),
+        properties: EncodedFields::default(),
+        context: EncodedFields::default(),
     })
 }
 
 #[test]
-fn events_are_found_by_name_and_time_whatever_order_they_come_in() {
-    // Seconds at which they happened, in the order of their numbers: late ones, and two of one instant.
+fn window_queries_are_independent_of_insertion_order() {
+    // Event times in order of arrival. Some events are late, and two have the same time.
     let seconds = [50, 10, 30, 30, 70, 20, 60, 40];
-    let mut history = History::default();
+    let mut history = EventHistory::default();
     let mut list = Vec::new();
     for (number, second) in (1..).zip(seconds) {
         for name in ["a", "b"] {
@@ -30,11 +32,11 @@ fn events_are_found_by_name_and_time_whatever_order_they_come_in() {
         }
         list.push((second, number));
     }
-    // Twice the same is once.
+    // Insertion is idempotent.
     history.insert(event(1, "a", 50));
     assert_eq!(history.len(), 2 * seconds.len());
     let name = EventName::new("a").unwrap();
-    let check = |history: &History, list: &[(i64, u64)]| {
+    let check = |history: &EventHistory, list: &[(i64, u64)]| {
         let mut list = list.to_vec();
         list.sort_unstable();
         for after in [None, Some(-5), Some(10), Some(30), Some(35), Some(70)] {
@@ -48,7 +50,7 @@ fn events_are_found_by_name_and_time_whatever_order_they_come_in() {
         }
     };
     check(&history, &list);
-    // One in the middle, one that is not there, the oldest, the newest.
+    // Remove an event in the middle, the same event again, the oldest and the newest.
     for (number, second) in [(3, 30), (3, 30), (2, 10), (5, 70)] {
         history.remove(&event(number, "a", second));
         list.retain(|known| *known != (second, number));

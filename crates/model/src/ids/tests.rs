@@ -1,4 +1,5 @@
-//! Ids are promises to data already written: their values are pinned here.
+//! Tests the ids that are derived by hashing: slots (the buckets of customer ids), enrolments (journey runs) and sends
+//! (messages). Stored data depends on them, so they must not change.
 
 use super::*;
 
@@ -7,26 +8,28 @@ fn customer(text: &str) -> CustomerId {
 }
 
 #[test]
-fn slots_are_fixed_for_ever() {
-    let slots: Vec<u16> =
-        ["1", "customer-42", "žluťoučký"].iter().map(|id| Slot::of(WorkspaceId(0), &customer(id)).0).collect();
-    assert_eq!(slots, SLOTS);
+fn slot_hashes_are_stable() {
+    let slots: Vec<u16> = ["1", "customer-42", "žluťoučký"]
+        .iter()
+        .map(|id| Slot::for_customer(WorkspaceId(0), &customer(id)).0)
+        .collect();
+    assert_eq!(slots, EXPECTED_SLOTS);
 }
 
 /// Computed with the reference implementation of XXH3.
-const SLOTS: [u16; 3] = [344, 3681, 814];
+const EXPECTED_SLOTS: [u16; 3] = [344, 3681, 814];
 
 #[test]
 fn every_slot_has_one_shard_and_ranges_are_contiguous() {
     for shard_count in [1, 3, 32, 256, 4096] {
-        let shards: Vec<u32> = (0..Slot::COUNT).map(|slot| Slot(slot).shard(shard_count).0).collect();
+        let shards: Vec<u32> = (0..Slot::COUNT).map(|slot| Slot(slot).initial_shard(shard_count).0).collect();
         assert!(shards.windows(2).all(|pair| pair[0] == pair[1] || pair[0] + 1 == pair[1]));
         assert_eq!(shards.last(), Some(&(shard_count - 1)));
     }
 }
 
 #[test]
-fn send_ids_differ_in_every_part() {
+fn send_id_depends_on_cluster_step_visit_and_channel() {
     let journey = JourneyId::new("cart").unwrap();
     let enrolment = EnrolmentId::derive(&customer("1"), &journey, None, Run(1));
     let send = |cluster: u128, step: &str, visit: u32, channel: &str| {
@@ -52,7 +55,7 @@ fn send_ids_differ_in_every_part() {
 }
 
 #[test]
-fn an_empty_key_is_not_a_missing_key() {
+fn enrolment_id_depends_on_key_and_run() {
     let journey = JourneyId::new("cart").unwrap();
     let with_key = CorrelationKey::new("x").unwrap();
     let without = EnrolmentId::derive(&customer("1"), &journey, None, Run(1));

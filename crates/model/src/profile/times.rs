@@ -1,6 +1,7 @@
-//! When things were stated or ended, by name: what tells an older statement that comes later from a newer one.
+//! Records when each trait and support ticket last changed, so that an older update that arrives late does not
+//! overwrite a newer one.
 //!
-//! Every customer has some, so they are kept as bytes: the name and some eight more for each.
+//! Every customer has such timestamps, so they are kept encoded: each takes its name plus about eight bytes.
 
 use std::collections::BTreeSet;
 
@@ -10,27 +11,27 @@ use super::{Profile, Subscription};
 use crate::small_map::SmallMap;
 use crate::text_id::TicketId;
 use crate::time::from_millis;
-use crate::value::{Fields, Packed, Packer, Value};
+use crate::value::{EncodedFields, Fields, FieldsEncoder, Value};
 
-/// Instants by name.
+/// An encoded map from names to timestamps.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Times(Packed);
+pub struct TimestampMap(EncodedFields);
 
-/// What is kept of things that have ended takes at most so many bytes: some hundred of them. The oldest leave first; only what was
-/// stated before one of those could bring it back.
-const ENDED_BYTES_MAX: usize = 2_048;
+/// Limits the timestamps of removed traits or closed tickets to about a hundred. The oldest are dropped first, so only
+/// an even older update could wrongly restore an entry.
+const REMOVED_BYTES_MAX: usize = 2_048;
 
-/// What an instant takes beside its name.
-const INSTANT_BYTES: usize = 8;
+/// The approximate encoded size of an entry, without its name.
+const TIMESTAMP_BYTES: usize = 8;
 
-impl Times {
-    /// The instant of that name.
+impl TimestampMap {
+    /// Returns the timestamp for `name`.
     pub fn get(&self, name: &str) -> Option<Timestamp> {
         self.0.get(name).and_then(|value| instant(&value))
     }
 
-    /// All of them.
-    pub fn unpack(&self) -> SmallMap<String, Timestamp> {
+    /// Decodes all entries.
+    pub fn decode(&self) -> SmallMap<String, Timestamp> {
         if self.0.is_empty() {
             return SmallMap::new();
         }
@@ -38,41 +39,41 @@ impl Times {
         fields.into_iter().filter_map(|(name, value)| Some((name, instant(&value)?))).collect()
     }
 
-    /// Those instants. Of names that have `ended` only the newest stay.
-    fn pack(mut times: SmallMap<String, Timestamp>, ended: impl Fn(&str) -> bool) -> Self {
-        forget_oldest(&mut times, ended);
-        let mut packer = Packer::new(times.len());
+    /// Encodes `times`. Among the names for which `is_removed` is true, only the newest are kept.
+    fn encode(mut times: SmallMap<String, Timestamp>, is_removed: impl Fn(&str) -> bool) -> Self {
+        forget_oldest(&mut times, is_removed);
+        let mut encoder = FieldsEncoder::new(times.len());
         for (name, at) in &times {
-            packer.name(name);
-            packer.value(&Value::Int(at.as_millisecond()));
+            encoder.name(name);
+            encoder.value(&Value::Int(at.as_millisecond()));
         }
-        Self(packer.finish())
+        Self(encoder.finish())
     }
 
-    /// As a row has them.
-    pub fn packed(&self) -> &Packed {
+    /// Returns the stored form.
+    pub fn encoded(&self) -> &EncodedFields {
         &self.0
     }
 }
 
-impl From<Packed> for Times {
-    fn from(packed: Packed) -> Self {
+impl From<EncodedFields> for TimestampMap {
+    fn from(packed: EncodedFields) -> Self {
         Self(packed)
     }
 }
 
-/// Forgets the oldest of the names that have `ended`, so that these take no more than [`ENDED_BYTES_MAX`].
-fn forget_oldest(times: &mut SmallMap<String, Timestamp>, ended: impl Fn(&str) -> bool) {
-    let bytes = |name: &str| name.len() + INSTANT_BYTES;
-    let all = times.iter().filter(|(name, _)| ended(name));
+/// Drops the oldest removed names until the remaining ones fit in [`REMOVED_BYTES_MAX`].
+fn forget_oldest(times: &mut SmallMap<String, Timestamp>, is_removed: impl Fn(&str) -> bool) {
+    let bytes = |name: &str| name.len() + TIMESTAMP_BYTES;
+    let all = times.iter().filter(|(name, _)| is_removed(name));
     let mut left: usize = all.clone().map(|(name, _)| bytes(name)).sum();
-    if left <= ENDED_BYTES_MAX {
+    if left <= REMOVED_BYTES_MAX {
         return;
     }
     let mut oldest: Vec<(Timestamp, String)> = all.map(|(name, at)| (*at, name.clone())).collect();
     oldest.sort_unstable();
     let surplus = oldest.into_iter().take_while(|(_, name)| {
-        let is_surplus = left > ENDED_BYTES_MAX;
+        let is_surplus = left > REMOVED_BYTES_MAX;
         left -= bytes(name);
         is_surplus
     });
@@ -87,46 +88,49 @@ fn instant(value: &Value) -> Option<Timestamp> {
     }
 }
 
-/// When each trait was stated, and when those that are gone were removed.
+/// When each trait was last set or removed.
 ///
-/// Most customers state most of their traits at once, so that instant stands once for all that have none of their own.
+/// Most traits of a customer are usually set together, so their shared timestamp is stored once.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TraitTimes {
-    /// When those were stated that are not among the others. `None`: nobody knows.
+    /// The timestamp of every trait that is not in `others`; `None` if it is unknown.
     pub most: Option<Timestamp>,
-    /// When the others were stated or removed.
-    pub others: Times,
+    /// The individual timestamps, including those of removed traits.
+    pub others: TimestampMap,
 }
 
 impl TraitTimes {
-    /// Those, once some traits were stated at `at` and stand among the others. The instant that most have stands once.
-    fn of(
+    /// Builds the timestamps after an update at `at`, whose traits are already in `others`. If more traits have `at`
+    /// than `most`, `at` becomes the shared timestamp.
+    fn compact(
         mut most: Option<Timestamp>,
         mut others: SmallMap<String, Timestamp>,
         traits: &Fields,
         at: Timestamp,
     ) -> Self {
         let known = others.iter().filter(|(name, _)| traits.contains_key(*name));
-        let (known, now) = known.fold((0, 0), |(known, now), (_, time)| (known + 1, now + usize::from(*time == at)));
+        let (known, updated_count) = known
+            .fold((0, 0), |(known, updated_count), (_, time)| (known + 1, updated_count + usize::from(*time == at)));
         let rest = traits.len() - known;
-        if now > rest && (most.is_some() || rest == 0) {
+        if updated_count > rest && (most.is_some() || rest == 0) {
             for name in traits.keys().filter(|_| rest > 0) {
                 most.and_then(|most| others.try_insert(name.clone(), most));
             }
             others.retain(|name, time| *time != at || !traits.contains_key(name));
             most = Some(at);
         }
-        Self { most, others: Times::pack(others, |name| !traits.contains_key(name)) }
+        Self { most, others: TimestampMap::encode(others, |name| !traits.contains_key(name)) }
     }
 }
 
 impl Profile {
-    /// Takes over what was said of traits at one instant; null removes. What was said later stays.
-    pub fn state_traits<'a>(&mut self, said: impl IntoIterator<Item = (&'a String, &'a Value)>, at: Timestamp) {
+    /// Applies trait updates that were made at `at`. Null removes a trait. Traits with a newer timestamp are not
+    /// changed.
+    pub fn update_traits<'a>(&mut self, updates: impl IntoIterator<Item = (&'a String, &'a Value)>, at: Timestamp) {
         let TraitTimes { most, others } = &self.trait_times;
         let most = *most;
-        let mut others = others.unpack();
-        for (name, value) in said {
+        let mut others = others.decode();
+        for (name, value) in updates {
             let known = others.get(name).copied().or(most.filter(|_| self.traits.contains_key(name)));
             if known.is_some_and(|known| at < known) {
                 continue;
@@ -138,28 +142,29 @@ impl Profile {
             others.insert(name.clone(), at);
             self.unsigned.traits.remove(name);
         }
-        self.trait_times = TraitTimes::of(most, others, &self.traits, at);
+        self.trait_times = TraitTimes::compact(most, others, &self.traits, at);
     }
 
-    /// Takes note that the traits of those names were stated at that instant as they are, or as they are not; or later, if that is known.
-    pub fn note_stated<'a>(&mut self, names: impl IntoIterator<Item = &'a String>, at: Timestamp) {
-        let mut others = self.trait_times.others.unpack();
+    /// Records that the current value or absence of these traits was confirmed at `at`. A later individual timestamp is
+    /// kept.
+    pub fn touch_traits<'a>(&mut self, names: impl IntoIterator<Item = &'a String>, at: Timestamp) {
+        let mut others = self.trait_times.others.decode();
         for name in names {
             let stated = others.entry(name.clone()).or_insert(at);
             *stated = at.max(*stated);
             self.unsigned.traits.remove(name);
         }
-        self.trait_times = TraitTimes::of(self.trait_times.most, others, &self.traits, at);
+        self.trait_times = TraitTimes::compact(self.trait_times.most, others, &self.traits, at);
     }
 
-    /// A time since which the address in that trait has not changed. `None` if no time is known.
+    /// Returns a time since which the address in that trait has not changed. `None` if no time is known.
     pub fn address_since(&self, name: &str) -> Option<Timestamp> {
         let since = self.restated_addresses.get(name).copied();
         since.or_else(|| self.trait_times.others.get(name)).or(self.trait_times.most)
     }
 
-    /// Keeps [`Self::address_since`] of an email address or phone number that was stated again without a change. Only subscriptions are
-    /// compared with that time, so it is not stored for a customer who has none.
+    /// Preserves [`Self::address_since`] for an email address or phone number that was set again without a change. Only
+    /// subscriptions are compared with that time, so it is not stored for a customer who has none.
     pub fn keep_address_times(&mut self, before: &Self) {
         if !before.subscriptions.values().any(|stated| stated.value == Subscription::Subscribed) {
             self.restated_addresses = SmallMap::new();
@@ -177,31 +182,31 @@ impl Profile {
         }
     }
 
-    /// Whether there may be traits of which nobody knows when they were stated: they were stored without.
-    pub fn is_undated(&self) -> bool {
+    /// Returns whether some traits may have been stored without a timestamp.
+    pub fn lacks_trait_times(&self) -> bool {
         self.trait_times.most.is_none() && !self.traits.is_empty()
     }
 
-    /// Has those traits stated at that instant.
-    pub fn date(&mut self, at: Timestamp) {
+    /// Gives the timestamp `at` to the traits that have none.
+    pub fn backfill_trait_times(&mut self, at: Timestamp) {
         self.trait_times.most.get_or_insert(at);
     }
 
-    /// Whether the ticket was opened, or closed, after that instant.
+    /// Returns whether the ticket was opened, or closed, after that instant.
     pub fn ticket_changed_after(&self, id: &TicketId, at: Timestamp) -> bool {
         let opened = self.tickets.get(id).map(|ticket| ticket.opened_at);
         let closed = self.closed_tickets.get(id.as_str());
         opened.max(closed).is_some_and(|changed| at < changed)
     }
 
-    /// Takes note that a ticket was closed at that instant; `None`: it is open again.
-    pub fn note_closed(&mut self, id: &TicketId, at: Option<Timestamp>) {
-        let mut times = self.closed_tickets.unpack();
+    /// Records when a ticket was closed. `None` means that it was reopened.
+    pub fn set_ticket_closed_at(&mut self, id: &TicketId, at: Option<Timestamp>) {
+        let mut times = self.closed_tickets.decode();
         match at {
             Some(at) => times.insert(id.to_string(), at),
             None => times.remove(id.as_str()),
         };
-        self.closed_tickets = Times::pack(times, |_| true);
+        self.closed_tickets = TimestampMap::encode(times, |_| true);
     }
 }
 

@@ -1,4 +1,4 @@
-//! What `Debug` prints in the place of personal data.
+//! Masks personal data in `Debug` output.
 
 use std::fmt;
 
@@ -22,7 +22,7 @@ mod tests {
     use crate::value::Value;
 
     #[test]
-    fn debug_shows_nothing_of_a_person_and_tells_values_apart() {
+    fn debug_hides_personal_data_but_distinguishes_values() {
         let text = "Lovelace";
         let mut profile = Profile::default();
         profile.traits.insert("names".to_owned(), Value::List(vec![Value::from(text)]));

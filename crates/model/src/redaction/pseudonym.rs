@@ -1,6 +1,7 @@
-//! The name of a customer in logs: the same on every node and in every release.
+//! Pseudonyms, which identify customers in logs. They are the same on every node and in every release.
 //!
-//! It is a hash without a key: whoever has an id can find its lines, and whoever has only the lines can do no more than try ids.
+//! A pseudonym is an unkeyed hash: an operator who knows a customer id can find its log lines, while a reader who has
+//! only the log can merely try guessed ids.
 
 use std::fmt;
 
@@ -9,17 +10,17 @@ use xxhash_rust::xxh3::xxh3_64;
 const PREFIX: &str = "customer-";
 const DIGITS: usize = 16;
 
-/// Prints as `customer-` and 16 hexadecimal digits.
+/// The hash of a customer id, printed as `customer-` and 16 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Pseudonym(u64);
 
 impl Pseudonym {
-    /// That of the customer with this id.
+    /// Returns the pseudonym of a customer id.
     pub fn of(id: impl AsRef<[u8]>) -> Self {
         Self(xxh3_64(id.as_ref()))
     }
 
-    /// Those that stand in a text, as they are written.
+    /// Returns the pseudonyms that occur in `text`.
     pub fn all_in(text: &str) -> impl Iterator<Item = &str> {
         let words = text.match_indices(PREFIX).filter_map(move |(at, _)| text.get(at..at + PREFIX.len() + DIGITS));
         words.filter(|word| word.bytes().skip(PREFIX.len()).all(|byte| byte.is_ascii_hexdigit()))
@@ -43,7 +44,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pseudonym_never_changes_and_is_found_in_a_text() {
+    fn pseudonyms_are_stable_and_found_in_text() {
         let name = Pseudonym::of("ana@example.org").to_string();
         assert!(name.starts_with("customer-b25dcab4"), "{name}");
         let text = format!("a customer-facing text about {name}, customer-1");

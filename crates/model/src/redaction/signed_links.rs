@@ -1,7 +1,8 @@
-//! The cluster's signed links, where other people's text quotes them: in a reply, a provider's response or a report.
+//! Hides the cluster's signed links, such as unsubscribe links, where a reply, a provider's response or a report quotes
+//! them.
 //!
-//! Such a link lets its holder act as the customer. Links are recognised by their URL and not by their signature, so that one is also found
-//! when the quote is cut short or wrapped.
+//! Such a link lets its holder act as the customer. Links are recognised by their URL and not by their signature, so
+//! that truncated and wrapped links are found too.
 
 use std::sync::Arc;
 
@@ -20,14 +21,14 @@ const ESCAPES: [(&str, &str); 5] = [("/", ":"), ("\\/", ":"), ("&#x2F;", ":"), (
 /// Finds and disables signed links. The default finds none.
 #[derive(Debug, Clone, Default)]
 pub struct SignedLinks {
-    /// The host name, which is the same in every spelling.
+    /// The host name, which escaping does not change.
     host: Arc<str>,
-    /// What precedes a token, in each spelling.
+    /// The URL prefixes that precede a token, in each escaped form.
     prefixes: Arc<[String]>,
 }
 
 impl SignedLinks {
-    /// The links that consist of `url`, one of `routes` and a token.
+    /// Creates a matcher for links that consist of `url`, one of `routes` and a token.
     pub fn new(url: &str, routes: &[&str]) -> Self {
         let base = url.split_once("://").map_or(url, |(_, rest)| rest);
         let spellings = |route| {
@@ -38,7 +39,7 @@ impl SignedLinks {
         Self { host: host.into(), prefixes: routes.iter().flat_map(spellings).collect() }
     }
 
-    /// Whether these bytes can contain a link. It is much cheaper than decoding them.
+    /// Returns whether these bytes can contain a link. It is much cheaper than decoding them.
     pub fn may_be_in(&self, bytes: &[u8]) -> bool {
         !self.host.is_empty() && bytes.windows(self.host.len()).any(|window| window == self.host.as_bytes())
     }

@@ -1,17 +1,19 @@
-//! Sends are found as they were put, wherever they are in their lives.
+//! Tests `CustomerSends`, the collection of a customer's outbound messages. It keeps pending sends as structs, and
+//! ended sends as bytes with a table of shared attributes (`kinds`).
 
 use super::*;
 use crate::ids::{DefinitionsVersion, Epoch, Visit};
 use crate::reason::{Reason, ReasonCode};
-use crate::send::{Category, Engagement, Rare, SendKind, SendState};
+use crate::send::{Category, MessageEngagement, SendAttributes, SendState, SparseBox};
 use crate::text_id::{ChannelId, JourneyId, StepId, TemplateId};
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-fn send(id: u128, state: SendState) -> Send {
-    let kind = SendKind {
+/// Creates a marketing email. Even ids belong to enrolment (journey run) 0, and odd ids to enrolment 1.
+fn send(id: u128, state: SendState) -> OutboundMessage {
+    let kind = SendAttributes {
         journey: JourneyId::new("welcome").unwrap(),
         version: DefinitionsVersion(1),
         step: StepId::new("hello").unwrap(),
@@ -23,7 +25,7 @@ fn send(id: u128, state: SendState) -> Send {
         purpose: None,
         role: None,
     };
-    Send {
+    OutboundMessage {
         id: SendId(id),
         enrolment: EnrolmentId(id % 2),
         visit: Visit(3),
@@ -31,7 +33,7 @@ fn send(id: u128, state: SendState) -> Send {
         decided_at: at(10),
         defer_base: at(20),
         state,
-        engagement: Rare::default(),
+        engagement: SparseBox::default(),
         went_to: None,
     }
 }
@@ -40,8 +42,8 @@ fn accepted(second: i64) -> SendState {
     SendState::Accepted { at: at(second), after_exit: false }
 }
 
-/// One of each state.
-fn states() -> Vec<SendState> {
+/// Returns an example of each state.
+fn all_states() -> Vec<SendState> {
     let at = at(-1);
     let reason = Reason::new(ReasonCode::Provider, "550 é");
     vec![
@@ -63,11 +65,12 @@ fn states() -> Vec<SendState> {
 }
 
 #[test]
-fn each_send_is_found_as_it_was_put() {
-    let engagement = Engagement { delivered: Some(at(40)), clicked: Some(at(-5)), ..Engagement::default() };
-    let mut all: Vec<Send> = (1..).zip(states()).map(|(id, state)| send(id, state)).collect();
+fn sends_round_trip_in_every_state() {
+    let engagement =
+        MessageEngagement { delivered: Some(at(40)), clicked: Some(at(-5)), ..MessageEngagement::default() };
+    let mut all: Vec<OutboundMessage> = (1..).zip(all_states()).map(|(id, state)| send(id, state)).collect();
     all[3].engagement = engagement.into();
-    let sends: Sends = all.iter().rev().cloned().collect();
+    let sends: CustomerSends = all.iter().rev().cloned().collect();
     assert_eq!(sends.len(), all.len());
     for send in &all {
         assert_eq!(sends.get(send.id).as_ref(), Some(send));
@@ -75,18 +78,18 @@ fn each_send_is_found_as_it_was_put() {
     }
     assert_eq!(sends.get(SendId(99)), None);
     let of_enrolment = all.iter().filter(|send| send.enrolment == EnrolmentId(1));
-    assert_eq!(sends.of_enrolment(EnrolmentId(1)).count(), of_enrolment.count());
+    assert_eq!(sends.for_enrolment(EnrolmentId(1)).count(), of_enrolment.count());
 
     let (kinds, bytes) = sends.ended().parts();
     assert_eq!(kinds.len(), 1, "all are of one kind");
-    assert_eq!(&EndedSends::of_parts(kinds.to_vec(), bytes).unwrap(), sends.ended());
-    assert!(EndedSends::of_parts(Vec::new(), bytes).is_err(), "the kind is gone");
-    assert!(EndedSends::of_parts(kinds.to_vec(), &[bytes, bytes].concat()).is_err(), "each is there twice");
+    assert_eq!(&EndedSends::from_parts(kinds.to_vec(), bytes).unwrap(), sends.ended());
+    assert!(EndedSends::from_parts(Vec::new(), bytes).is_err(), "the kind is gone");
+    assert!(EndedSends::from_parts(kinds.to_vec(), &[bytes, bytes].concat()).is_err(), "each is there twice");
 }
 
 #[test]
-fn a_send_is_there_once_whatever_it_becomes() {
-    let mut sends: Sends = [1, 3, 2].map(|id| send(id, accepted(0))).into_iter().collect();
+fn state_changes_do_not_duplicate_a_send() {
+    let mut sends: CustomerSends = [1, 3, 2].map(|id| send(id, accepted(0))).into_iter().collect();
     for state in [SendState::Expired { at: at(1) }, SendState::Released { at: at(2), epoch: Epoch(1) }, accepted(3)] {
         let changed = send(2, state);
         sends.insert(changed.clone());
@@ -100,11 +103,11 @@ fn a_send_is_there_once_whatever_it_becomes() {
 }
 
 #[test]
-fn caps_count_the_newest_first() {
+fn sends_that_count_against_caps_are_listed_newest_first() {
     let dead = SendState::Dead { at: at(7), maybe_delivered: true };
     let states = [accepted(5), accepted(9), SendState::Expired { at: at(8) }, dead, accepted(6)];
-    let sends: Sends = (1..).zip(states).map(|(id, state)| send(id, state)).collect();
-    let counted = |reach| -> Vec<_> { sends.counted_after(at(reach)).iter().map(|(at, _)| at.as_second()).collect() };
+    let sends: CustomerSends = (1..).zip(states).map(|(id, state)| send(id, state)).collect();
+    let counted = |after| -> Vec<_> { sends.counted_after(at(after)).iter().map(|(at, _)| at.as_second()).collect() };
     assert_eq!(counted(0), [9, 7, 6, 5]);
     assert_eq!(counted(6), [9, 7]);
 }

@@ -1,4 +1,5 @@
-//! Spans as a table: span, zone, from → to.
+//! Tests the parsing, formatting and arithmetic of `CalendarSpan`, a duration whose days follow the local calendar and
+//! whose hours are exact.
 
 use super::*;
 
@@ -18,53 +19,53 @@ fn calendar_days_keep_the_wall_clock_and_hours_do_not() {
         ("-1h", "UTC", "2025-01-01T00:00:00Z", "2024-12-31T23:00:00Z"),
         // 02:30 does not exist on that day: the offset before the gap gives 03:30 local.
         ("1d", "Europe/Berlin", "2025-03-29T01:30:00Z", "2025-03-30T01:30:00Z"),
-        // 02:30 happens twice on that day: the first.
+        // 02:30 occurs twice on that day, and the first occurrence is used.
         ("1d", "Europe/Berlin", "2025-10-25T00:30:00Z", "2025-10-26T00:30:00Z"),
     ];
     for (span, zone, from, to) in table {
         let zone = crate::time::zone(zone).unwrap();
         let from: Timestamp = from.parse().unwrap();
-        let got = span.parse::<Span>().unwrap().after(from, &zone);
+        let got = span.parse::<CalendarSpan>().unwrap().after(from, &zone);
         assert_eq!(got.to_string(), to, "{span} after {from}");
     }
 }
 
 #[test]
-fn the_zone_without_calendar_gives_what_the_calendar_gives() {
+fn utc_fast_path_matches_calendar_arithmetic() {
     let instants =
         ["-009999-01-02T01:59:59Z", "1970-01-01T00:00:00.999Z", "2024-02-29T23:59:59.001Z", "9999-12-30T22:00:00Z"];
     for span in ["1h", "-1h", "25h 1s", "1d", "-1d", "2w 3d 4h", "400000w", "-400000w", "0.0005s", "1ns"] {
         for instant in instants {
-            let span: Span = span.parse().unwrap();
+            let span: CalendarSpan = span.parse().unwrap();
             let instant: Timestamp = instant.parse().unwrap();
-            let far = if span.units.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
+            let limit = if span.units.is_negative() { Timestamp::MIN } else { Timestamp::MAX };
             let sum = instant.to_zoned(TimeZone::UTC).checked_add(span.units);
-            let sum = sum.map_or(far, |sum| crate::time::to_millis(sum.timestamp()));
+            let sum = sum.map_or(limit, |sum| crate::time::to_millis(sum.timestamp()));
             assert_eq!(span.after(instant, &TimeZone::UTC), sum, "{span} after {instant}");
         }
     }
 }
 
 #[test]
-fn a_bad_span_says_what_to_write() {
+fn parse_error_names_the_expected_format() {
     for text in ["", "soon", "10", "1x"] {
-        let error = text.parse::<Span>().unwrap_err().to_string();
+        let error = text.parse::<CalendarSpan>().unwrap_err().to_string();
         assert!(error.contains("expected ISO 8601"), "{text}: {error}");
     }
 }
 
 #[test]
-fn people_are_told_a_span_in_words() {
-    let check = |text: &str, words: &str| assert_eq!(text.parse::<Span>().unwrap().words(), words);
+fn spans_are_formatted_in_words() {
+    let check = |text: &str, words: &str| assert_eq!(text.parse::<CalendarSpan>().unwrap().in_words(), words);
     check("7d", "7 days");
     check("PT24H", "24 hours");
     check("1mo 1d 12h", "1 month 1 day 12 hours");
 }
 
 #[test]
-fn spans_print_what_parses_back() {
+fn display_round_trips() {
     for text in ["48h", "1d 12h", "P1M", "-90m", "0s"] {
-        let span: Span = text.parse().unwrap();
-        assert_eq!(span.to_string().parse::<Span>().unwrap(), span);
+        let span: CalendarSpan = text.parse().unwrap();
+        assert_eq!(span.to_string().parse::<CalendarSpan>().unwrap(), span);
     }
 }

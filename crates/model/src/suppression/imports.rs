@@ -1,43 +1,44 @@
-//! Imported entries. An export repeats old opt-outs, so a row without a time counts once, whichever file it comes in.
+//! Imports into the suppression list, and how they are undone. Each export of another product repeats old opt-outs, so
+//! a row without a time counts only once, whichever file contains it.
 
 use jiff::Timestamp;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Action, Cause, Record, Scope, Statement};
+use super::{SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope, SuppressionStatement};
 
 /// The hash of an import's name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ImportId(pub u64);
 
 impl ImportId {
-    /// That of the import with a name.
-    pub fn of(name: &str) -> Self {
+    /// Hashes the name of an import.
+    pub fn from_name(name: &str) -> Self {
         Self(xxh3_64(name.as_bytes()))
     }
 }
 
-/// An entry that an import has stated.
+/// Links a suppression entry to the import that it came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Imported {
-    /// That of the entry.
-    pub cause: Cause,
-    /// That of the entry.
-    pub scope: Scope,
-    /// The [`ImportId`] of the import that first stated the entry, or last activated it.
+pub struct ImportedEntry {
+    /// The cause of the entry.
+    pub cause: SuppressionCause,
+    /// The scope of the entry.
+    pub scope: SuppressionScope,
+    /// The [`ImportId`] of the import that first contained the entry, or last activated it.
     pub import: u64,
-    /// The hash of its statement in [`Record::seen`].
+    /// The hash of the imported row in [`SuppressionRecord::seen`].
     pub statement: u64,
-    /// Another statement is about the same entry, so undoing the import leaves it.
+    /// Whether another update also concerns the entry. If so, undoing the import keeps the entry.
     pub is_touched: bool,
 }
 
-impl Record {
-    /// Applies a statement of an import. Returns whether an entry became active.
-    pub fn import(&mut self, statement: &Statement, import: ImportId, now: Timestamp) -> bool {
-        let Action::Suppress(cause, scope) = &statement.action else { return false };
+impl SuppressionRecord {
+    /// Applies one imported row. Returns whether an entry became active.
+    pub fn import(&mut self, statement: &SuppressionStatement, import: ImportId, now: Timestamp) -> bool {
+        let SuppressionAction::Suppress(cause, scope) = &statement.action else { return false };
         let position = self.imports.iter().position(|known| known.cause == *cause && known.scope == *scope);
-        // A row without an id of its own has the name of the import.
-        let is_distinct = statement.at.is_some_and(|at| at <= now) || ImportId::of(&statement.id) != import;
+        // A row without its own id uses the import's name as its id.
+        let is_distinct = statement.at.is_some_and(|at| at <= now) || ImportId::from_name(&statement.id) != import;
         if let Some(position) = position
             && !is_distinct
         {
@@ -48,7 +49,7 @@ impl Record {
         let was_own = position
             .is_some_and(|position| self.imports[position].import == import.0 && !self.imports[position].is_touched);
         let is_activated = self.apply(statement, now);
-        let imported = Imported {
+        let imported = ImportedEntry {
             cause: *cause,
             scope: scope.clone(),
             import: import.0,
@@ -65,7 +66,7 @@ impl Record {
         is_activated
     }
 
-    /// Removes the entries that rest on this import alone, and returns whether there were any.
+    /// Removes the entries that only this import added, and returns whether there were any.
     pub fn undo_import(&mut self, import: ImportId) -> bool {
         let before = self.entries.len();
         for undone in self.imports.extract_if(.., |known| known.import == import.0 && !known.is_touched) {
@@ -75,7 +76,8 @@ impl Record {
         self.entries.len() < before
     }
 
-    /// Before the entries are merged. Two different entries mean that another statement was made.
+    /// Merges the import links of `other`. It must run before the entries are merged, because differing entries show
+    /// that another update has touched one.
     pub(super) fn merge_imports(&mut self, other: &Self) {
         let mut imports = std::mem::take(&mut self.imports);
         for theirs in &other.imports {
@@ -84,7 +86,7 @@ impl Record {
                 None => imports.push(theirs.clone()),
             }
         }
-        for Imported { cause, scope, is_touched, .. } in &mut imports {
+        for ImportedEntry { cause, scope, is_touched, .. } in &mut imports {
             *is_touched |=
                 self.entry(*cause, scope).zip(other.entry(*cause, scope)).is_some_and(|(ours, theirs)| ours != theirs);
         }

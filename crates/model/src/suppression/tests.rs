@@ -1,8 +1,11 @@
-//! Statements in the order of their arrival, and which messages they forbid.
+//! Applies sequences of statements (opt-outs and their reversals) to the suppression record of one phone number, and
+//! checks which messages may still be sent. To *lift* an entry is to deactivate it.
 
 use super::*;
-use crate::permission::{Contact, Listed, Person, Preference, Recipient, may_contact};
-use crate::profile::{Profile, Stated, Subscription};
+use crate::permission::{
+    ContactIntent, ContactTarget, CustomerRecipient, Preference, RecipientSuppressions, may_contact,
+};
+use crate::profile::{Profile, StatedFact, Subscription};
 use crate::send::Category;
 use crate::taxonomy::{Channel, Taxonomy};
 
@@ -10,35 +13,43 @@ fn at(second: i64) -> Timestamp {
     Timestamp::from_second(second).unwrap()
 }
 
-fn scope(name: &str) -> Scope {
+fn scope(name: &str) -> SuppressionScope {
     match name {
-        "everything" => Scope::Everything,
-        "marketing" => Scope::Marketing,
-        topic => Scope::Topic(topic.parse().unwrap()),
+        "everything" => SuppressionScope::Everything,
+        "marketing" => SuppressionScope::Marketing,
+        topic => SuppressionScope::Topic(topic.parse().unwrap()),
     }
 }
 
-/// Each statement is `ID SECOND ACTION [SCOPE]`; `-` for the second means that it has no time.
-fn record(statements: &[&str]) -> Record {
-    let mut record = Record::default();
+/// Applies statements in order to an empty record. Each is `ID SECOND ACTION [SCOPE]`. A `SECOND` of `-` means the time
+/// of arrival, which starts at second 100.
+fn record_after(statements: &[&str]) -> SuppressionRecord {
+    let mut record = SuppressionRecord::default();
     for (statement, now) in statements.iter().zip(100..) {
         let words: Vec<&str> = statement.split(' ').collect();
         let action = match words[2] {
-            "STOP" | "START" => Action::of_keyword(words[2] == "STOP"),
-            "subscribe" => Action::Lift(vec![Cause::Unsubscribe], Some(scope(words[3]))),
-            "lift" => Action::Lift(Cause::ALL.to_vec(), None),
-            cause => Action::Suppress(Cause::ALL.into_iter().find(|it| it.name() == cause).unwrap(), scope(words[3])),
+            "STOP" | "START" => SuppressionAction::from_keyword(words[2] == "STOP"),
+            "subscribe" => SuppressionAction::Lift(vec![SuppressionCause::Unsubscribe], Some(scope(words[3]))),
+            "lift" => SuppressionAction::Lift(SuppressionCause::ALL.to_vec(), None),
+            cause => SuppressionAction::Suppress(
+                SuppressionCause::ALL.into_iter().find(|it| it.name() == cause).unwrap(),
+                scope(words[3]),
+            ),
         };
         let address = CanonicalAddress { kind: ChannelKind::Sms, text: "+4915100000001".to_owned() };
         let id = words[0].to_owned();
         let time = words[1].parse().ok().map(at);
-        record.apply(&Statement { address, action, at: time, id, by: String::new(), detail: String::new() }, at(now));
+        record.apply(
+            &SuppressionStatement { address, action, at: time, id, by: String::new(), detail: String::new() },
+            at(now),
+        );
     }
     record
 }
 
-/// Which of a receipt, a service message without a topic, and marketing about news and offers may go out.
-fn allowed(record: &Record, subscribed_at: Option<i64>) -> String {
+/// Returns which of four messages may be sent: `receipt` (transactional), `service` (no topic), `news` and `offers`
+/// (marketing). The customer subscribed to both topics at second 0, or to `news` at `subscribed_at`.
+fn allowed_messages(record: &SuppressionRecord, subscribed_at: Option<i64>) -> String {
     let messages = [
         ("receipt", Category::Transactional, Some("news")),
         ("service", Category::Service, None),
@@ -49,17 +60,18 @@ fn allowed(record: &Record, subscribed_at: Option<i64>) -> String {
         let mut profile = Profile::default();
         for topic in ["news", "offers"] {
             let at = at(subscribed_at.filter(|_| topic == *name && topic == "news").unwrap_or(0));
-            profile.record(Stated::new(
+            profile.record(StatedFact::new(
                 Preference::Subscription(topic.parse().unwrap(), Subscription::Subscribed),
                 at,
                 "",
             ));
         }
-        let contact = Contact { category: *category, purpose: None, topic: topic.map(|topic| topic.parse().unwrap()) };
-        let recipient = Recipient {
-            channel: &Channel::of_kind(ChannelKind::Sms),
-            person: Some(Person { id: &"ada".parse().unwrap(), profile: &profile }),
-            listed: &Listed { own: vec![record.clone()], ..Listed::default() },
+        let contact =
+            ContactIntent { category: *category, purpose: None, topic: topic.map(|topic| topic.parse().unwrap()) };
+        let recipient = ContactTarget {
+            channel: &Channel::placeholder(ChannelKind::Sms),
+            person: Some(CustomerRecipient { id: &"ada".parse().unwrap(), profile: &profile }),
+            suppressions: &RecipientSuppressions { own: vec![record.clone()], ..RecipientSuppressions::default() },
         };
         may_contact(&contact, recipient, &Taxonomy::default(), &mut Vec::new()).is_ok()
     };
@@ -88,28 +100,28 @@ fn the_newest_statement_wins_and_a_redelivered_one_changes_nothing() {
         (&["a 10 subscribe news", "b 10 unsubscribe marketing"], "receipt service"),
     ];
     for (statements, expected) in table {
-        assert_eq!(allowed(&record(statements), None), expected, "{statements:?}");
+        assert_eq!(allowed_messages(&record_after(statements), None), expected, "{statements:?}");
     }
 }
 
 #[test]
 fn a_customers_own_subscription_overrides_only_an_older_unsubscribe_from_its_topic() {
-    assert_eq!(allowed(&record(&["a 10 unsubscribe marketing"]), Some(20)), "receipt service news");
-    assert_eq!(allowed(&record(&["a 30 unsubscribe marketing"]), Some(20)), "receipt service");
-    assert_eq!(allowed(&record(&["a 10 STOP"]), Some(20)), "");
+    assert_eq!(allowed_messages(&record_after(&["a 10 unsubscribe marketing"]), Some(20)), "receipt service news");
+    assert_eq!(allowed_messages(&record_after(&["a 30 unsubscribe marketing"]), Some(20)), "receipt service");
+    assert_eq!(allowed_messages(&record_after(&["a 10 STOP"]), Some(20)), "");
 }
 
 #[test]
 fn a_full_record_loses_no_opt_out() {
     let statements: Vec<String> = (0..=ENTRIES_MAX).map(|number| format!("{number} - unsubscribe t{number}")).collect();
-    let record = record(&statements.iter().map(String::as_str).collect::<Vec<_>>());
+    let record = record_after(&statements.iter().map(String::as_str).collect::<Vec<_>>());
     assert_eq!((record.entries.len(), record.seen.len()), (ENTRIES_MAX + 1, SEEN_MAX));
-    assert_eq!(allowed(&record, None), "receipt service");
+    assert_eq!(allowed_messages(&record, None), "receipt service");
 }
 
 #[test]
 fn lifting_what_was_never_suppressed_stores_nothing() {
-    assert_eq!(record(&["a - lift"]), Record::default());
+    assert_eq!(record_after(&["a - lift"]), SuppressionRecord::default());
 }
 
 #[test]
@@ -123,6 +135,10 @@ fn later_statements_do_not_change_what_applied_to_an_earlier_holder() {
         (&["a 10 STOP", "b - lift"], false),
     ];
     for (statements, is_stopped) in table {
-        assert_eq!(allowed(&record(statements).as_of(at(20)), None).is_empty(), is_stopped, "{statements:?}");
+        assert_eq!(
+            allowed_messages(&record_after(statements).as_of(at(20)), None).is_empty(),
+            is_stopped,
+            "{statements:?}"
+        );
     }
 }

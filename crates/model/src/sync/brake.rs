@@ -1,49 +1,50 @@
-//! The brake of a sync, which holds back the removals of an edit that would remove most of its list.
+//! A safety brake for syncs, which keep an external list equal to a segment. If an edit of the documents would remove
+//! more than half of the list, the removals wait for an operator's confirmation.
 
-/// What is stored of the brake.
+/// The stored state of a sync's brake.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Brake {
+pub struct SyncBrake {
     /// The revision of the documents whose removals may be sent.
     pub accepted: Option<u64>,
     /// The size of the list when an edit was first seen. The edit's own additions must not dilute its removals.
     pub size_before: Option<u64>,
-    /// The revision that it holds back.
+    /// The revision whose removals are blocked.
     pub engaged: Option<u64>,
 }
 
 /// What the current revision does to a list.
 #[derive(Debug, Clone, Copy)]
 pub struct EditEffect {
-    /// The members that the provider has.
+    /// The number of members at the provider.
     pub size: u64,
-    /// Those who would be removed, without opt-outs and erasures.
+    /// The number of members who would be removed, not counting opt-outs and erasures.
     pub removals: u64,
-    /// More may follow, because the segment has not been evaluated for everybody.
+    /// More removals may follow, because the segment has not been evaluated for every customer.
     pub is_incomplete: bool,
 }
 
-/// Whether those removals are sent.
+/// Whether the removals of an edit are sent to the provider.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum BrakeState {
-    /// They are.
+    /// The removals are sent.
     #[default]
     Open,
-    /// Not until their number is known.
+    /// The removals wait until their number is known.
     Waiting,
-    /// Not until an operator confirms them.
+    /// The removals wait until an operator confirms them.
     Engaged,
 }
 
-impl Brake {
-    /// The brake after that revision was accepted.
+impl SyncBrake {
+    /// Returns the brake after that revision was accepted.
     pub fn accepting(revision: u64) -> Self {
         Self { accepted: Some(revision), ..Self::default() }
     }
 
-    /// Decides about the removals of a revision.
+    /// Decides whether the removals of a revision may be sent, and updates the brake.
     pub fn review(&mut self, revision: u64, effect: EditEffect) -> BrakeState {
         if self.accepted != Some(revision) && effect.size > 0 {
-            // An edit that is taken back is reviewed too, because the segment needs time to fill again.
+            // A reverted edit is reviewed too, because the segment needs time to fill again.
             self.accepted = None;
             let size = effect.size.min(*self.size_before.get_or_insert(effect.size));
             let stays_engaged = self.engaged == Some(revision) && effect.removals > 0;
@@ -68,7 +69,7 @@ mod tests {
 
     #[test]
     fn only_an_edit_that_removes_most_members_engages_it() {
-        let mut brake = Brake::accepting(1);
+        let mut brake = SyncBrake::accepting(1);
         let mut review = |revision, size, removals, is_incomplete| {
             brake.review(revision, EditEffect { size, removals, is_incomplete })
         };

@@ -1,33 +1,34 @@
-//! The customer behind the keys of an external list.
+//! Links customers to their *keys*, such as email addresses, on an external list that a sync keeps equal to a segment.
 //!
-//! The change feed names customers, and a provider knows only keys. This record connects them: it says which key to remove for a
-//! customer who has changed or no longer exists, and whether that removal may be held back.
+//! The change feed names customers, but a provider knows only keys. This record determines which key to remove for a
+//! customer who has changed or no longer exists, and whether that removal may be delayed.
 
 use jiff::Timestamp;
 
 use crate::erasure::ErasureId;
 use crate::text_id::CustomerId;
 
-/// What a sync knows of one customer.
+/// A sync's record of one customer.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct KeyHolder {
     /// `None` after an erasure.
     pub customer: Option<CustomerId>,
-    /// Since when the sync has known the customer, in customer time.
+    /// When the sync first saw the customer, on the clock that rules and timers use.
     pub since: Timestamp,
-    /// Whether they belong on the list.
-    pub eligibility: Eligibility,
-    /// The keys under which they do.
+    /// Whether the customer belongs on the list.
+    pub eligibility: SyncEligibility,
+    /// The customer's current keys on the list.
     pub keys: Vec<String>,
-    /// The hash of their fields.
+    /// The hash of the customer's synced fields.
     pub digest: u64,
     /// Their keys whose removal has not finished.
     pub former_keys: Vec<FormerKey>,
-    /// The tags of all these keys, and of the addresses whose suppression concerns them.
+    /// Short hashes of all these keys, and of the addresses whose suppression affects the customer. They are used to
+    /// find this record.
     pub tags: Vec<u32>,
     /// Hashes of the names of the fields that have had a value. Only those are ever cleared at the provider.
     pub filled_fields: Vec<u32>,
-    /// The primary, if they were merged.
+    /// The hashed id of the customer into whom this one was merged.
     pub merged_into: Option<ErasureId>,
 }
 
@@ -36,14 +37,14 @@ pub struct KeyHolder {
 pub struct FormerKey {
     /// The key.
     pub key: String,
-    /// Neither a pause nor the brake holds its removal back.
+    /// Whether the key is removed even while the sync is paused, or its brake against mass removals is engaged.
     pub is_urgent: bool,
 }
 
 /// Whether a customer belongs on a list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Eligibility {
-    /// They do.
+pub enum SyncEligibility {
+    /// The customer belongs on the list.
     Member,
     /// They are in the segment, but have no valid key.
     Invalid,
@@ -55,12 +56,13 @@ pub enum Eligibility {
 }
 
 impl KeyHolder {
-    /// Whether the record must be kept. An invalid customer is counted, and a lift must find a suppressed one.
+    /// Returns whether the record must be kept. Invalid customers are counted, and suppressed ones must be found when
+    /// their suppression ends.
     pub fn is_needed(&self) -> bool {
-        self.eligibility != Eligibility::Outside || !self.former_keys.is_empty()
+        self.eligibility != SyncEligibility::Outside || !self.former_keys.is_empty()
     }
 
-    /// The current and the former keys.
+    /// Returns the current and the former keys.
     pub fn all_keys(&self) -> impl Iterator<Item = &String> {
         self.keys.iter().chain(self.former_keys.iter().map(|former| &former.key))
     }

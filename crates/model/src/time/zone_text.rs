@@ -1,48 +1,49 @@
-//! Time zones as systems and people write them who do not write the name of IANA: offsets (`GMT+2`, `+02:00`), the names of Windows
-//! (`W. Europe Standard Time`) and labels of a list to choose from (`(GMT+01:00) Berlin`).
+//! Parses time zones that are not exact IANA names: offsets (`GMT+2`, `+02:00`), Windows names
+//! (`W. Europe Standard Time`) and labels from drop-down lists (`(GMT+01:00) Berlin`).
 //!
-//! A place stands for its zone, which knows summer time; an offset counts where no place is known. What the names of Windows mean and
-//! which places belong to them is in a table of CLDR beside this crate.
+//! A known place takes precedence over an offset, because its zone includes daylight saving time. The Windows names and
+//! their places come from a CLDR table in the crate's `data` directory.
 
 use jiff::tz::{Offset, TimeZone, TimeZoneDatabase};
 
 use super::from_millis;
 
-/// The longest text that is looked at; labels are shorter.
+/// Longer input is rejected. Real labels are shorter.
 const BYTES_MAX: usize = 200;
 
-/// Name of Windows, IANA name, places; apart by tabs.
+/// Tab-separated columns: Windows name, IANA name, places.
 static WINDOWS: &str = include_str!("../../data/windows_zones.tsv");
 
-/// The continents and oceans whose zones are named after cities. Those of Australia are named after its states as well, of which some
-/// have the name of a point of the compass; its cities are in the table.
+/// The IANA regions whose zones are named after cities. Australia is left out, because it also has zones such as
+/// `Australia/West`. Its cities are in the Windows table.
 const REGIONS: [&str; 7] = ["Europe", "America", "Asia", "Africa", "Atlantic", "Indian", "Pacific"];
 
-/// A winter and a summer, in milliseconds since 1970: 1 January and 1 July 2025.
+/// One time in winter and one in summer, in milliseconds since the Unix epoch: 1 January and 1 July 2025.
 const SEASONS: [i64; 2] = [1_735_689_600_000, 1_751_328_000_000];
 
-/// Labels are older than what some countries have decided since. So a place is the one that is meant if its clock differs by no more
-/// seconds from the offset beside it; there are places of one name far from each other.
-const OUTDATED_MAX: i32 = 3600;
+/// How far a place's offset may differ from the offset in its label. Some tolerance is needed because labels become
+/// outdated, and a limit because distant places can share a name.
+const OFFSET_DIFFERENCE_SECONDS_MAX: i32 = 3600;
 
-/// The zone that a text means, if it can be told.
-pub(super) fn read(text: &str) -> Option<TimeZone> {
+/// Parses a time zone in any supported notation.
+pub(super) fn parse(text: &str) -> Option<TimeZone> {
     let text = text.trim_matches(|character: char| character.is_whitespace() || character == '\u{feff}');
     if text.is_empty() || text.len() > BYTES_MAX {
         return None;
     }
-    let offset = || offset(text).map(TimeZone::fixed);
-    iana(text).or_else(offset).or_else(|| in_table(text).next()).or_else(|| label(text))
+    let offset = || parse_offset(text).map(TimeZone::fixed);
+    parse_iana(text).or_else(offset).or_else(|| windows_zones(text).next()).or_else(|| parse_label(text))
 }
 
-/// The zone of an IANA name, also of one with spaces in it, or written as `europe_slash_berlin`.
-fn iana(name: &str) -> Option<TimeZone> {
+/// Parses an IANA name, which may contain spaces or be written as `europe_slash_berlin`.
+fn parse_iana(name: &str) -> Option<TimeZone> {
     let name = name.replace(char::is_whitespace, "_").replace("_slash_", "/");
     TimeZoneDatabase::bundled().get(&name).ok().filter(|zone| !zone.is_unknown())
 }
 
-/// What `+02:00`, `UTC+2`, `GMT -0530` or `Z` says. Plus is ahead of UTC, unlike in the IANA name `Etc/GMT+2`.
-fn offset(text: &str) -> Option<Offset> {
+/// Parses an offset such as `+02:00`, `UTC+2`, `GMT -0530` or `Z`. Plus is ahead of UTC, unlike in the IANA name
+/// `Etc/GMT+2`.
+fn parse_offset(text: &str) -> Option<Offset> {
     if text.eq_ignore_ascii_case("z") {
         return Some(Offset::UTC);
     }
@@ -66,32 +67,34 @@ fn offset(text: &str) -> Option<Offset> {
     exists.then(|| Offset::from_seconds(sign * (hours * 3600 + minutes * 60)).ok()).flatten()
 }
 
-/// What a label says: the zone that it names, else that of a place in it, else the offset in it.
-fn label(text: &str) -> Option<TimeZone> {
+/// Parses a label by the IANA name in it, or else by a place, or else by its offset.
+fn parse_label(text: &str) -> Option<TimeZone> {
     let parts = || text.split(['(', ')']).map(str::trim).filter(|part| !part.is_empty());
-    if let Some(zone) = parts().filter(|part| part.contains('/')).find_map(iana) {
+    if let Some(zone) = parts().filter(|part| part.contains('/')).find_map(parse_iana) {
         return Some(zone);
     }
     let names = parts().flat_map(|part| part.split([',', ':', ';'])).map(str::trim);
-    let mut zones = names.flat_map(|name| city(name).into_iter().chain(in_table(name)));
-    let Some(said) = parts().find_map(offset) else {
+    let mut zones = names.flat_map(|name| city_zone(name).into_iter().chain(windows_zones(name)));
+    let Some(label_offset) = parts().find_map(parse_offset) else {
         return zones.next();
     };
-    let away = |zone: &TimeZone| {
-        let in_season = |at: i64| (zone.to_offset(from_millis(at)).seconds() - said.seconds()).abs();
+    let difference = |zone: &TimeZone| {
+        let in_season = |at: i64| (zone.to_offset(from_millis(at)).seconds() - label_offset.seconds()).abs();
         SEASONS.map(in_season).into_iter().min().unwrap_or(i32::MAX)
     };
-    let meant = zones.filter(|zone| away(zone) <= OUTDATED_MAX).min_by_key(|zone| away(zone));
-    Some(meant.unwrap_or_else(|| TimeZone::fixed(said)))
+    let closest =
+        zones.filter(|zone| difference(zone) <= OFFSET_DIFFERENCE_SECONDS_MAX).min_by_key(|zone| difference(zone));
+    Some(closest.unwrap_or_else(|| TimeZone::fixed(label_offset)))
 }
 
-/// The zone that is named after a city.
-fn city(name: &str) -> Option<TimeZone> {
-    REGIONS.into_iter().find_map(|region| iana(&format!("{region}/{name}")))
+/// Returns the zone that is named after a city.
+fn city_zone(name: &str) -> Option<TimeZone> {
+    REGIONS.into_iter().find_map(|region| parse_iana(&format!("{region}/{name}")))
 }
 
-/// The zones that Windows gives that name, or in whose labels it stands as a place. In summer the names of zones are others.
-fn in_table(name: &str) -> impl Iterator<Item = TimeZone> {
+/// Returns the zones that have `name` as their Windows name or as one of their places. Daylight saving names are mapped
+/// to standard names first.
+fn windows_zones(name: &str) -> impl Iterator<Item = TimeZone> {
     let summer = ["Daylight Time", "Summer Time"].into_iter().find_map(|end| {
         let (start, _) = name
             .split_at_checked(name.len().checked_sub(end.len())?)
@@ -105,7 +108,7 @@ fn in_table(name: &str) -> impl Iterator<Item = TimeZone> {
         let zone = columns.next()?;
         let places = columns.next().unwrap_or("");
         let mut names = places.split([',', '(']).map(str::trim).chain([windows]);
-        names.any(|known| !known.is_empty() && known.eq_ignore_ascii_case(&name)).then(|| iana(zone)).flatten()
+        names.any(|known| !known.is_empty() && known.eq_ignore_ascii_case(&name)).then(|| parse_iana(zone)).flatten()
     })
 }
 

@@ -1,5 +1,5 @@
-//! Reads values without spare capacity. A value needs at least 2 bytes of JSON and takes 32 bytes of memory, so a parsed text takes at
-//! most 16 times its size.
+//! Parses JSON into values without spare capacity. A value needs at least 2 bytes of JSON and takes 32 bytes of memory,
+//! so the result takes at most 16 times the size of the input.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -8,16 +8,17 @@ use serde::de::{Deserialize, DeserializeSeed, Deserializer, IgnoredAny, MapAcces
 
 use super::{Fields, Value};
 
-/// Lists and objects with more entries are counted first and allocated once: a vector that grows briefly takes three times its size.
+/// Lists and objects with more entries are counted first and allocated once: a vector that grows briefly takes three
+/// times its size.
 const GROWN_ENTRIES_MAX: usize = 256;
 
-/// A shorter text is read without counting, because even three times its parsed size is small.
+/// Shorter input is parsed without counting entries first, because even three times its parsed size is small.
 const UNCOUNTED_BYTES_MAX: usize = 32 * 1024;
 
 /// `serde_json` refuses deeper nesting.
 const DEPTH_MAX: usize = 128;
 
-/// The JSON values that follow each other in a text.
+/// Parses a sequence of concatenated JSON values.
 pub fn read_json(json: &[u8]) -> serde_json::Result<Vec<Value>> {
     let mut text = serde_json::Deserializer::from_slice(json);
     if json.len() <= UNCOUNTED_BYTES_MAX {
@@ -26,7 +27,7 @@ pub fn read_json(json: &[u8]) -> serde_json::Result<Vec<Value>> {
     // The syntax is checked first, so that no memory is reserved for commas without values.
     let count = text.into_iter::<IgnoredAny>().try_fold(0, |count, value| value.map(|_| count + 1))?;
     let mut values = Vec::with_capacity(count);
-    let mut reader = Reader { opened: 0, lengths: long_containers(json) };
+    let mut reader = ValueVisitor { opened: 0, lengths: long_containers(json) };
     text = serde_json::Deserializer::from_slice(json);
     for _ in 0..count {
         values.push(reader.deserialize(&mut text)?);
@@ -34,16 +35,17 @@ pub fn read_json(json: &[u8]) -> serde_json::Result<Vec<Value>> {
     Ok(values)
 }
 
-/// A lower bound of the [packed](super::Packed) size of a JSON object without duplicate names. It allocates nothing.
-pub fn least_packed_bytes(json: &str) -> usize {
-    // A colon stands for the length of a name, an opening bracket for the length of a container, and a comma or a closing bracket for the
-    // tag of the value before it, unless the container may be empty.
+/// Returns a lower bound of the [encoded](super::EncodedFields) size of a JSON object without duplicate names. It does
+/// not allocate.
+pub fn encoded_bytes_min(json: &str) -> usize {
+    // Each punctuation mark implies one encoded byte: a colon the length of a name, an opening bracket the length of a
+    // container, and a comma or closing bracket the tag of the preceding value, unless the container may be empty.
     let mut last = 0;
     let counts = |&byte: &u8| !matches!((std::mem::replace(&mut last, byte), byte), (b'[', b']') | (b'{', b'}'));
     punctuation(json.as_bytes()).filter(counts).count()
 }
 
-/// The brackets, commas and colons outside strings.
+/// Returns the brackets, commas and colons outside strings.
 fn punctuation(json: &[u8]) -> impl Iterator<Item = u8> {
     let mut is_quoted = false;
     let mut is_escaped = false;
@@ -54,7 +56,8 @@ fn punctuation(json: &[u8]) -> impl Iterator<Item = u8> {
     })
 }
 
-/// The lengths of the long lists and objects of valid JSON, by the order in which all of them open.
+/// Returns the number of entries of each long list or object in valid JSON. The key is the container's index among all
+/// containers, in opening order.
 fn long_containers(json: &[u8]) -> BTreeMap<usize, usize> {
     let mut lengths = BTreeMap::new();
     let mut open = Vec::new();
@@ -68,27 +71,28 @@ fn long_containers(json: &[u8]) -> BTreeMap<usize, usize> {
             _ => {}
         }
     }
-    // Reading fails at the nesting that is too deep, after what has been counted.
+    // Containers are still open if the nesting was too deep. Parsing fails at that point, so their counts so far
+    // suffice.
     lengths.extend(open);
     lengths
 }
 
 impl<'de> Deserialize<'de> for Value {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Reader::default().deserialize(deserializer)
+        ValueVisitor::default().deserialize(deserializer)
     }
 }
 
-/// Takes whatever a self-describing format holds.
+/// Builds a `Value` from any self-describing format, and preallocates the containers that are listed in `lengths`.
 #[derive(Default)]
-struct Reader {
+struct ValueVisitor {
     /// How many lists and objects have opened.
     opened: usize,
     lengths: BTreeMap<usize, usize>,
 }
 
-impl Reader {
-    /// The vector for the next list or object, and whether it has its final capacity.
+impl ValueVisitor {
+    /// Returns the vector for the next list or object, and whether it has its final capacity.
     fn open<T>(&mut self) -> (Vec<T>, bool) {
         let length = self.lengths.get(&self.opened).copied();
         self.opened += 1;
@@ -96,7 +100,7 @@ impl Reader {
     }
 }
 
-impl<'de> DeserializeSeed<'de> for &mut Reader {
+impl<'de> DeserializeSeed<'de> for &mut ValueVisitor {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -104,7 +108,7 @@ impl<'de> DeserializeSeed<'de> for &mut Reader {
     }
 }
 
-impl<'de> Visitor<'de> for &mut Reader {
+impl<'de> Visitor<'de> for &mut ValueVisitor {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -162,7 +166,8 @@ impl<'de> Visitor<'de> for &mut Reader {
         while let Some(name) = map.next_key()? {
             fields.push((name, map.next_value_seed(&mut *self)?));
         }
-        // Sorted once and in place: inserting each field would take seconds for a large object. The last of equal names wins.
+        // Sorted once and in place: inserting each field would take seconds for a large object. The last of equal names
+        // wins.
         if !fields.is_sorted_by(|(left, _), (right, _)| left < right) {
             fields.reverse();
             fields.sort_by(|(left, _), (right, _)| left.cmp(right));
@@ -178,10 +183,10 @@ impl<'de> Visitor<'de> for &mut Reader {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::value::Packed;
+    use crate::value::EncodedFields;
 
     #[test]
-    fn a_long_text_is_read_like_a_short_one() {
+    fn long_and_short_input_parse_identically() {
         let list = format!("[{}0]", r#""],\"\\",[1],"#.repeat(GROWN_ENTRIES_MAX));
         let short = format!(r#"{{"b":1,"a":{list},"b":2}} 3 "c""#);
         let values = read_json(short.as_bytes()).unwrap();
@@ -193,11 +198,11 @@ mod tests {
     }
 
     #[test]
-    fn the_least_packed_size_is_never_too_high() {
+    fn encoded_size_estimate_is_a_lower_bound() {
         for (json, least) in [(r#"{"":{"":{"":null}}}"#, 9), (r#"{"":[null,[],{}]}"#, 9), (r#"{"a,":"[{:"}"#, 3)] {
             let Ok(Value::Map(fields)) = serde_json::from_str(json) else { panic!("{json}") };
-            assert_eq!(least_packed_bytes(json), least, "{json}");
-            assert!(least <= Packed::from(fields).weight(), "{json}");
+            assert_eq!(encoded_bytes_min(json), least, "{json}");
+            assert!(least <= EncodedFields::from(fields).weight(), "{json}");
         }
     }
 }

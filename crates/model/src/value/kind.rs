@@ -1,23 +1,23 @@
-//! What kind of value something is, as messages for people name it.
+//! The types of values, and their names in messages for users.
 
 use std::fmt;
 
 use super::Value;
 
-/// A kind: those of JSON, and the two that rules compute with beside them.
+/// A JSON type, or one of the two additional types of rules: timestamps and durations.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
-    /// Nothing was said.
+pub enum ValueKind {
+    /// JSON `null`.
     Null,
     /// True or false.
     Bool,
-    /// A number, whole or not.
+    /// An integer or a floating-point number.
     Number,
-    /// Text.
+    /// A string.
     Text,
     /// A point in time.
     Instant,
-    /// A length of time.
+    /// A duration.
     Duration,
     /// A list.
     List,
@@ -25,17 +25,16 @@ pub enum Kind {
     Map,
 }
 
-impl Kind {
-    /// All of them.
+impl ValueKind {
     const ALL: [Self; 8] =
         [Self::Null, Self::Bool, Self::Number, Self::Text, Self::Instant, Self::Duration, Self::List, Self::Map];
 
-    /// Its name, with an article where it has one.
+    /// Returns the name for messages, such as `a string`.
     pub fn name(self) -> &'static str {
         if self == Self::Text { "a string" } else { self.stored_name() }
     }
 
-    /// Its name in stored decision records, which every release must be able to parse.
+    /// Returns its name in stored decision records, which every release must be able to parse.
     pub(crate) fn stored_name(self) -> &'static str {
         match self {
             Self::Null => "null",
@@ -49,28 +48,28 @@ impl Kind {
         }
     }
 
-    /// The inverse of [`Kind::stored_name`].
+    /// The inverse of [`Self::stored_name`].
     pub(crate) fn from_stored_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|kind| kind.stored_name() == name)
     }
 }
 
-impl fmt::Display for Kind {
+impl fmt::Display for ValueKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.name())
     }
 }
 
 impl Value {
-    /// What kind of value it is.
-    pub fn kind(&self) -> Kind {
+    /// Returns the value's type.
+    pub fn kind(&self) -> ValueKind {
         match self {
-            Self::Null => Kind::Null,
-            Self::Bool(_) => Kind::Bool,
-            Self::Int(_) | Self::Double(_) => Kind::Number,
-            Self::String(_) => Kind::Text,
-            Self::List(_) => Kind::List,
-            Self::Map(_) => Kind::Map,
+            Self::Null => ValueKind::Null,
+            Self::Bool(_) => ValueKind::Bool,
+            Self::Int(_) | Self::Double(_) => ValueKind::Number,
+            Self::String(_) => ValueKind::Text,
+            Self::List(_) => ValueKind::List,
+            Self::Map(_) => ValueKind::Map,
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use baton_model::redaction::without_provider_words;
+use baton_model::redaction::redact_provider_response;
 use baton_ports::channel::Outcome;
 use jiff::Timestamp;
 
@@ -37,7 +37,7 @@ impl Activity {
         self.durations.truncate(DURATIONS_MAX);
         if !matches!(outcome, Outcome::Accepted { .. } | Outcome::Answered { .. }) {
             self.failures += 1;
-            self.errors.push_front((at, outcome.name(), without_provider_words(outcome.reason())));
+            self.errors.push_front((at, outcome.name(), redact_provider_response(outcome.reason())));
             self.errors.truncate(ERRORS_MAX);
         }
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use baton_model::printable::one_line;
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_model::send::Category;
 use baton_ports::channel::{Delivery, Outcome};
 use baton_ports::clock::MachineTime;
@@ -39,7 +39,7 @@ pub struct Slot {
 
 impl ProviderCourier {
     /// Admits one send now, if that overtakes no send that waits.
-    pub fn try_admit(self: &Arc<Self>, route: &Route) -> Option<Slot> {
+    pub fn try_admit(self: &Arc<Self>, route: &DeliveryRoute) -> Option<Slot> {
         let order = self.serving(route).ok()?;
         let Some(first) = order.first() else { return Some(self.slot(None)) };
         if self.line(*first, route).available_permits() == 0 {
@@ -50,7 +50,7 @@ impl ProviderCourier {
 
     /// Waits for its turn, `patience` at most, and admits up to `wanted` sends. Admits none, without waiting, while all providers of the
     /// route are paused or not configured.
-    pub async fn admit(self: &Arc<Self>, route: &Route, wanted: usize, patience: Duration) -> Vec<Slot> {
+    pub async fn admit(self: &Arc<Self>, route: &DeliveryRoute, wanted: usize, patience: Duration) -> Vec<Slot> {
         let Ok(order) = self.serving(route) else { return Vec::new() };
         let Some(first) = order.first() else { return (0..wanted).map(|_| self.slot(None)).collect() };
         let deadline = Instant::now() + patience;
@@ -79,7 +79,7 @@ impl ProviderCourier {
 
     /// Adds more slots to the first, up to `wanted` and half of the provider's, and waits briefly for them if the provider is busy. Their
     /// permits then share one commit, during which the other half makes its requests.
-    async fn gather(self: &Arc<Self>, first: Slot, order: &[usize], route: &Route, wanted: usize) -> Vec<Slot> {
+    async fn gather(self: &Arc<Self>, first: Slot, order: &[usize], route: &DeliveryRoute, wanted: usize) -> Vec<Slot> {
         let half = first.permit.map_or(0, |permit| self.gates().of(permit.provider).in_flight_max() as usize / 2);
         let mut slots = vec![first];
         let deadline = Instant::now() + GATHER_MAX;
@@ -95,12 +95,12 @@ impl ProviderCourier {
         slots
     }
 
-    fn line(&self, provider: usize, route: &Route) -> &Semaphore {
+    fn line(&self, provider: usize, route: &DeliveryRoute) -> &Semaphore {
         let Served { urgent, line, .. } = &self.providers[provider];
         if route.category == Category::Transactional { urgent } else { line }
     }
 
-    fn enter(self: &Arc<Self>, order: &[usize], route: &Route) -> Result<Slot, Wait> {
+    fn enter(self: &Arc<Self>, order: &[usize], route: &DeliveryRoute) -> Result<Slot, Wait> {
         if self.yields(order, route) {
             return Err(Wait::Busy);
         }
@@ -122,7 +122,7 @@ impl ProviderCourier {
     }
 
     /// Whether a transactional send waits for one of these providers, and this one is not transactional.
-    fn yields(&self, order: &[usize], route: &Route) -> bool {
+    fn yields(&self, order: &[usize], route: &DeliveryRoute) -> bool {
         let is_awaited = |place: &usize| self.providers[*place].urgent.available_permits() == 0;
         route.category != Category::Transactional && order.iter().any(is_awaited)
     }
@@ -137,7 +137,7 @@ impl ProviderCourier {
 
 impl Slot {
     /// Admits the next send of the route in place of this one, whose request has ended.
-    pub fn successor(&self, route: &Route) -> Option<Self> {
+    pub fn successor(&self, route: &DeliveryRoute) -> Option<Self> {
         let Self { courier, turn_ends, .. } = self;
         let provider = self.permit?.provider;
         let order = courier.serving(route).ok()?;

@@ -248,8 +248,12 @@ async fn a_node_has_its_share_of_a_rate_that_holds_for_the_cluster() {
     }
 }
 
-fn marketing() -> Route {
-    Route { category: Category::Marketing, was_turned_away: false, ..Route::urgent(email(), Vec::new()) }
+fn marketing() -> DeliveryRoute {
+    DeliveryRoute {
+        category: Category::Marketing,
+        was_turned_away: false,
+        ..DeliveryRoute::urgent(email(), Vec::new())
+    }
 }
 
 #[tokio::test]
@@ -279,7 +283,7 @@ async fn a_successor_respects_the_rate_the_breaker_and_transactional_sends() {
         let clock = Skipping::stopped();
         let courier = courier(&clock, [config("a", 0, failures, 1, per_second)], &["a"]).unwrap();
         let route = marketing();
-        let urgent = Route::urgent(email(), Vec::new());
+        let urgent = DeliveryRoute::urgent(email(), Vec::new());
         let mut slot = courier.try_admit(&route).unwrap();
         let mut count = 0;
         let mut receipt = std::pin::pin!(courier.admit(&urgent, 1, OPEN_FOR));

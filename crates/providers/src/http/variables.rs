@@ -1,6 +1,6 @@
 //! A message as the request of a recipe sees it: the values of [`baton_provider_recipe::variables`].
 
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::ids::SendId;
 use baton_model::profile::Device;
 use baton_model::send::Category;
@@ -107,7 +107,7 @@ impl Variables {
         let Note { mut to, title, body, data, held } = note.clone();
         let data: Fields = data.into_iter().filter(|(name, _)| !recipe.reserves(name)).collect();
         if matches!(recipe.channel, ChannelKind::Sms | ChannelKind::Whatsapp | ChannelKind::Voice) {
-            let number = Address::new(AddressKind::Phone, &to);
+            let number = LookupAddress::new(AddressKind::Phone, &to);
             let number =
                 number.ok_or_else(|| Outcome::NoAddress { reason: "the phone number has no digits".to_owned() })?;
             // Nobody knows the country of a number that is written for home.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::event::Event;
-use baton_model::identity::with_origin;
+use baton_model::identity::with_merged_from;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -70,7 +70,7 @@ impl Router {
         for _ in 0..ALIAS_HOPS_MAX {
             let redirect = |(place, (answer, sent)): (usize, (&EventAnswer, &IngestEvent))| {
                 let customer = merged_into(answer)?;
-                let context = with_origin(&sent.event.context, &sent.customer);
+                let context = with_merged_from(&sent.event.context, &sent.customer);
                 Some((place, IngestEvent { customer, event: Event { context, ..sent.event.clone() } }))
             };
             let (places, moved): (Vec<_>, Vec<_>) =

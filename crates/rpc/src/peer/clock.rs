@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ReplicaId, ShardId};
 use baton_model::time::from_millis;
 use baton_placement::observed::{NodeStatus, RaftGroup, ReplicaStatus};
@@ -50,7 +50,7 @@ pub struct PeerClock {
     /// The shards that it leads, with their epochs.
     pub led: Vec<(ShardId, Epoch)>,
     /// The newest format that it reads.
-    pub format: Format,
+    pub format: DataFormat,
     /// How it is configured, if it says so.
     pub configured: Option<Configured>,
     /// The caller was removed from the cluster.
@@ -87,7 +87,7 @@ pub async fn read_clock(
     }
     let led = answer.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
     let wall = from_millis(answer.unix_ms);
-    let format = Format(answer.format.max(1));
+    let format = DataFormat(answer.format.max(1));
     let configured = answer.configured.map(|pb::Configured { grpc_address, zone, capacity }| Configured {
         grpc_address,
         zone,

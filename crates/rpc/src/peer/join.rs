@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
 use baton_net::Origin;
 use baton_ports::errors::MembershipError;
@@ -46,7 +46,7 @@ pub struct JoinRequest {
     /// What it is configured with, if it is.
     pub shard_count: Option<u32>,
     /// The newest format that it reads.
-    pub format: Format,
+    pub format: DataFormat,
 }
 
 /// A node joined.
@@ -158,7 +158,7 @@ fn to_pb(request: JoinRequest) -> pb::JoinRequest {
 fn from_pb(request: pb::JoinRequest) -> JoinRequest {
     let pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format } = request;
     let shard_count = (shard_count != 0).then_some(shard_count);
-    let format = Format(format.max(1));
+    let format = DataFormat(format.max(1));
     JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 

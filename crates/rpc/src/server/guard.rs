@@ -4,7 +4,7 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use baton_model::access::{Need, Principal, Refusal, Role, Transport};
+use baton_model::access::{AccessError, AccessRequirement, CallerTransport, Principal, Role};
 use baton_net::{Incoming, Origin};
 use baton_ports::gatekeeper::{FAILURE_DELAY, Visit};
 
@@ -90,7 +90,7 @@ impl Service<Request<Body>> for Guarded {
             Err(error) => return Box::pin(ready(Ok(json::refused(error)))),
         };
         let admitted = admit(entrance, streams, origin, &request).map(Arc::new);
-        if admitted.as_ref().is_ok_and(|pass| hides_links(pass.visit.method.need)) {
+        if admitted.as_ref().is_ok_and(|pass| hides_links(pass.visit.method.requirement)) {
             request.extensions_mut().insert(entrance.links.clone());
         }
         match (admitted, asked) {
@@ -102,7 +102,7 @@ impl Service<Request<Body>> for Guarded {
             (Err(refusal), asked) => {
                 entrance.gatekeeper.count(refusal.reason());
                 Box::pin(async move {
-                    if refusal == Refusal::ManyFailures {
+                    if refusal == AccessError::ManyFailures {
                         tokio::time::sleep(FAILURE_DELAY).await;
                     }
                     let status = Status::from(Failure::Access(refusal));
@@ -114,8 +114,8 @@ impl Service<Request<Body>> for Guarded {
 }
 
 /// Whether signed links are disabled in the response. Responses to senders contain nothing about customers, and an inbox decides by its key.
-fn hides_links(need: Need) -> bool {
-    need != Need::Nothing && !need.roles().contains(&Role::Ingest)
+fn hides_links(need: AccessRequirement) -> bool {
+    need != AccessRequirement::Nothing && !need.roles().contains(&Role::Ingest)
 }
 
 fn admit(
@@ -123,9 +123,9 @@ fn admit(
     streams: &Arc<Semaphore>,
     origin: &Origin,
     request: &Request<Body>,
-) -> Result<Pass, Refusal> {
+) -> Result<Pass, AccessError> {
     if origin.is_surplus {
-        return Err(Refusal::Connections);
+        return Err(AccessError::Connections);
     }
     let gatekeeper = Arc::clone(&entrance.gatekeeper);
     let method = methods::by_path(request.uri().path());
@@ -140,16 +140,17 @@ fn admit(
     let principal = gatekeeper.admit(&visit)?;
     // An open cluster trusts its network, and not the pages that somebody in it looks at. gRPC of a page has passed a proxy for gRPC-Web.
     if principal == Principal::Anonymous && request.headers().contains_key(ORIGIN) && !json::is_grpc(request) {
-        return Err(Refusal::NoKey);
+        return Err(AccessError::NoKey);
     }
     gatekeeper.pace(&principal)?;
     // What anybody may ask for, or has a key for, earns no place, and whoever runs the node needs none.
-    let has_place = !matches!(method.need, Need::Nothing | Need::WriteKey) && origin.transport != Transport::Socket;
+    let has_place = !matches!(method.requirement, AccessRequirement::Nothing | AccessRequirement::WriteKey)
+        && origin.transport != CallerTransport::Socket;
     if has_place {
         origin.admitted.get_or_init(|| None);
     }
     let place = (has_place && method.is_stream).then(|| Arc::clone(streams).try_acquire_owned());
-    let place = place.transpose().map_err(|_| Refusal::Streams)?;
+    let place = place.transpose().map_err(|_| AccessError::Streams)?;
     Ok(Pass { gatekeeper, visit, principal, request_max: entrance.request_max, _place: place })
 }
 

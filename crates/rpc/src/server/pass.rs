@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use baton_model::access::{Need, Principal, Refusal, Role};
+use baton_model::access::{AccessError, AccessRequirement, Principal, Role};
 use baton_model::text_id::KeyName;
 use baton_ports::gatekeeper::{Gatekeeper, Visit};
 use http_body::Frame;
@@ -42,19 +42,19 @@ impl Pass {
     /// The API key of a call whose caller may not read customers.
     pub fn key_without_read<Q>(request: &tonic::Request<Q>) -> Option<KeyName> {
         match &request.extensions().get::<Arc<Self>>()?.principal {
-            Principal::Key(key) if !key.has(Role::Read) => Some(key.name.clone()),
+            Principal::Key(key) if !key.has_role(Role::Read) => Some(key.name.clone()),
             _ => None,
         }
     }
 
     /// Whether the caller's roles allow that. Nodes may do everything.
-    pub fn allows<Q>(request: &tonic::Request<Q>, need: Need) -> bool {
-        request.extensions().get::<Arc<Self>>().is_none_or(|pass| pass.principal.may(need))
+    pub fn allows<Q>(request: &tonic::Request<Q>, need: AccessRequirement) -> bool {
+        request.extensions().get::<Arc<Self>>().is_none_or(|pass| pass.principal.is_authorised(need))
     }
 
     /// Waits until the caller's rate has room for one more message of a stream.
     pub(crate) async fn paced(&self) {
-        while let Err(refusal @ Refusal::Rate { after, .. }) = self.gatekeeper.pace(&self.principal) {
+        while let Err(refusal @ AccessError::Rate { after, .. }) = self.gatekeeper.pace(&self.principal) {
             self.gatekeeper.count(refusal.reason());
             sleep(after).await;
         }
@@ -101,7 +101,7 @@ struct Watched {
 }
 
 impl Watched {
-    fn look(&mut self) -> Result<(), Refusal> {
+    fn look(&mut self) -> Result<(), AccessError> {
         let now = Instant::now();
         let pass = &self.pass;
         if now < self.due || self.body.is_none() {
@@ -110,7 +110,7 @@ impl Watched {
         self.due = now + ADMIT_EVERY;
         self.alarm = None;
         if !pass.visit.method.is_stream && now >= self.began + pass.request_max {
-            return Err(Refusal::Slow);
+            return Err(AccessError::Slow);
         }
         pass.gatekeeper.admit(&pass.visit).map(drop)
     }

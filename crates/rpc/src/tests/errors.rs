@@ -94,7 +94,7 @@ async fn a_call_that_takes_too_long_ends_with_its_deadline() {
 /// The refusal of documents with a fault in each of these lines.
 fn refusal(lines: std::ops::RangeInclusive<u64>) -> Status {
     let fault = |line| DocumentFault {
-        code: baton_model::diagnostic::Code::InvalidValue,
+        code: baton_model::diagnostic::DiagnosticCode::InvalidValue,
         file: "welcome.yaml".to_owned(),
         line,
         column: 5,

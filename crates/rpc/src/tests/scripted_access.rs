@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::access::{Principal, Refusal};
+use baton_model::access::{AccessError, Principal};
 use baton_model::ids::NodeId;
 use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
 
@@ -26,11 +26,11 @@ pub(super) fn entrance() -> Entrance {
 }
 
 impl Gatekeeper for Open {
-    fn admit(&self, _: &Visit) -> Result<Principal, Refusal> {
+    fn admit(&self, _: &Visit) -> Result<Principal, AccessError> {
         Ok(Principal::Anonymous)
     }
 
-    fn pace(&self, _: &Principal) -> Result<(), Refusal> {
+    fn pace(&self, _: &Principal) -> Result<(), AccessError> {
         Ok(())
     }
 

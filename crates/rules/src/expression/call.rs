@@ -7,7 +7,7 @@ use regex::RegexBuilder;
 
 use super::datum::Datum;
 use super::function::{Function, SIGNATURES, Signature, duration, timestamp};
-use super::kind::Kind;
+use super::kind::ValueKind;
 use super::lower::Lowering;
 use super::node::{Loop, LoopKind, Node, Pattern};
 
@@ -67,7 +67,7 @@ impl Lowering<'_> {
             return self.fault(format!("`{name}` cannot be called with {found} besides the value it applies to"));
         }
         let unfit = first.kind().filter(|kind| !takes.is_empty() && !takes.contains(kind));
-        let unfit = unfit.or(rest.iter().filter_map(Node::kind).find(|kind| *kind != Kind::Text));
+        let unfit = unfit.or(rest.iter().filter_map(Node::kind).find(|kind| *kind != ValueKind::Text));
         match unfit {
             Some(kind) => self.fault(format!("`{name}` cannot be applied to {}", kind.name())),
             None => Some(()),
@@ -126,7 +126,7 @@ impl Lowering<'_> {
         };
         let range = range?;
         match range.kind() {
-            None | Some(Kind::List | Kind::Map) => {
+            None | Some(ValueKind::List | ValueKind::Map) => {
                 Some(Node::Each(Box::new(Loop { kind, range, filter, body: body? })))
             }
             Some(other) => self.fault(format!("`{name}` requires a list or an object, not {}", other.name())),

@@ -9,7 +9,7 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::kind::Kind;
+use super::kind::ValueKind;
 use crate::moment::Moment;
 
 /// A value during an evaluation. What comes from the facts is borrowed.
@@ -106,10 +106,10 @@ impl<'a> Datum<'a> {
     }
 
     /// What kind of value it is.
-    pub(crate) fn kind(&self) -> Kind {
+    pub(crate) fn kind(&self) -> ValueKind {
         match self {
-            Self::Instant(_) => Kind::Instant,
-            Self::Duration(_) => Kind::Duration,
+            Self::Instant(_) => ValueKind::Instant,
+            Self::Duration(_) => ValueKind::Duration,
             Self::Value(value) => value.kind(),
         }
     }

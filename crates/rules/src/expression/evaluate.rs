@@ -7,7 +7,7 @@ use jiff::Timestamp;
 
 use super::datum::{Datum, Evaluated, Fault, steps};
 use super::function::Function;
-use super::kind::Kind;
+use super::kind::ValueKind;
 use super::node::{Loop, LoopKind, Node, Pattern};
 use crate::budget::Budget;
 use crate::facts::{Facts, Scope};
@@ -76,7 +76,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         if let Some(Value::Bool(value)) = datum.value() {
             return Ok(*value);
         }
-        self.note_misfit(node, &datum, Kind::Bool);
+        self.note_misfit(node, &datum, ValueKind::Bool);
         Err(Fault::Unfit(format!("{} is neither true nor false", datum.kind())))
     }
 
@@ -97,7 +97,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
             Some(Value::Double(number)) => Ok(Datum::owned(-number)),
             Some(Value::Int(number)) if *number != i64::MIN => Ok(Datum::owned(-number)),
             _ => {
-                self.note_misfit(operand, &datum, Kind::Number);
+                self.note_misfit(operand, &datum, ValueKind::Number);
                 Err(Fault::Unfit(format!("`-` cannot be applied to {}", datum.kind())))
             }
         }
@@ -108,7 +108,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         self.charge(arguments.iter().map(Datum::steps).sum())?;
         let value = function.call(&arguments, self.facts.zone);
         if T::KEEPS && value.is_err() {
-            let meant = std::iter::once(function.meant()).chain(std::iter::repeat(Kind::Text));
+            let meant = std::iter::once(function.meant()).chain(std::iter::repeat(ValueKind::Text));
             for ((node, argument), meant) in nodes.iter().zip(&arguments).zip(meant) {
                 self.note_misfit(node, argument, meant);
             }
@@ -145,7 +145,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
 
     fn matches(&mut self, text: &'a Node, pattern: &'a Pattern) -> Evaluated<'a> {
         let datum = self.node(text)?;
-        self.note_misfit(text, &datum, Kind::Text);
+        self.note_misfit(text, &datum, ValueKind::Text);
         let Some(text) = datum.text() else {
             return Err(Fault::Unfit(format!("`matches` cannot be applied to {}", datum.kind())));
         };
@@ -178,8 +178,8 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
 
     fn each(&mut self, each: &'a Loop) -> Evaluated<'a> {
         let range = self.node(&each.range)?;
-        if range.kind() != Kind::Map {
-            self.note_misfit(&each.range, &range, Kind::List);
+        if range.kind() != ValueKind::Map {
+            self.note_misfit(&each.range, &range, ValueKind::List);
         }
         match range {
             Datum::Value(Cow::Borrowed(Value::List(items))) => self.turns(each, items.iter().map(Datum::borrowed)),

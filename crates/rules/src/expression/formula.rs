@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::LazyLock;
 
-use baton_model::history::History;
+use baton_model::history::EventHistory;
 use baton_model::profile::Profile;
-use baton_model::sends::Sends;
+use baton_model::sends::CustomerSends;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
 use baton_model::value::Value;
@@ -17,7 +17,7 @@ use jiff::tz::TimeZone;
 
 use super::datum::{Datum, Fault};
 use super::evaluate::Evaluation;
-use super::kind::Kind;
+use super::kind::ValueKind;
 use super::lower::Lowering;
 use super::node::Node;
 use super::parse::parse;
@@ -61,7 +61,7 @@ impl Formula {
     }
 
     /// The kind of its values; `None` if only an evaluation can tell.
-    pub fn kind(&self) -> Option<Kind> {
+    pub fn kind(&self) -> Option<ValueKind> {
         self.node.kind()
     }
 
@@ -99,8 +99,8 @@ impl fmt::Display for NoValue<'_> {
 static NOBODY: LazyLock<Nobody> = LazyLock::new(|| Nobody {
     id: CustomerId::new("nobody").expect("it is an id"),
     profile: Profile::default(),
-    history: History::default(),
-    sends: Sends::default(),
+    history: EventHistory::default(),
+    sends: CustomerSends::default(),
     segments: BTreeMap::new(),
     live_journeys: BTreeSet::new(),
     taxonomy: Taxonomy::default(),
@@ -110,8 +110,8 @@ static NOBODY: LazyLock<Nobody> = LazyLock::new(|| Nobody {
 struct Nobody {
     id: CustomerId,
     profile: Profile,
-    history: History,
-    sends: Sends,
+    history: EventHistory,
+    sends: CustomerSends,
     segments: BTreeMap<SegmentId, Timestamp>,
     live_journeys: BTreeSet<JourneyId>,
     taxonomy: Taxonomy,

@@ -5,7 +5,7 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 
 use super::datum::{Datum, Evaluated, Fault};
-use super::kind::Kind;
+use super::kind::ValueKind;
 use crate::moment::since_1970;
 
 /// What can be called.
@@ -48,26 +48,39 @@ pub(super) struct Signature {
     /// It may be written `x.f()`.
     pub(super) method: bool,
     /// The kinds of its first argument; empty: any.
-    pub(super) takes: &'static [Kind],
+    pub(super) takes: &'static [ValueKind],
     /// Further arguments: at least, at most, all texts.
     pub(super) further: (usize, usize),
-    pub(super) gives: Kind,
+    pub(super) gives: ValueKind,
 }
 
-const TIMES: &[Kind] = &[Kind::Instant, Kind::Duration, Kind::Text];
-const INSTANTS: &[Kind] = &[Kind::Instant, Kind::Text];
+const TIMES: &[ValueKind] = &[ValueKind::Instant, ValueKind::Duration, ValueKind::Text];
+const INSTANTS: &[ValueKind] = &[ValueKind::Instant, ValueKind::Text];
 
 const fn method(name: &'static str, function: Function) -> Signature {
-    Signature { name, function, global: false, method: true, takes: &[Kind::Text], further: (1, 1), gives: Kind::Bool }
+    Signature {
+        name,
+        function,
+        global: false,
+        method: true,
+        takes: &[ValueKind::Text],
+        further: (1, 1),
+        gives: ValueKind::Bool,
+    }
 }
 
-const fn conversion(name: &'static str, function: Function, takes: &'static [Kind], gives: Kind) -> Signature {
+const fn conversion(
+    name: &'static str,
+    function: Function,
+    takes: &'static [ValueKind],
+    gives: ValueKind,
+) -> Signature {
     Signature { name, function, global: true, method: false, takes, further: (0, 0), gives }
 }
 
-const fn part(name: &'static str, part: Part, takes: &'static [Kind]) -> Signature {
+const fn part(name: &'static str, part: Part, takes: &'static [ValueKind]) -> Signature {
     let function = Function::Get(part);
-    Signature { name, function, global: false, method: true, takes, further: (0, 1), gives: Kind::Number }
+    Signature { name, function, global: false, method: true, takes, further: (0, 1), gives: ValueKind::Number }
 }
 
 /// Every function.
@@ -77,19 +90,24 @@ pub(super) const SIGNATURES: &[Signature] = &[
         function: Function::Size,
         global: true,
         method: true,
-        takes: &[Kind::Text, Kind::List, Kind::Map],
+        takes: &[ValueKind::Text, ValueKind::List, ValueKind::Map],
         further: (0, 0),
-        gives: Kind::Number,
+        gives: ValueKind::Number,
     },
     method("contains", Function::Contains),
     method("startsWith", Function::StartsWith),
     method("endsWith", Function::EndsWith),
-    conversion("int", Function::Int, &[Kind::Number, Kind::Text, Kind::Instant], Kind::Number),
-    conversion("double", Function::Double, &[Kind::Number, Kind::Text], Kind::Number),
-    conversion("string", Function::Text, &[], Kind::Text),
-    conversion("bool", Function::Bool, &[Kind::Bool, Kind::Text], Kind::Bool),
-    conversion("timestamp", Function::Timestamp, &[Kind::Text, Kind::Number, Kind::Instant], Kind::Instant),
-    conversion("duration", Function::Duration, &[Kind::Text, Kind::Duration], Kind::Duration),
+    conversion("int", Function::Int, &[ValueKind::Number, ValueKind::Text, ValueKind::Instant], ValueKind::Number),
+    conversion("double", Function::Double, &[ValueKind::Number, ValueKind::Text], ValueKind::Number),
+    conversion("string", Function::Text, &[], ValueKind::Text),
+    conversion("bool", Function::Bool, &[ValueKind::Bool, ValueKind::Text], ValueKind::Bool),
+    conversion(
+        "timestamp",
+        Function::Timestamp,
+        &[ValueKind::Text, ValueKind::Number, ValueKind::Instant],
+        ValueKind::Instant,
+    ),
+    conversion("duration", Function::Duration, &[ValueKind::Text, ValueKind::Duration], ValueKind::Duration),
     part("getFullYear", Part::FullYear, INSTANTS),
     part("getMonth", Part::Month, INSTANTS),
     part("getDate", Part::Date, INSTANTS),
@@ -141,13 +159,13 @@ impl Function {
     }
 
     /// What its first argument has to be, or to be readable as. Further ones are texts.
-    pub(super) fn meant(self) -> Kind {
+    pub(super) fn meant(self) -> ValueKind {
         match self {
-            Self::Int | Self::Double => Kind::Number,
-            Self::Bool => Kind::Bool,
-            Self::Timestamp | Self::Get(_) => Kind::Instant,
-            Self::Duration => Kind::Duration,
-            Self::Size | Self::Contains | Self::StartsWith | Self::EndsWith | Self::Text => Kind::Text,
+            Self::Int | Self::Double => ValueKind::Number,
+            Self::Bool => ValueKind::Bool,
+            Self::Timestamp | Self::Get(_) => ValueKind::Instant,
+            Self::Duration => ValueKind::Duration,
+            Self::Size | Self::Contains | Self::StartsWith | Self::EndsWith | Self::Text => ValueKind::Text,
         }
     }
 }

@@ -6,15 +6,15 @@ use super::node::{LoopKind, Node};
 use super::operator::Operator;
 use super::path::Root;
 
-pub(crate) use baton_model::value::Kind;
+pub(crate) use baton_model::value::ValueKind;
 
 impl Node {
     /// The kind of a node's values; `None` if only an evaluation can tell.
-    pub(super) fn kind(&self) -> Option<Kind> {
+    pub(super) fn kind(&self) -> Option<ValueKind> {
         match self {
             Self::Literal(value) => Some(value.kind()),
-            Self::Instant(_) => Some(Kind::Instant),
-            Self::Duration(_) => Some(Kind::Duration),
+            Self::Instant(_) => Some(ValueKind::Instant),
+            Self::Duration(_) => Some(ValueKind::Duration),
             Self::Path(path) if path.fields.is_empty() => path.root.kind(),
             Self::Has(_)
             | Self::HasField { .. }
@@ -22,18 +22,18 @@ impl Node {
             | Self::And(..)
             | Self::Or(..)
             | Self::Now(_)
-            | Self::Matches { .. } => Some(Kind::Bool),
-            Self::Negate(_) => Some(Kind::Number),
+            | Self::Matches { .. } => Some(ValueKind::Bool),
+            Self::Negate(_) => Some(ValueKind::Number),
             Self::Conditional { then, otherwise, .. } => then.kind().filter(|kind| otherwise.kind() == Some(*kind)),
             Self::Binary { operator, left, right } => operator.gives(left.kind(), right.kind()),
             Self::Call { function, .. } => {
                 SIGNATURES.iter().find(|signature| signature.function == *function).map(|signature| signature.gives)
             }
-            Self::List(_) => Some(Kind::List),
-            Self::Map(_) => Some(Kind::Map),
+            Self::List(_) => Some(ValueKind::List),
+            Self::Map(_) => Some(ValueKind::Map),
             Self::Each(each) => match each.kind {
-                LoopKind::Map | LoopKind::Filter => Some(Kind::List),
-                LoopKind::All | LoopKind::Exists | LoopKind::ExistsOne => Some(Kind::Bool),
+                LoopKind::Map | LoopKind::Filter => Some(ValueKind::List),
+                LoopKind::All | LoopKind::Exists | LoopKind::ExistsOne => Some(ValueKind::Bool),
             },
             Self::Path(_) | Self::Field { .. } | Self::Index { .. } => None,
         }
@@ -41,13 +41,13 @@ impl Node {
 }
 
 impl Root {
-    fn kind(self) -> Option<Kind> {
+    fn kind(self) -> Option<ValueKind> {
         match self {
-            Self::Now | Self::EventTimestamp => Some(Kind::Instant),
-            Self::Id | Self::EventName | Self::Timezone => Some(Kind::Text),
-            Self::Segments => Some(Kind::List),
+            Self::Now | Self::EventTimestamp => Some(ValueKind::Instant),
+            Self::Id | Self::EventName | Self::Timezone => Some(ValueKind::Text),
+            Self::Segments => Some(ValueKind::List),
             Self::Traits | Self::Consents | Self::EventProperties | Self::EventContext | Self::Context | Self::Vars => {
-                Some(Kind::Map)
+                Some(ValueKind::Map)
             }
             Self::Item(_) => None,
         }
@@ -56,27 +56,32 @@ impl Root {
 
 impl Operator {
     /// The kind of what it gives.
-    fn gives(self, left: Option<Kind>, right: Option<Kind>) -> Option<Kind> {
+    fn gives(self, left: Option<ValueKind>, right: Option<ValueKind>) -> Option<ValueKind> {
         match (self, left, right) {
-            (Self::Multiply | Self::Divide | Self::Remainder, ..) => Some(Kind::Number),
-            (Self::Add, Some(Kind::Duration), Some(Kind::Instant))
-            | (Self::Add | Self::Subtract, Some(Kind::Instant), Some(Kind::Duration)) => Some(Kind::Instant),
-            (Self::Subtract, Some(Kind::Instant), Some(Kind::Instant)) => Some(Kind::Duration),
+            (Self::Multiply | Self::Divide | Self::Remainder, ..) => Some(ValueKind::Number),
+            (Self::Add, Some(ValueKind::Duration), Some(ValueKind::Instant))
+            | (Self::Add | Self::Subtract, Some(ValueKind::Instant), Some(ValueKind::Duration)) => {
+                Some(ValueKind::Instant)
+            }
+            (Self::Subtract, Some(ValueKind::Instant), Some(ValueKind::Instant)) => Some(ValueKind::Duration),
             (Self::Add | Self::Subtract, Some(left), Some(right)) => (left == right).then_some(left),
             (Self::Add | Self::Subtract, ..) => None,
-            _ => Some(Kind::Bool),
+            _ => Some(ValueKind::Bool),
         }
     }
 
     /// Whether it takes values of these kinds, as far as they are known.
-    pub(super) fn check(self, left: Option<Kind>, right: Option<Kind>) -> Result<(), String> {
-        use Kind::{Bool, Duration, Instant, List, Map, Number, Text};
+    pub(super) fn check(self, left: Option<ValueKind>, right: Option<ValueKind>) -> Result<(), String> {
+        use ValueKind::{Bool, Duration, Instant, List, Map, Number, Text};
         let (Some(left), Some(right)) = (left, right) else {
             return Ok(());
         };
         let takes = match self {
             Self::Equal | Self::NotEqual => {
-                left == right || left == Kind::Null || right == Kind::Null || is_instant(left) && is_instant(right)
+                left == right
+                    || left == ValueKind::Null
+                    || right == ValueKind::Null
+                    || is_instant(left) && is_instant(right)
             }
             Self::In => matches!(right, List | Map),
             Self::Multiply | Self::Divide | Self::Remainder => left == Number && right == Number,
@@ -103,6 +108,6 @@ impl Operator {
 }
 
 /// Whether it is an instant or may write one.
-fn is_instant(kind: Kind) -> bool {
-    matches!(kind, Kind::Instant | Kind::Text)
+fn is_instant(kind: ValueKind) -> bool {
+    matches!(kind, ValueKind::Instant | ValueKind::Text)
 }

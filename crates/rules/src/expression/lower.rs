@@ -7,7 +7,7 @@ use jiff::civil::Date;
 
 use super::brackets::bracketed;
 use super::function::Function;
-use super::kind::Kind;
+use super::kind::ValueKind;
 use super::node::Node;
 use super::now::NowComparison;
 use super::operator::Operator;
@@ -214,7 +214,7 @@ impl Lowering<'_> {
     pub(super) fn truth(&mut self, whose: &str, tree: &IdedExpr) -> Option<Node> {
         let node = self.node(tree)?;
         match node.kind() {
-            None | Some(Kind::Bool) => Some(node),
+            None | Some(ValueKind::Bool) => Some(node),
             Some(kind) => self.fault(format!("`{whose}` requires true or false, not {}", kind.name())),
         }
     }
@@ -254,7 +254,7 @@ impl Lowering<'_> {
             return self.fault(message);
         }
         // What stands beside a time may be a date on the customer's clock.
-        let is_time = |kind| matches!(kind, Some(Kind::Instant | Kind::Duration));
+        let is_time = |kind| matches!(kind, Some(ValueKind::Instant | ValueKind::Duration));
         self.reads.zone |= is_time(one) != is_time(other);
         Some(Node::Binary { operator, left: Box::new(left), right: Box::new(right) })
     }
@@ -277,7 +277,7 @@ impl Lowering<'_> {
         self.reads.zone = true;
         let NowSide::Since(since) = side else {
             let bound = self.node(other)?;
-            if let Err(message) = operator.check(Some(Kind::Instant), bound.kind()) {
+            if let Err(message) = operator.check(Some(ValueKind::Instant), bound.kind()) {
                 return self.fault(message);
             }
             return Some(Node::Now(Box::new(NowComparison { operator, bound, offset: None })));
@@ -285,7 +285,7 @@ impl Lowering<'_> {
         let bound = self.node(since);
         let offset = self.node(other)?;
         let bound = bound?;
-        let fits = offset.kind().is_none_or(|kind| matches!(kind, Kind::Duration | Kind::Instant));
+        let fits = offset.kind().is_none_or(|kind| matches!(kind, ValueKind::Duration | ValueKind::Instant));
         if !fits || Operator::Add.check(bound.kind(), offset.kind()).is_err() {
             return self.fault("`now - t` must be compared with a duration, as in `now - t > duration('24h')`");
         }

@@ -1,32 +1,32 @@
 //! Operands with which an expression can do nothing: an explanation names each with what it is and what would do. An evaluation that
 //! nobody asks about does not look for them.
 
-use baton_model::explain::Misfit;
-use baton_model::value::{Packed, Value};
+use baton_model::explain::OperandMismatch;
+use baton_model::value::{EncodedFields, Value};
 
 use super::datum::Datum;
 use super::evaluate::Evaluation;
-use super::kind::Kind;
+use super::kind::ValueKind;
 use super::node::Node;
 use super::operator::Operator;
 use super::path::{Path, Root};
 use crate::trace::Trace;
 
 /// Notes the value of a node unless it is of the kind that is meant. Only what has a name can be told.
-pub(super) fn note<T: Trace>(trace: &mut T, node: &Node, datum: &Datum<'_>, meant: Kind) {
+pub(super) fn note<T: Trace>(trace: &mut T, node: &Node, datum: &Datum<'_>, meant: ValueKind) {
     if T::KEEPS
         && let Node::Path(path) = node
         && datum.kind() != meant
-        && !(meant == Kind::Instant && datum.instant().is_some())
+        && !(meant == ValueKind::Instant && datum.instant().is_some())
     {
-        let misfit = Misfit::Kind { is: datum.kind(), meant };
+        let misfit = OperandMismatch::Kind { is: datum.kind(), meant };
         trace.misfit(&path.text, || datum.clone().into_value(), misfit);
     }
 }
 
 impl<T: Trace> Evaluation<'_, '_, T> {
     /// The same, for the trace of this evaluation.
-    pub(super) fn note_misfit(&mut self, node: &Node, datum: &Datum<'_>, meant: Kind) {
+    pub(super) fn note_misfit(&mut self, node: &Node, datum: &Datum<'_>, meant: ValueKind) {
         note(self.trace, node, datum, meant);
     }
 
@@ -38,8 +38,8 @@ impl<T: Trace> Evaluation<'_, '_, T> {
         match operator {
             Operator::In => self.note_item(left, right),
             Operator::Multiply | Operator::Divide | Operator::Remainder => {
-                self.note_misfit(left.0, left.1, Kind::Number);
-                self.note_misfit(right.0, right.1, Kind::Number);
+                self.note_misfit(left.0, left.1, ValueKind::Number);
+                self.note_misfit(right.0, right.1, ValueKind::Number);
             }
             _ => {
                 self.note_beside(operator, left, right.1.kind());
@@ -50,10 +50,10 @@ impl<T: Trace> Evaluation<'_, '_, T> {
 
     /// Notes a side that is not of the kind of the other one. Nothing is of the kind of null; instants and durations are never written as
     /// such, so beside one it is the other side that does not fit.
-    fn note_beside(&mut self, operator: Operator, side: (&Node, &Datum<'_>), other: Kind) {
-        let is_time = |kind| matches!(kind, Kind::Instant | Kind::Duration);
+    fn note_beside(&mut self, operator: Operator, side: (&Node, &Datum<'_>), other: ValueKind) {
+        let is_time = |kind| matches!(kind, ValueKind::Instant | ValueKind::Duration);
         let computes = matches!(operator, Operator::Add | Operator::Subtract);
-        if other != Kind::Null && !is_time(side.1.kind()) && !(computes && is_time(other)) {
+        if other != ValueKind::Null && !is_time(side.1.kind()) && !(computes && is_time(other)) {
             self.note_misfit(side.0, side.1, other);
         }
     }
@@ -68,8 +68,8 @@ impl<T: Trace> Evaluation<'_, '_, T> {
                     self.note_misfit(item.0, item.1, first.kind());
                 }
             }
-            Some(Value::Map(_)) => self.note_misfit(item.0, item.1, Kind::Text),
-            _ => self.note_misfit(list.0, list.1, Kind::List),
+            Some(Value::Map(_)) => self.note_misfit(item.0, item.1, ValueKind::Text),
+            _ => self.note_misfit(list.0, list.1, ValueKind::List),
         }
     }
 
@@ -79,11 +79,11 @@ impl<T: Trace> Evaluation<'_, '_, T> {
         if !T::KEEPS {
             return;
         }
-        self.trace.misfit(&path.text, || Value::Null, Misfit::Missing);
+        self.trace.misfit(&path.text, || Value::Null, OperandMismatch::Missing);
         let Some(first) = path.fields.first() else {
             return;
         };
-        let of_packed = |object: &Packed| {
+        let of_packed = |object: &EncodedFields| {
             let name = alike(object.names(), first)?;
             Some((name.to_owned(), object.get(name)?))
         };

@@ -1,6 +1,6 @@
 //! A compiled expression as a tree.
 
-use baton_model::selection::Selection;
+use baton_model::selection::FieldSelection;
 use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
 use regex::Regex;
@@ -109,7 +109,7 @@ impl Expression {
     }
 
     /// Adds the fields of `context` that it may read to a selection.
-    pub fn select_context(&self, selection: &mut Selection) {
+    pub fn select_context(&self, selection: &mut FieldSelection) {
         self.paths(&mut |path| {
             if path.root == Root::Context {
                 selection.add(path.fields.first().map(String::as_str));

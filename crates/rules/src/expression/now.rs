@@ -9,7 +9,7 @@ use baton_model::time::{saturating_add, to_millis};
 
 use super::datum::{Datum, Evaluated, Fault};
 use super::evaluate::Evaluation;
-use super::kind::Kind;
+use super::kind::ValueKind;
 use super::node::Node;
 use super::operator::{Operator, add};
 use crate::outcome::earlier;
@@ -51,7 +51,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
     /// Compares and notes when the comparison changes.
     pub(super) fn now_comparison(&mut self, comparison: &'a NowComparison) -> Evaluated<'a> {
         let mut bound = self.node(&comparison.bound)?.placed(self.facts.zone);
-        self.note_misfit(&comparison.bound, &bound, Kind::Instant);
+        self.note_misfit(&comparison.bound, &bound, ValueKind::Instant);
         if let Some(offset) = &comparison.offset {
             let offset = self.node(offset)?;
             bound = add(&bound, &offset)?;

@@ -17,7 +17,7 @@ use std::borrow::Cow;
 
 use baton_model::event::CLASSIFIERS;
 use baton_model::profile::Consent;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 
 use super::datum::{Datum, Evaluated, Fault};
 use super::evaluate::Evaluation;
@@ -148,7 +148,7 @@ impl Path {
 }
 
 /// The steps of looking for a field among packed ones, which passes over those before it.
-pub(crate) fn passing(object: &Packed) -> u64 {
+pub(crate) fn passing(object: &EncodedFields) -> u64 {
     object.weight() as u64 / 256
 }
 
@@ -205,7 +205,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
     }
 
     /// The value at the path's fields below packed fields.
-    fn unpack(&mut self, object: Option<&'a Packed>, path: &'a Path) -> Result<Option<Datum<'a>>, Fault<'a>> {
+    fn unpack(&mut self, object: Option<&'a EncodedFields>, path: &'a Path) -> Result<Option<Datum<'a>>, Fault<'a>> {
         self.charge(path.fields.len() as u64)?;
         let Some(object) = object else {
             return Ok(None);

@@ -1,8 +1,8 @@
 //! The names in a compiled expression.
 
-use baton_model::document_kind::Kind;
+use baton_model::document_kind::DocumentKind;
 use baton_model::event::CLASSIFIERS;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::value::Value;
 
 use super::Expression;
@@ -17,8 +17,8 @@ impl Referrer for Expression {
         self.node.walk(&mut |node| match node {
             Node::Path(path) | Node::Has(path) => referents.extend(self.referent(path)),
             Node::Binary { operator: Operator::In, left, right } => match root(right) {
-                Some(Root::Segments) => referents.extend(documents(Kind::Segment, left)),
-                Some(Root::Consents) => referents.extend(documents(Kind::Purpose, left)),
+                Some(Root::Segments) => referents.extend(documents(DocumentKind::Segment, left)),
+                Some(Root::Consents) => referents.extend(documents(DocumentKind::Purpose, left)),
                 _ => {}
             },
             Node::Each(each) => each.body.walk(&mut |inner| {
@@ -27,11 +27,11 @@ impl Referrer for Expression {
                     match (root(&each.range), root(item), root(other)) {
                         // `customer.segments.exists(id, id == 'minors')`
                         (Some(Root::Segments), Some(Root::Item(_)), _) => {
-                            referents.extend(documents(Kind::Segment, other));
+                            referents.extend(documents(DocumentKind::Segment, other));
                         }
                         // `['minors', 'staff'].exists(id, id in customer.segments)`
                         (_, Some(Root::Item(_)), Some(Root::Segments)) => {
-                            referents.extend(documents(Kind::Segment, &each.range));
+                            referents.extend(documents(DocumentKind::Segment, &each.range));
                         }
                         _ => {}
                     }
@@ -39,7 +39,7 @@ impl Referrer for Expression {
             }),
             _ => {}
         });
-        referents.extend(self.reads.vars.then_some(Referent::Format(Format::MESSAGE_OPTIONS)));
+        referents.extend(self.reads.vars.then_some(Referent::Format(DataFormat::MESSAGE_OPTIONS)));
         referents.into_iter().map(|referent| Reference { path: String::new(), referent }).collect()
     }
 }
@@ -49,10 +49,10 @@ impl Expression {
         let name = path.fields.first()?.clone();
         match path.root {
             Root::Traits => Some(Referent::Trait(name)),
-            Root::Consents => Some(Referent::Document(Kind::Purpose, name)),
+            Root::Consents => Some(Referent::Document(DocumentKind::Purpose, name)),
             Root::EventProperties => Some(Referent::Property(name)),
             Root::EventContext if name == CLASSIFIERS => {
-                Some(Referent::Document(Kind::Classifier, path.fields.get(1)?.clone()))
+                Some(Referent::Document(DocumentKind::Classifier, path.fields.get(1)?.clone()))
             }
             // An undeclared variable is an error, but published guards may have one in brackets.
             Root::Vars if self.source.contains(&format!("vars.{name}")) => Some(Referent::Variable(name)),
@@ -70,7 +70,7 @@ fn root(node: &Node) -> Option<Root> {
 }
 
 /// The documents that a constant string, or a list of those, names.
-fn documents(kind: Kind, node: &Node) -> Vec<Referent> {
+fn documents(kind: DocumentKind, node: &Node) -> Vec<Referent> {
     match node {
         Node::Literal(Value::String(id)) => vec![Referent::Document(kind, id.clone())],
         Node::List(items) => items.iter().flat_map(|item| documents(kind, item)).collect(),

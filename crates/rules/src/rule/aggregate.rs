@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::ops::Range;
 
-use baton_model::explain::{Explain, Misfit};
-use baton_model::value::{Kind, Value};
+use baton_model::explain::{OperandMismatch, RuleExplanation};
+use baton_model::value::{Value, ValueKind};
 use jiff::Timestamp;
 
 use super::condition::Evaluation;
@@ -75,7 +75,7 @@ impl Evaluation<'_, '_> {
         let times = &numbers.times[positions.clone()];
         let values = &numbers.values[positions.clone()];
         let (outcome, members) = self.over(aggregate, times, values, trace);
-        for member in members.rev().take(if T::KEEPS { Explain::EVENTS_MAX } else { 0 }) {
+        for member in members.rev().take(if T::KEEPS { RuleExplanation::EVENTS_MAX } else { 0 }) {
             Occurrence::of(track, positions.start + member).note(trace);
         }
         Some(outcome)
@@ -142,20 +142,20 @@ impl Aggregate {
         let name = format!("event.properties.{}", self.path().join("."));
         match events.iter().rev().find_map(|event| self.property(*event)) {
             Some(value) => {
-                let misfit = Misfit::Kind { is: value.kind(), meant: Kind::Number };
+                let misfit = OperandMismatch::Kind { is: value.kind(), meant: ValueKind::Number };
                 trace.misfit(&name, || value, misfit);
             }
-            None if are_all => trace.misfit(&name, || Value::Null, Misfit::Missing),
+            None if are_all => trace.misfit(&name, || Value::Null, OperandMismatch::Missing),
             None => {}
         }
     }
 
     /// Notes a result that is of another kind than its bounds: `first` and `last` may be anything.
     fn note_result<T: Trace>(&self, result: Option<&Value>, trace: &mut T) {
-        let meant = self.bounds.eq.as_ref().map_or(Kind::Number, Value::kind);
+        let meant = self.bounds.eq.as_ref().map_or(ValueKind::Number, Value::kind);
         if let Some(result) = result.filter(|result| result.kind() != meant) {
             let is = result.kind();
-            trace.misfit(self.function.name(), || result.clone(), Misfit::Kind { is, meant });
+            trace.misfit(self.function.name(), || result.clone(), OperandMismatch::Kind { is, meant });
         }
     }
 

@@ -3,9 +3,9 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use baton_model::diagnostic::Code;
-use baton_model::document_kind::Kind;
-use baton_model::format::Format;
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::document_kind::DocumentKind;
+use baton_model::format::DataFormat;
 use baton_model::text_id::{EventName, SegmentId};
 
 use super::aggregate::Aggregate;
@@ -85,27 +85,27 @@ impl<'c, 'n> Compiler<'c, 'n> {
             }
             RuleDocument::Segment(segment) => {
                 self.reads.segments.insert(segment.clone());
-                self.document(Kind::Segment, segment, self.names.segments.iter())?;
+                self.document(DocumentKind::Segment, segment, self.names.segments.iter())?;
                 Some(Condition::Segment(segment.clone()))
             }
             RuleDocument::Subscribed(topic) => {
                 self.reads.subscriptions = true;
-                self.document(Kind::Topic, topic, self.names.taxonomy.topics.keys())?;
+                self.document(DocumentKind::Topic, topic, self.names.taxonomy.topics.keys())?;
                 Some(Condition::Subscribed(topic.clone()))
             }
             RuleDocument::Consent(purpose) => {
                 self.reads.consents = true;
-                self.document(Kind::Purpose, purpose, self.names.taxonomy.purposes.keys())?;
+                self.document(DocumentKind::Purpose, purpose, self.names.taxonomy.purposes.keys())?;
                 Some(Condition::Consent(purpose.clone()))
             }
             RuleDocument::Reachable(channel) => {
                 self.reads.addresses = true;
-                self.document(Kind::Channel, channel, self.names.taxonomy.channels.keys())?;
+                self.document(DocumentKind::Channel, channel, self.names.taxonomy.channels.keys())?;
                 Some(Condition::Reachable(Box::new(self.names.taxonomy.channels.get(channel)?.clone())))
             }
             RuleDocument::InJourney(journey) => {
                 self.reads.journeys.insert(journey.clone());
-                self.document(Kind::Journey, journey, self.names.journeys.keys())?;
+                self.document(DocumentKind::Journey, journey, self.names.journeys.keys())?;
                 Some(Condition::InJourney(journey.clone()))
             }
             RuleDocument::Ticket(ticket) => {
@@ -267,15 +267,15 @@ impl<'c, 'n> Compiler<'c, 'n> {
     fn message(&mut self, message: &MessageDocument) -> Option<Message> {
         self.reads.sends = true;
         if let Some(journey) = &message.journey {
-            self.document(Kind::Journey, journey, self.names.journeys.keys())?;
+            self.document(DocumentKind::Journey, journey, self.names.journeys.keys())?;
         }
         if let Some(step) = &message.step {
             let journeys = self.names.journeys.iter();
             let named = journeys.filter(|(id, _)| message.journey.as_ref().is_none_or(|journey| journey == *id));
-            self.known(Code::InvalidValue, "step", step, named.flat_map(|(_, steps)| steps))?;
+            self.known(DiagnosticCode::InvalidValue, "step", step, named.flat_map(|(_, steps)| steps))?;
         }
         if let Some(channel) = &message.channel {
-            self.document(Kind::Channel, channel, self.names.taxonomy.channels.keys())?;
+            self.document(DocumentKind::Channel, channel, self.names.taxonomy.channels.keys())?;
         }
         let mut statuses = message.status.0.clone();
         if statuses.is_empty() {
@@ -291,7 +291,7 @@ impl<'c, 'n> Compiler<'c, 'n> {
             statuses: statuses.clone(),
         });
         if message.times.is_some() {
-            self.faults.refer_at("times", Referent::Format(Format::LEARNING));
+            self.faults.refer_at("times", Referent::Format(DataFormat::LEARNING));
         }
         let times = self.at("times", |compiler| compiler.times(message.times))?;
         Some(Message { journey, step, channel, statuses, window, times, is_counted: message.times.is_some() })
@@ -302,7 +302,7 @@ impl<'c, 'n> Compiler<'c, 'n> {
             return self
                 .fault("only a segment can read a score: move this rule into one, and write `{segment: ID}` here");
         };
-        self.document(Kind::Score, id, scores.keys())?;
+        self.document(DocumentKind::Score, id, scores.keys())?;
         let score = Arc::clone(scores.get(id)?);
         let mut bounds = at_least.iter().chain(at_most);
         let range = at_least.map_or(i64::MIN, i64::from)..=at_most.map_or(i64::MAX, i64::from);
@@ -355,12 +355,12 @@ impl<'c, 'n> Compiler<'c, 'n> {
     /// Notes a reference to a document, and a fault if that does not exist.
     fn document<'i, I: Display + PartialEq + 'i>(
         &mut self,
-        kind: Kind,
+        kind: DocumentKind,
         id: &I,
         all: impl Iterator<Item = &'i I> + Clone,
     ) -> Option<()> {
         self.faults.refer(Referent::Document(kind, id.to_string()));
-        self.known(Code::UnknownDocument, &kind.name().to_lowercase(), id, all)
+        self.known(DiagnosticCode::UnknownDocument, &kind.name().to_lowercase(), id, all)
     }
 
     fn refer_to_event(&mut self, event: &EventName) {
@@ -376,7 +376,7 @@ impl<'c, 'n> Compiler<'c, 'n> {
     /// Notes a fault unless `id` is one of those there are.
     fn known<'i, I: Display + PartialEq + 'i>(
         &mut self,
-        code: Code,
+        code: DiagnosticCode,
         what: &str,
         id: &I,
         mut all: impl Iterator<Item = &'i I> + Clone,

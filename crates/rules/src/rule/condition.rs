@@ -84,7 +84,7 @@ impl Evaluation<'_, '_> {
             Condition::Sequence(sequence) => self.sequence(sequence, trace),
             Condition::Score(scored) => self.score(scored, trace),
             Condition::Random(Share { seed, below }) => {
-                let place = HashVersion::V2.place(seed, self.facts.customer.as_str());
+                let place = HashVersion::V2.bucket(seed, self.facts.customer.as_str());
                 trace.operand("place", || place.into());
                 Outcome::steady(place < *below)
             }

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::ops::{Range, RangeInclusive};
 
-use baton_model::send::{MessageStatus, Send};
+use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::{ChannelId, JourneyId, StepId};
 use baton_model::value::Value;
 
@@ -37,7 +37,7 @@ impl Evaluation<'_, '_> {
         }
         let mut times = Vec::new();
         for send in sends.iter().filter(|send| message.fits(send)) {
-            let reached = message.statuses.iter().filter_map(|status| send.reached(*status));
+            let reached = message.statuses.iter().filter_map(|status| send.reached_at(*status));
             if message.is_counted {
                 times.extend(reached.min());
             } else {
@@ -59,7 +59,7 @@ impl Evaluation<'_, '_> {
 }
 
 impl Message {
-    fn fits(&self, send: &Send) -> bool {
+    fn fits(&self, send: &OutboundMessage) -> bool {
         self.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey)
             && self.step.as_ref().map_or(send.kind.is_to_customer(), |step| *step == send.kind.step)
             && self.channel.as_ref().is_none_or(|channel| *channel == send.kind.channel)

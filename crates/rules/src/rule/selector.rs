@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_model::history::StoredEvent;
 use baton_model::text_id::{EventName, JourneyId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 
 use super::Rule;
 use super::condition::Condition;
@@ -68,7 +68,7 @@ impl Selector {
 
     /// The fields of an event that the filter reads.
     pub(super) fn fields_of(&self, event: &StoredEvent) -> EventFields {
-        let keep = |all: &Packed, names: &BTreeSet<Option<String>>| {
+        let keep = |all: &EncodedFields, names: &BTreeSet<Option<String>>| {
             if names.contains(&None) {
                 return all.clone();
             }

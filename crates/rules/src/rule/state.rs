@@ -9,7 +9,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_model::history::{History, InputNumber, Past, StoredEvent};
+use baton_model::history::{EventHistory, HistorySource, InputNumber, StoredEvent};
 use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 
@@ -27,14 +27,14 @@ const WEIGHT_MAX: usize = 32 * 1024 * 1024;
 const CATCH_UP_MAX: usize = 256;
 
 /// The history as rules read it.
-pub trait Recall: Past {
+pub trait Recall: HistorySource {
     /// The history with the incremental state of rules. Without one, each evaluation scans the events.
     fn tracked(&self) -> Option<&dyn Tracked> {
         None
     }
 }
 
-impl Recall for History {}
+impl Recall for EventHistory {}
 
 /// A history that has a [`RuleState`], and whose older events may be on disk.
 pub trait Tracked {
@@ -48,7 +48,7 @@ pub trait Tracked {
     fn after(&self, number: InputNumber) -> Option<Vec<&StoredEvent>>;
 
     /// All events; `None` if some are on disk. The decision is then repeated with all events in memory.
-    fn all(&self) -> Option<&History>;
+    fn all(&self) -> Option<&EventHistory>;
 }
 
 /// The state in the form in which it is stored.

@@ -6,10 +6,10 @@ mod never_panics;
 
 use std::sync::Arc;
 
-use baton_model::explain::{Explain, Misfit, Operand};
+use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
-use baton_model::profile::{Consent, Stated, Subscription, Ticket};
-use baton_model::send::{Category, Engagement, Send, SendKind, SendState};
+use baton_model::profile::{Consent, StatedFact, Subscription, SupportTicket};
+use baton_model::send::{Category, MessageEngagement, OutboundMessage, SendAttributes, SendState};
 use baton_model::taxonomy::{Channel, ChannelKind, Topic};
 use baton_model::value::Value;
 use jiff::Timestamp;
@@ -23,8 +23,8 @@ use crate::testing::{Customer, fields, instant};
 
 const NOON: &str = "2026-03-02T12:00:00Z";
 
-fn stated<T>(value: T) -> Stated<T> {
-    Stated::new(value, instant(NOON), "test")
+fn stated<T>(value: T) -> StatedFact<T> {
+    StatedFact::new(value, instant(NOON), "test")
 }
 
 /// A customer with one of everything.
@@ -55,7 +55,7 @@ fn customer() -> Customer {
     customer.profile.suppressed.insert("sms".parse().unwrap(), stated("STOP".to_owned()));
     customer.profile.consents.insert("marketing".parse().unwrap(), stated(Consent::Granted));
     customer.profile.consents.insert("profiling".parse().unwrap(), stated(Consent::Denied));
-    let ticket = Ticket { severity: "high".to_owned(), opened_at: instant(NOON) };
+    let ticket = SupportTicket { severity: "high".to_owned(), opened_at: instant(NOON) };
     customer.profile.tickets.insert("t1".parse().unwrap(), ticket);
     customer.event(
         "Order Completed",
@@ -71,12 +71,12 @@ fn customer() -> Customer {
 }
 
 /// An email accepted an hour before noon and opened at noon.
-fn send() -> Send {
-    Send {
+fn send() -> OutboundMessage {
+    OutboundMessage {
         id: SendId(1),
         enrolment: EnrolmentId(1),
         visit: Visit(1),
-        kind: Arc::new(SendKind {
+        kind: Arc::new(SendAttributes {
             journey: "cart".parse().unwrap(),
             version: DefinitionsVersion(1),
             step: "email".parse().unwrap(),
@@ -91,7 +91,7 @@ fn send() -> Send {
         decided_at: instant("2026-03-02T10:00:00Z"),
         defer_base: instant("2026-03-02T10:00:00Z"),
         state: SendState::Accepted { at: instant("2026-03-02T11:00:00Z"), after_exit: false },
-        engagement: Engagement { opened: Some(instant(NOON)), ..Engagement::default() }.into(),
+        engagement: MessageEngagement { opened: Some(instant(NOON)), ..MessageEngagement::default() }.into(),
         went_to: None,
     }
 }
@@ -106,7 +106,7 @@ fn compile(json: &str, customer: &Customer) -> Result<Rule, Vec<String>> {
 }
 
 /// Explains a rule, after checking that its evaluation agrees.
-fn explain(json: &str, at: Timestamp) -> Explain {
+fn explain(json: &str, at: Timestamp) -> RuleExplanation {
     let customer = customer();
     let rule = compile(json, &customer).unwrap_or_else(|errors| panic!("{json}: {errors:?}"));
     let facts = customer.facts();
@@ -260,13 +260,14 @@ fn an_explanation_names_what_was_seen() {
     let explain = explain(json, instant(NOON));
     let [expression, did, not] = explain.parts.as_slice() else { panic!("{explain:?}") };
     assert_eq!(explain.rule, "all of 3");
-    assert_eq!(expression.operands, [Operand::new("customer.traits.plan", "pro")]);
+    assert_eq!(expression.operands, [RuleOperand::new("customer.traits.plan", "pro")]);
     assert_eq!(did.rule, "did: Order Completed within P1D");
     assert_eq!(did.events.iter().map(ToString::to_string).collect::<Vec<_>>(), ["m4"]);
-    assert_eq!(did.operands, [Operand::new("times", "1 or more")]);
+    assert_eq!(did.operands, [RuleOperand::new("times", "1 or more")]);
     assert!(not.value && !not.parts[0].value);
-    let missing = Operand { misfit: Some(Misfit::Missing), ..Operand::new("customer.traits.no", Value::Null) };
-    let because = Operand::new("false because", "customer.traits.no is missing");
+    let missing =
+        RuleOperand { misfit: Some(OperandMismatch::Missing), ..RuleOperand::new("customer.traits.no", Value::Null) };
+    let because = RuleOperand::new("false because", "customer.traits.no is missing");
     assert_eq!(not.parts[0].operands, [missing, because]);
 }
 

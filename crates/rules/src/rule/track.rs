@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::text_id::MessageId;
 use baton_model::time::saturating_add;
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
@@ -83,9 +83,9 @@ pub struct Match {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct EventFields {
     /// Some of its properties.
-    pub properties: Packed,
+    pub properties: EncodedFields,
     /// Some of its context.
-    pub context: Packed,
+    pub context: EncodedFields,
 }
 
 /// What an evaluation reads of a track: the events in `(after, until]`, up to `newest` of those that happened by `at`.

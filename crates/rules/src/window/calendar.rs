@@ -5,7 +5,7 @@
 //! exact spans, so a change is found by going from jump to jump. The zone and the calendar say where the next jump may be, so
 //! that most windows take one step; only where a clock has just been set is the jump searched for.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::time::saturating_add;
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
@@ -25,14 +25,14 @@ const SEARCH_MAX: SignedDuration = SignedDuration::from_hours(12);
 const SET_MAX: SignedDuration = SignedDuration::from_hours(26);
 
 /// The instant after which events are that may be inside at `at` or later.
-pub(super) fn reach(span: &Span, at: Timestamp) -> Timestamp {
+pub(super) fn reach(span: &CalendarSpan, at: Timestamp) -> Timestamp {
     saturating_add(saturating_add(at, -nominal(span)), -IRREGULARITY)
 }
 
 /// No later than the first instant after `at` at which the window loses its oldest event, or takes back the newest that was
 /// gone at `at`.
 pub(super) fn next_change(
-    span: &Span,
+    span: &CalendarSpan,
     at: Timestamp,
     zone: &TimeZone,
     newest_gone: Option<Timestamp>,
@@ -55,7 +55,7 @@ pub(super) fn next_change(
 }
 
 /// When the stretch may end in which the beginning of the window, now `begin`, runs along with `at`; `None`: it never does.
-fn stretch_end(span: &Span, at: Timestamp, begin: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+fn stretch_end(span: &CalendarSpan, at: Timestamp, begin: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     let on_calendar = saturating_add(begin, span.clock());
     if just_set(zone, on_calendar) {
         return Some(search_jump(span, at, begin, zone));
@@ -79,7 +79,7 @@ fn just_set(zone: &TimeZone, instant: Timestamp) -> bool {
 
 /// The midnight, on a clock that is not set before, at which `at - months` may not go on by a day when `at` does: in a month
 /// that is longer than the one the window begins in, each that comes after the latter's last day; else that of its end.
-fn month_end(span: &Span, at: Timestamp, zone: &TimeZone) -> Timestamp {
+fn month_end(span: &CalendarSpan, at: Timestamp, zone: &TimeZone) -> Timestamp {
     let offset = zone.to_offset(at);
     let today = offset.to_datetime(at).date();
     let month = i32::from(today.year()) * 12 + i32::from(today.month()) - 1 - span.months();
@@ -91,7 +91,7 @@ fn month_end(span: &Span, at: Timestamp, zone: &TimeZone) -> Timestamp {
 }
 
 /// The next jump of the beginning of the window, searched for; [`SEARCH_MAX`] after `at` if there is none before.
-fn search_jump(span: &Span, at: Timestamp, begin: Timestamp, zone: &TimeZone) -> Timestamp {
+fn search_jump(span: &CalendarSpan, at: Timestamp, begin: Timestamp, zone: &TimeZone) -> Timestamp {
     let runs_along = |later: Timestamp| span.before(later, zone).duration_since(begin) == later.duration_since(at);
     let end = saturating_add(at, SEARCH_MAX);
     if runs_along(end) {
@@ -109,6 +109,6 @@ fn search_jump(span: &Span, at: Timestamp, begin: Timestamp, zone: &TimeZone) ->
 
 /// The length, a day counted as 24 hours and months as those after 2024-01-01.
 #[expect(clippy::cast_possible_truncation, reason = "a float beyond i64 saturates, and so does what is added to it")]
-fn nominal(span: &Span) -> SignedDuration {
+fn nominal(span: &CalendarSpan) -> SignedDuration {
     SignedDuration::from_secs(span.nominal_seconds() as i64)
 }

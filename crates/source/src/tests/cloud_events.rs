@@ -1,7 +1,7 @@
 //! The examples of the specification, and what its bindings say.
 
-use baton_model::format::Format;
-use baton_model::source::Payload;
+use baton_model::format::DataFormat;
+use baton_model::source::SourcePayload;
 use serde_json::json;
 
 use super::{compile, message_ids, payload, properties, reasons};
@@ -14,7 +14,7 @@ macro_rules! example {
     };
 }
 
-fn request(text: &str) -> Payload {
+fn request(text: &str) -> SourcePayload {
     let Some((head, body)) = text.split_once("\n\n") else {
         return payload(text, &[("content-type", "application/cloudevents+json; charset=utf-8")]);
     };
@@ -22,21 +22,21 @@ fn request(text: &str) -> Payload {
 }
 
 /// Most examples have no subject.
-fn map(payload: &Payload) -> Result<Mapped, Unreadable> {
+fn map(payload: &SourcePayload) -> Result<Mapped, Unreadable> {
     let lines = json!([{"customer": ["body.subject", "body.source"]}]);
-    compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload, Format::NEWEST)
+    compile(json!({"format": "cloudevents", "events": lines})).unwrap().map(payload, DataFormat::NEWEST)
 }
 
 #[test]
 fn without_lines_the_subject_is_the_customer_and_source_and_id_are_the_message_id() {
     let source = compile(json!({"format": "cloudevents"})).unwrap();
-    let mapped = source.map(&example!("spec-example.json"), Format::NEWEST).unwrap();
+    let mapped = source.map(&example!("spec-example.json"), DataFormat::NEWEST).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//https://github.com/cloudevents/spec/pull A234-1234-1234"]);
     let draft = &mapped.drafts[0];
     assert_eq!(draft.lookups, [CustomerLookup::Id("123".parse().unwrap())]);
     assert_eq!(draft.event.name.as_str(), "com.github.pull_request.opened");
     assert_eq!(draft.event.timestamp, "2018-04-05T17:31:00Z".parse().ok());
-    let nobody = source.map(&example!("structured-object.json"), Format::NEWEST).unwrap();
+    let nobody = source.map(&example!("structured-object.json"), DataFormat::NEWEST).unwrap();
     assert_eq!(reasons(&nobody), ["events[0].customer: body.subject is missing"]);
 }
 
@@ -58,7 +58,7 @@ fn an_event_is_the_same_in_both_modes() {
         assert_eq!(properties(&drafts[0]), data);
         assert_eq!(drafts, map(&binary).unwrap().drafts);
     }
-    let thrift = Payload { body: vec![0xff, 0].into(), ..example!("binary-thrift.http") };
+    let thrift = SourcePayload { body: vec![0xff, 0].into(), ..example!("binary-thrift.http") };
     let structured = map(&example!("structured-base64.json")).unwrap();
     let binary = map(&thrift).unwrap();
     assert_eq!(message_ids(&structured), message_ids(&binary));

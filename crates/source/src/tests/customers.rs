@@ -1,6 +1,6 @@
 //! Whose a draft is.
 
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::text_id::CustomerId;
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ fn draft(body: &Value) -> Draft {
 
 fn index() -> Customers {
     let holders = |(email, ids): (&str, &[&str])| {
-        (Address::new(AddressKind::Email, email).unwrap(), ids.iter().map(|id| id.parse().unwrap()).collect())
+        (LookupAddress::new(AddressKind::Email, email).unwrap(), ids.iter().map(|id| id.parse().unwrap()).collect())
     };
     [("ada@example.org", &["ada"][..]), ("home@example.org", &["bo", "cy"]), ("new@example.org", &[])]
         .into_iter()

@@ -1,8 +1,8 @@
 //! What lines make of bodies.
 
 use baton_model::event::EventKind;
-use baton_model::format::Format;
-use baton_model::source::{LeftoverKind, Payload};
+use baton_model::format::DataFormat;
+use baton_model::source::{SkippedItemKind, SourcePayload};
 use serde_json::{Value, json};
 
 use super::{by_line, compile, message_ids, payload, properties, reasons};
@@ -19,7 +19,7 @@ fn every_line_that_takes_an_item_makes_an_event_with_an_id_of_its_own() {
     let lines = [line(&json!({"when": "item.n > 1", "id": "item.n"})), line(&json!({"when": "item.n > 2"}))];
     let source = compile(json!({"each": "body.events", "events": lines})).unwrap();
     let body = json!({"events": [{"user": "a", "n": 1}, {"user": "a", "n": 2}, {"user": "a", "n": 3}, {"n": 2}, {}]});
-    let mapped = source.map(&payload(body.to_string(), &[]), Format::NEWEST).unwrap();
+    let mapped = source.map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0//2", "shop/0//3", "shop/1/2/p"]);
     assert_eq!(
         reasons(&mapped),
@@ -30,7 +30,7 @@ fn every_line_that_takes_an_item_makes_an_event_with_an_id_of_its_own() {
         ]
     );
     let kinds: Vec<_> = mapped.left.iter().map(|left| left.kind).collect();
-    assert_eq!(kinds, [LeftoverKind::Unmatched, LeftoverKind::SetAside, LeftoverKind::Unmatched]);
+    assert_eq!(kinds, [SkippedItemKind::Unmatched, SkippedItemKind::SetAside, SkippedItemKind::Unmatched]);
 }
 
 #[test]
@@ -43,7 +43,7 @@ fn only_an_id_of_the_item_replaces_its_position_and_only_when_all_nodes_know_tha
         ("item.missing", 8, ("shop/0/0/p", None)),
     ] {
         let source = compile(json!({"each": "body.items", "events": [line(&json!({"id": id}))]})).unwrap();
-        let event = source.map(&body, Format(format)).unwrap().drafts.remove(0).event;
+        let event = source.map(&body, DataFormat(format)).unwrap().drafts.remove(0).event;
         let former = event.former_message_id.map(|id| id.to_string());
         assert_eq!((event.message_id.as_str(), former.as_deref()), expected, "{id}");
     }
@@ -54,7 +54,7 @@ fn bytes_that_are_not_utf8_make_no_id() {
     let lookups = json!(["item.user", {"trait": "email", "is": "item.email"}, "'anybody'"]);
     let source = compile(json!({"events": [line(&json!({"customer": lookups, "id": "item.id"}))]})).unwrap();
     let form = [("content-type", "application/x-www-form-urlencoded")];
-    let map = |body: &str| source.map(&payload(body, &form), Format::NEWEST).unwrap();
+    let map = |body: &str| source.map(&payload(body, &form), DataFormat::NEWEST).unwrap();
     for body in ["user=Zo%EB", "email=zo%EB@example.org"] {
         assert!(reasons(&map(body))[0].ends_with("send it in UTF-8"), "{body}");
     }
@@ -70,8 +70,8 @@ fn items_of_nested_lists_see_those_around_them_and_the_record() {
     let source = compile(json!({"each": each, "events": [line(&json!({"properties": seen}))]})).unwrap();
     let changes = json!([{"id": "c0", "messages": []}, {"id": "c1", "messages": {"user": "a", "n": 7}}]);
     let body = json!({"entries": [{"id": "e0", "changes": changes}]}).to_string();
-    let record = Payload { key: Some("k".to_owned()), ..payload(body, &[("h", "x")]) };
-    let mapped = source.map(&record, Format::NEWEST).unwrap();
+    let record = SourcePayload { key: Some("k".to_owned()), ..payload(body, &[("h", "x")]) };
+    let mapped = source.map(&record, DataFormat::NEWEST).unwrap();
     assert_eq!(source.later_item(&record, &mapped.drafts[0].place).unwrap(), r#"{"n":7,"user":"a"}"#);
     assert_eq!(message_ids(&mapped), ["shop/0/0.1.0/p"]);
     assert_eq!(properties(&mapped.drafts[0]), json!({"n": 7, "change": "c1", "entry": "e0", "key": "k", "h": "x"}));
@@ -128,7 +128,9 @@ fn times_are_read_as_senders_write_them() {
         (Value::Null, of_record),
     ] {
         let body = json!({"user": "a", "at": at}).to_string();
-        let mapped = source.map(&Payload { at: of_record.parse().ok(), ..payload(body, &[]) }, Format::NEWEST).unwrap();
+        let mapped = source
+            .map(&SourcePayload { at: of_record.parse().ok(), ..payload(body, &[]) }, DataFormat::NEWEST)
+            .unwrap();
         assert_eq!(mapped.drafts[0].event.timestamp, meant.parse().ok(), "{at}");
     }
 }
@@ -144,17 +146,19 @@ fn bodies_are_read_as_senders_write_them() {
         ("user=zo%C3%AB+b", &form, 1),
         ("{\"user\": \"zoë b\"}", &form, 1),
     ] {
-        let drafts = source.map(&payload(body, headers), Format::NEWEST).unwrap().drafts;
+        let drafts = source.map(&payload(body, headers), DataFormat::NEWEST).unwrap().drafts;
         let lookups: Vec<_> = drafts.into_iter().flat_map(|draft| draft.lookups).collect();
         assert_eq!(lookups, vec![CustomerLookup::Id("zoë b".parse().unwrap()); events], "{body}");
     }
     assert_eq!(
-        source.map(&payload("", &[]), Format::NEWEST).unwrap().left[0].kind,
-        LeftoverKind::Unmatched,
+        source.map(&payload("", &[]), DataFormat::NEWEST).unwrap().left[0].kind,
+        SkippedItemKind::Unmatched,
         "a tombstone"
     );
     for body in ["<xml/>".to_owned(), "{\"user\": ".to_owned(), "[".repeat(100_000)] {
-        assert!(source.map(&payload(body, &[]), Format::NEWEST).unwrap_err().0.starts_with("the body is not valid"));
+        assert!(
+            source.map(&payload(body, &[]), DataFormat::NEWEST).unwrap_err().0.starts_with("the body is not valid")
+        );
     }
 }
 
@@ -165,7 +169,7 @@ fn no_payload_grows_or_works_without_end() {
         let body = json!({"all": vec![json!({"user": "a"}); items], "text": "x".repeat(20_000)});
         source
             .unwrap()
-            .map(&payload(body.to_string(), &[]), Format::NEWEST)
+            .map(&payload(body.to_string(), &[]), DataFormat::NEWEST)
             .map(|mapped| mapped.drafts.len())
             .map_err(|error| error.0)
     };
@@ -180,7 +184,7 @@ fn no_payload_grows_or_works_without_end() {
 fn an_event_that_is_too_large_is_set_aside_alone() {
     let source = compile(json!({"each": "body", "events": [line(&json!({"properties": "item"}))]})).unwrap();
     let body = json!([{"user": "a", "text": "x".repeat(40_000)}, {"user": "b"}]);
-    let mapped = source.map(&payload(body.to_string(), &[]), Format::NEWEST).unwrap();
+    let mapped = source.map(&payload(body.to_string(), &[]), DataFormat::NEWEST).unwrap();
     assert_eq!(message_ids(&mapped), ["shop/0/1/p"]);
     assert!(reasons(&mapped)[0].starts_with("item 0: events[0].properties: the event is larger"));
 }

@@ -8,7 +8,7 @@
 //! indexed. So a row counts only if the profile agrees, or if it is for an event that is still stored.
 
 use baton_customer::AddressChange;
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
@@ -58,7 +58,7 @@ pub fn address_writes(customer: &CustomerId, changes: &[AddressChange]) -> impl 
 }
 
 /// The row of an address that is in a stored event of the customer.
-pub fn stored_address_write(customer: &CustomerId, address: &Address) -> RowWrite {
+pub fn stored_address_write(customer: &CustomerId, address: &LookupAddress) -> RowWrite {
     row(address, customer, Some(OF_STORED_EVENT))
 }
 
@@ -86,7 +86,7 @@ pub fn index_some(
 /// At most `max` of the customers who have an address, in the order of their ids.
 pub fn customers_with(
     records: &dyn Records,
-    address: &Address,
+    address: &LookupAddress,
     max: usize,
     include_former: bool,
 ) -> Result<Vec<CustomerId>, ReadError> {
@@ -106,7 +106,8 @@ pub fn customers_with(
         }
         let is_stored = row.value == OF_STORED_EVENT && !backlog(records, &customer)?.is_empty();
         if is_stored
-            || Address::in_traits(address.kind(), &profile_of(records, &customer)?.traits).as_ref() == Some(address)
+            || LookupAddress::from_traits(address.kind(), &profile_of(records, &customer)?.traits).as_ref()
+                == Some(address)
         {
             found.push(customer);
         }
@@ -131,7 +132,7 @@ pub fn profile_of(records: &dyn Records, customer: &CustomerId) -> Result<Profil
     Ok(read_section(records, customer, profile::SECTION, profile::read)?.unwrap_or_default())
 }
 
-fn holders_of(address: &Address) -> Vec<u8> {
+fn holders_of(address: &LookupAddress) -> Vec<u8> {
     let mut key = key::prefix(Kind::Address);
     key.push(match address.kind() {
         AddressKind::Email => 1,
@@ -141,7 +142,7 @@ fn holders_of(address: &Address) -> Vec<u8> {
     key
 }
 
-fn row(address: &Address, customer: &CustomerId, value: Option<&'static [u8]>) -> RowWrite {
+fn row(address: &LookupAddress, customer: &CustomerId, value: Option<&'static [u8]>) -> RowWrite {
     let mut key = holders_of(address);
     key.extend_from_slice(customer.as_str().as_bytes());
     RowWrite { key: key.into(), value: value.map(Bytes::from_static) }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use baton_customer::{Asked, AttemptOutcome};
-use baton_model::attempted::Attempted;
+use baton_model::attempt_summary::AttemptSummary;
 use baton_model::ids::SendId;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use jiff::Timestamp;
@@ -16,10 +16,10 @@ use super::{ReadError, history, key};
 pub fn attempts<'a>(
     records: &dyn Records,
     customer: &CustomerId,
-    sends: impl IntoIterator<Item = &'a Send>,
-) -> Result<BTreeMap<SendId, Vec<Attempted>>, ReadError> {
+    sends: impl IntoIterator<Item = &'a OutboundMessage>,
+) -> Result<BTreeMap<SendId, Vec<AttemptSummary>>, ReadError> {
     let mut since = Timestamp::MAX;
-    let mut told = BTreeMap::<SendId, Vec<Attempted>>::new();
+    let mut told = BTreeMap::<SendId, Vec<AttemptSummary>>::new();
     for send in sends {
         since = since.min(send.decided_at);
         told.insert(send.id, Vec::new());
@@ -49,22 +49,22 @@ pub fn attempts<'a>(
 }
 
 /// Adds an attempt to younger ones.
-fn note(younger: &mut Vec<Attempted>, at: Timestamp, outcome: &AttemptOutcome, asked: Asked) {
+fn note(younger: &mut Vec<AttemptSummary>, at: Timestamp, outcome: &AttemptOutcome, asked: Asked) {
     let answer = outcome.said(&asked);
-    let older = Attempted { at, provider: asked.provider, outcome: outcome.name(), answer, times: 1 };
+    let older = AttemptSummary { at, provider: asked.provider, outcome: outcome.name(), response: answer, count: 1 };
     // A provider without a rest can turn messages away once a minute, for days.
     if let Some(next) = younger.last_mut()
-        && older.outcome == Attempted::NOT_ASKED
+        && older.outcome == AttemptSummary::NOT_ASKED
         && is_alike(next, &older)
     {
-        next.times += 1;
-    } else if younger.len() < Attempted::TOLD_MAX {
+        next.count += 1;
+    } else if younger.len() < AttemptSummary::REPORTED_MAX {
         younger.push(older);
     }
 }
 
-fn is_alike(one: &Attempted, other: &Attempted) -> bool {
-    (&one.provider, one.outcome, &one.answer) == (&other.provider, other.outcome, &other.answer)
+fn is_alike(one: &AttemptSummary, other: &AttemptSummary) -> bool {
+    (&one.provider, one.outcome, &one.response) == (&other.provider, other.outcome, &other.response)
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::audit::{AuditRecord, Change};
+use baton_model::audit::{AuditChange, AuditRecord};
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 
@@ -16,7 +16,7 @@ use super::{ReadError, key};
 const KEPT: u32 = 10_000;
 
 layout_struct!(AuditRecord { number, at, by, action, changes, refused });
-layout_struct!(Change { what, before, after });
+layout_struct!(AuditChange { what, before, after });
 
 /// The row of an entry.
 pub fn audit_write(record: &AuditRecord) -> RowWrite {

@@ -1,9 +1,12 @@
 //! The queue of a shard's conversations, and the layout of one conversation.
 //!
-//! Key: kind 0x2f, the [rank](QueueEntry::rank) (u64, big endian), 0x00 and the customer. Value: layout version 1, and the entry.
+//! Key: kind 0x2f, the [rank](ConversationQueueEntry::rank) (u64, big endian), 0x00 and the customer. Value: layout
+//! version 1, and the entry.
 
 use baton_customer::QueueChange;
-use baton_model::conversation::{Conversation, ConversationState, Escalation, Excerpt, MessageSummary, QueueEntry};
+use baton_model::conversation::{
+    Conversation, ConversationQueueEntry, ConversationState, Escalation, Excerpt, MessageSummary,
+};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -20,14 +23,14 @@ layout_enum!(ConversationState { 1 => Open, 2 => Waiting, 3 => Closed });
 layout_struct!(Escalation { team, journey, at, pause });
 layout_struct!(MessageSummary { at, channel_type, excerpt, labels });
 layout_struct!(Excerpt { text });
-layout_struct!(QueueEntry { state, since, owner, team });
+layout_struct!(ConversationQueueEntry { state, since, owner, team });
 
 /// The conversations in one state, in the order of the queue, and after that rank and customer.
 pub fn queue(
     records: &dyn Records,
     state: ConversationState,
     after: Option<&(u64, CustomerId)>,
-) -> impl Iterator<Item = Result<(CustomerId, QueueEntry), ReadError>> + use<> {
+) -> impl Iterator<Item = Result<(CustomerId, ConversationQueueEntry), ReadError>> + use<> {
     let prefix = [&key::prefix(Kind::Conversation)[..], &[state as u8]].concat();
     let customer_at = prefix.len() + size_of::<u64>();
     let range = match after.map(|(rank, customer)| key_of(*rank, customer)) {
@@ -47,8 +50,10 @@ pub(super) fn writes(
     customer: &CustomerId,
     QueueChange { before, after }: &QueueChange,
 ) -> impl Iterator<Item = RowWrite> {
-    let moved =
-        before.as_ref().map(QueueEntry::rank).filter(|rank| after.as_ref().is_none_or(|entry| entry.rank() != *rank));
+    let moved = before
+        .as_ref()
+        .map(ConversationQueueEntry::rank)
+        .filter(|rank| after.as_ref().is_none_or(|entry| entry.rank() != *rank));
     let removal = moved.map(|rank| RowWrite { key: key_of(rank, customer), value: None });
     removal.into_iter().chain(
         after.as_ref().map(|entry| RowWrite { key: key_of(entry.rank(), customer), value: Some(row(VERSION, entry)) }),

@@ -4,7 +4,7 @@
 
 use baton_customer::{Answer, Customer, Decision, SectionSet, StateRows, TimerChange};
 use baton_governance::OutboxChange;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
@@ -18,7 +18,7 @@ use super::{
 /// The rows that a decision writes, for nodes that read that format. `customer` is the customer after it.
 ///
 /// The customer's next rows build on these, so the caller must apply them or drop the customer. A decision that is to be repeated has none.
-pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: Format) -> Vec<RowWrite> {
+pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: DataFormat) -> Vec<RowWrite> {
     let mut writes = Vec::new();
     if matches!(decision.answer, Answer::EventsNeeded | Answer::Unfinished) {
         return writes;
@@ -29,7 +29,7 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: For
     writes.extend(decision.records_removed.clone().map(|number| delete(key::decision(id, number))));
     writes.extend(decision.seen_removed.iter().map(|number| delete(key::seen(id, number.0))));
     writes.extend(decision.seen.iter().map(|kept| put(key::seen(id, kept.number.0), row(seen::VERSION, kept))));
-    if format >= Format::RENDER_INPUTS {
+    if format >= DataFormat::RENDER_INPUTS {
         writes.extend(decision.sends_expired.iter().map(|send| super::render_inputs_write(id, *send, None)));
     }
     for input in &decision.history {
@@ -72,19 +72,21 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: For
     writes
 }
 
-fn write_state(customer: &mut Customer, decision: &Decision, format: Format, writes: &mut Vec<RowWrite>) {
+fn write_state(customer: &mut Customer, decision: &Decision, format: DataFormat, writes: &mut Vec<RowWrite>) {
     let is_head_implied = newest_input_tells_head(customer, decision);
     let is_unchanged = match customer.state_rows {
         // An earlier leader may have known a newer format than this one does.
         StateRows::Base { .. } => {
             decision.sections.is_empty() || (decision.sections == SectionSet::HEAD && is_head_implied)
         }
-        _ if format < Format::BASE_ROWS => return legacy::write(customer, decision, is_head_implied, format, writes),
+        _ if format < DataFormat::BASE_ROWS => {
+            return legacy::write(customer, decision, is_head_implied, format, writes);
+        }
         StateRows::None => decision.sections.is_empty(),
         StateRows::Legacy => false,
     };
     if !is_unchanged {
-        state::write(customer, decision, format.max(Format::BASE_ROWS), writes);
+        state::write(customer, decision, format.max(DataFormat::BASE_ROWS), writes);
     }
 }
 
@@ -101,7 +103,12 @@ fn newest_input_tells_head(customer: &Customer, decision: &Decision) -> bool {
 }
 
 /// Gives `take` the rows of some sections, for nodes that read that format.
-pub(super) fn each_section(customer: &Customer, which: SectionSet, format: Format, mut take: impl FnMut(u8, Bytes)) {
+pub(super) fn each_section(
+    customer: &Customer,
+    which: SectionSet,
+    format: DataFormat,
+    mut take: impl FnMut(u8, Bytes),
+) {
     let sections = customer.sections();
     let mut put_section = |section, number, value: &dyn Fn() -> Bytes| {
         if which.contains(section) {

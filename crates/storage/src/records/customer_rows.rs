@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use baton_customer::{Customer, EventAtRest, EventsOnDisk, Head, SectionSet, StateRows};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
@@ -14,7 +14,7 @@ use baton_ports::record_store::Records;
 use super::customer::each_section;
 use super::history::{self, LookedOver};
 use super::key::CustomerPart;
-use super::layout::{Malformed, row};
+use super::layout::{MalformedDataError, row};
 use super::loading::{Reading, load_customer_at_rest};
 use super::{
     ReadError, seen, {key, rules},
@@ -64,7 +64,7 @@ impl CustomerRows {
                 SectionSet::RULES
             }
         };
-        each_section(customer, sections, Format::NEWEST, |section, value| {
+        each_section(customer, sections, DataFormat::NEWEST, |section, value| {
             rows.put_row(CustomerPart::Section(section), &value);
         });
         for kept in customer.seen() {
@@ -79,7 +79,7 @@ impl CustomerRows {
     /// # Errors
     ///
     /// If the value is malformed. Then these rows are not to be used any more.
-    pub fn write(&mut self, part: CustomerPart, value: Option<&[u8]>) -> Result<(), Malformed> {
+    pub fn write(&mut self, part: CustomerPart, value: Option<&[u8]>) -> Result<(), MalformedDataError> {
         match (part, value) {
             (CustomerPart::Input(_), Some(value)) => self.take_input(history::look_over(value)?),
             (CustomerPart::Input(number), None) => {

@@ -3,22 +3,24 @@
 //! Key: kind 0x11, customer, 0x00, and the number of the row's last record, big endian. Those of the last 90 days. Layout version 1 is one
 //! record. Version 2, from format 9, is all records of a decision.
 
-use baton_model::decision::{Cause, Check, DecisionRecord, Enrolled, SendFate, Verdict};
-use baton_model::explain::{Explain, Misfit, Operand};
-use baton_model::format::Format;
+use baton_model::decision::{
+    CheckRecord, DecisionCause, DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange,
+};
+use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
 use baton_ports::record_store::{KeyRange, Records, Row};
 use baton_shard_protocol::entry::RowWrite;
 
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct};
 use super::{ReadError, key, layout};
 
 pub(crate) const VERSION: u8 = 1;
 const VERSION_SEVERAL: u8 = 2;
 
 layout_struct!(DecisionRecord { number, at, input, cause, definitions_version, tzdb_version, verdict, checks, next });
-layout_enum!(Cause {
+layout_enum!(DecisionCause {
     1 => Event(message_id),
     2 => Timer(due),
     3 => Outcome(send),
@@ -26,7 +28,7 @@ layout_enum!(Cause {
     5 => Operator(who),
     6 => Publish(version),
 });
-layout_enum!(Verdict {
+layout_enum!(DecisionOutcome {
     1 => Entered(enrolled),
     2 => EntryRefused { journey, reason },
     3 => StepLeft { enrolled, step, visit, to, by },
@@ -39,8 +41,8 @@ layout_enum!(Verdict {
     10 => BoundReached { reason },
     11 => Followed { enrolled, from, step, to },
 });
-layout_struct!(Enrolled { enrolment, journey, version });
-layout_enum!(SendFate {
+layout_struct!(EnrolmentRef { enrolment, journey, version });
+layout_enum!(SendStatusChange {
     1 => Released,
     2 => Deferred(reason),
     3 => Dropped(reason),
@@ -56,9 +58,9 @@ layout_enum!(SendFate {
     13 => GuardFalse,
     14 => RenderError(reason),
 });
-layout_struct!(Check { name, passed, detail, explain });
+layout_struct!(CheckRecord { name, passed, detail, explain });
 
-impl Layout for Explain {
+impl Layout for RuleExplanation {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { rule, value, operands, events, next_flip, parts } = self;
         rule.put(out);
@@ -69,7 +71,7 @@ impl Layout for Explain {
         parts.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok(Self {
             rule: Layout::take(input)?,
             value: Layout::take(input)?,
@@ -83,7 +85,7 @@ impl Layout for Explain {
 
 /// A name and a value. A misfit stands behind the name, as in `customer.traits.amount (a text, not a number)`: nodes of earlier releases
 /// read it as a part of the name, and theirs have none.
-impl Layout for Operand {
+impl Layout for RuleOperand {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { name, value, misfit } = self;
         match misfit {
@@ -93,10 +95,10 @@ impl Layout for Operand {
         value.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let (name, value) = <(String, Value)>::take(input)?;
         let parted = name.strip_suffix(')').and_then(|name| name.rsplit_once(" ("));
-        let parted = parted.and_then(|(name, misfit)| Some((name.to_owned(), Misfit::named(misfit)?)));
+        let parted = parted.and_then(|(name, misfit)| Some((name.to_owned(), OperandMismatch::from_stored(misfit)?)));
         let (name, misfit) = parted.map_or((name, None), |(name, misfit)| (name, Some(misfit)));
         Ok(Self { name, value, misfit })
     }
@@ -131,9 +133,9 @@ pub(super) fn read(row: &Row) -> Result<Vec<DecisionRecord>, ReadError> {
 pub(super) fn writes(
     customer: &CustomerId,
     records: &[DecisionRecord],
-    format: Format,
+    format: DataFormat,
 ) -> impl Iterator<Item = RowWrite> {
-    let per_row = if format >= Format::BASE_ROWS { records.len().max(1) } else { 1 };
+    let per_row = if format >= DataFormat::BASE_ROWS { records.len().max(1) } else { 1 };
     records.chunks(per_row).map(|records| {
         let value = match records {
             [record] => layout::row(VERSION, record),

@@ -10,7 +10,7 @@ use baton_customer::{
     Waiting,
 };
 use baton_model::encoding::{put_text, put_u64};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::small_map::SmallMap;
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -18,7 +18,9 @@ use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
 use super::experiments::Version3;
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by, row, row_by};
+use super::layout::{
+    ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row, row_by,
+};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 4;
@@ -26,36 +28,37 @@ pub(crate) const SECTION: u8 = 4;
 pub(crate) const VERSION: u8 = 6;
 
 /// The section for nodes that read that format.
-pub(crate) fn write(enrolments: &Enrolments, format: Format) -> Bytes {
+pub(crate) fn write(enrolments: &Enrolments, format: DataFormat) -> Bytes {
     if let Some(conversation) = enrolments.conversation.as_deref() {
         return row_by(VERSION, |out| {
             put_version_5(enrolments, out);
             conversation.put(out);
         });
     }
-    if format >= Format::REVENUE && needs_version_5(enrolments) {
+    if format >= DataFormat::REVENUE && needs_version_5(enrolments) {
         return row_by(5, |out| put_version_5(enrolments, out));
     }
     let has_experiments = enrolments.experiments != Experiments::default();
     let has_contexts = enrolments.open_goals.iter().any(|goal| goal.context.is_some());
-    if format >= Format::TRIALS && (has_experiments || has_contexts || enrolments.analytics != Analytics::default()) {
+    if format >= DataFormat::TRIALS && (has_experiments || has_contexts || enrolments.analytics != Analytics::default())
+    {
         return row(4, enrolments);
     }
-    if has_experiments && format >= Format::FIGURES {
+    if has_experiments && format >= DataFormat::STATISTICS {
         return row_by(3, |out| {
             put_version_2(enrolments, out);
             Version3::from(&enrolments.experiments).put(out);
         });
     }
     let says_more = !enrolments.served.is_empty() || enrolments.is_behind;
-    if says_more && format >= Format::SERVED_SCHEDULES {
+    if says_more && format >= DataFormat::SERVED_SCHEDULES {
         return row_by(2, |out| put_version_2(enrolments, out));
     }
     row_by(1, |out| put_version_1(enrolments, out))
 }
 
 /// Reads the section.
-pub(crate) fn read(row: &[u8]) -> Result<Enrolments, Malformed> {
+pub(crate) fn read(row: &[u8]) -> Result<Enrolments, MalformedDataError> {
     match row.first() {
         Some(1) => read_row_by(1, row, take_version_1),
         Some(2) => read_row_by(2, row, take_version_2),
@@ -87,7 +90,7 @@ pub(super) fn put_version_5(enrolments: &Enrolments, out: &mut Vec<u8>) {
     enrolments.experiments.participants.put(out);
 }
 
-pub(super) fn take_version_5(input: &mut Input<'_>) -> Result<Enrolments, Malformed> {
+pub(super) fn take_version_5(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDataError> {
     let mut enrolments = Enrolments::take(input)?;
     for goal in &mut enrolments.open_goals {
         (goal.since, goal.is_reached) = Layout::take(input)?;
@@ -108,7 +111,7 @@ impl Layout for Enrolments {
         self.analytics.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let mut enrolments = take_version_2(input)?;
         for goal in &mut enrolments.open_goals {
             goal.context = Layout::take(input)?;
@@ -123,7 +126,7 @@ fn put_version_2(enrolments: &Enrolments, out: &mut Vec<u8>) {
     enrolments.is_behind.put(out);
 }
 
-fn take_version_2(input: &mut Input<'_>) -> Result<Enrolments, Malformed> {
+fn take_version_2(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDataError> {
     let enrolments = take_version_1(input)?;
     Ok(Enrolments { served: Layout::take(input)?, is_behind: Layout::take(input)?, ..enrolments })
 }
@@ -138,7 +141,7 @@ fn put_version_1(enrolments: &Enrolments, out: &mut Vec<u8>) {
     enrolments.invitations.put(out);
 }
 
-fn take_version_1(input: &mut Input<'_>) -> Result<Enrolments, Malformed> {
+fn take_version_1(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDataError> {
     Ok(Enrolments {
         live: Layout::take(input)?,
         runs: Layout::take(input)?,
@@ -180,7 +183,7 @@ impl Layout for DateTime {
         shown.unwrap_or(if self.year() < 0 { Timestamp::MIN } else { Timestamp::MAX }).put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Timestamp::take(input).map(|shown| TimeZone::UTC.to_datetime(shown))
     }
 }
@@ -225,7 +228,7 @@ impl Layout for RunCounts {
         }
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         SmallMap::<RunKey, Runs>::take(input).map(Self::from)
     }
 }

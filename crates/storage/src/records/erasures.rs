@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use baton_customer::catch_up::addresses;
-use baton_model::erasure::{ErasureId, Expiry, HashedAddress, Kept, OptOut, Tombstone};
+use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
 use baton_model::ids::Slot;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
@@ -16,25 +16,25 @@ use bytes::Bytes;
 use super::cluster::{VERSION, each, write};
 use super::key::{self, Kind};
 use super::kinds::Erasure;
-use super::layout::{Input, Layout, Malformed, layout_struct, read_row, row};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row, row};
 use super::scan::{CustomerIds, IdCursor};
 use super::{Deferred, ReadError, receipts, stored_address_write};
 
 layout_struct!(Tombstone { id, erased_at, by, reason, allowed, suppressed_at, kept, addresses, tokens, expiry });
-layout_struct!(Expiry { cutoff, is_first });
+layout_struct!(RetentionExpiry { cutoff, is_first });
 layout_struct!(ErasureId { slot, hash });
-layout_struct!(Kept { runs_floor, denied, unsubscribed });
+layout_struct!(RetainedState { runs_floor, denied, unsubscribed });
 layout_struct!(HashedAddress { key, national, is_current, opt_outs });
-layout_struct!(OptOut { cause, scope, at });
+layout_struct!(RetainedOptOut { cause, scope, at });
 
 impl Layout for Slot {
     fn put(&self, out: &mut Vec<u8>) {
         u32::from(self.0).put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let slot = u16::try_from(u32::take(input)?).ok().filter(|slot| *slot < Self::COUNT);
-        slot.map(Self).ok_or(Malformed::NumberTooLong)
+        slot.map(Self).ok_or(MalformedDataError::NumberTooLong)
     }
 }
 
@@ -51,7 +51,7 @@ pub fn encode(tombstone: &Tombstone) -> Bytes {
 }
 
 /// Reads what [`encode`] wrote.
-pub fn decode(bytes: &[u8]) -> Result<Tombstone, Malformed> {
+pub fn decode(bytes: &[u8]) -> Result<Tombstone, MalformedDataError> {
     read_row(VERSION, bytes)
 }
 

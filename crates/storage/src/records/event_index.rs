@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use baton_customer::{Customer, Decision, EventsOnDisk, Head, SectionSet};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
@@ -35,7 +35,7 @@ pub(super) fn write(
     let id = customer.id();
     let first = customer.sections().head.first_input.0;
     let end = paged_below(moved.end);
-    let entries = |inputs| event_pages::write(customer.events_at_rest(inputs), Format::BASE_ROWS);
+    let entries = |inputs| event_pages::write(customer.events_at_rest(inputs), DataFormat::BASE_ROWS);
     let page_row =
         |page| put(key::index_page(id, page), entries(page * PAGE_INPUTS..end.min((page + 1) * PAGE_INPUTS)));
 

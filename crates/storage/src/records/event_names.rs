@@ -3,7 +3,7 @@
 //!
 //! Key: kind 0x60 alone. Backups do not hold it.
 
-use baton_model::event_names::{EventNames, Usage};
+use baton_model::event_names::{EventNames, NameUsage};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 
@@ -11,7 +11,7 @@ use super::key::{self, Kind};
 use super::layout::layout_struct;
 use super::{ReadError, cluster};
 
-layout_struct!(Usage { count, last_at, types });
+layout_struct!(NameUsage { count, last_at, types });
 layout_struct!(EventNames { usage, started_at, dropped_at });
 
 /// The counts in a shard.

@@ -3,21 +3,21 @@
 //! Layout version 1 lists the events. Version 2, from format 8, has them as they lie in memory, and loads several times faster.
 
 use baton_customer::{EventAtRest, EventSource, EventsOnDisk};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::layout::{Malformed, layout_struct, read_row, read_row_by, row, row_by};
+use super::layout::{MalformedDataError, layout_struct, read_row, read_row_by, row, row_by};
 
 const FIRST_VERSION: u8 = 1;
 const VERSION: u8 = 2;
 
 /// The page of these events, for nodes that read that format.
-pub(crate) fn write(events: impl Iterator<Item = EventAtRest>, format: Format) -> Bytes {
+pub(crate) fn write(events: impl Iterator<Item = EventAtRest>, format: DataFormat) -> Bytes {
     let mut events = events.peekable();
     // An empty page is shorter in version 1.
-    if format < Format::RULE_STATE || events.peek().is_none() {
+    if format < DataFormat::RULE_STATE || events.peek().is_none() {
         return row(FIRST_VERSION, &EventPage { events: events.map(KnownEvent::from).collect() });
     }
     let mut page = EventsOnDisk::default();
@@ -26,7 +26,7 @@ pub(crate) fn write(events: impl Iterator<Item = EventAtRest>, format: Format) -
 }
 
 /// Adds the events of a page to older ones.
-pub(crate) fn read(bytes: &[u8], older: &mut EventsOnDisk) -> Result<(), Malformed> {
+pub(crate) fn read(bytes: &[u8], older: &mut EventsOnDisk) -> Result<(), MalformedDataError> {
     if bytes.first() != Some(&FIRST_VERSION) {
         return read_row_by(VERSION, bytes, |input| older.append(input));
     }

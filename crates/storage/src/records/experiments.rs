@@ -7,7 +7,7 @@ use baton_customer::{Participant, ParticipantKind};
 use baton_model::bucket::holdout_seed;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_stats::Variant;
 use jiff::Timestamp;
 
@@ -55,7 +55,7 @@ struct OldTrial {
 
 #[derive(Debug)]
 enum TrialGoal {
-    Watched { until: Option<Timestamp>, key: Option<CorrelationKey>, context: Option<Packed> },
+    Watched { until: Option<Timestamp>, key: Option<CorrelationKey>, context: Option<EncodedFields> },
     Reached,
     Missed,
 }

@@ -3,7 +3,7 @@
 //! Key of the settings: kind 0x5b, in the system group. Layout version 1.
 
 use baton_customer::Head;
-use baton_model::erasure::Retention;
+use baton_model::erasure::CustomerRetention;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
 use baton_model::time::saturating_add;
@@ -17,15 +17,15 @@ use super::layout::{layout_struct, read_row};
 use super::state::read_section;
 use super::{ReadError, backlog, head, load_customer_at_rest, merged_into};
 
-layout_struct!(Retention { visitor_days, silent_days });
+layout_struct!(CustomerRetention { visitor_days, silent_days });
 
 /// The cluster's settings.
-pub fn settings(records: &dyn Records) -> Result<Retention, ReadError> {
+pub fn settings(records: &dyn Records) -> Result<CustomerRetention, ReadError> {
     Ok(one(records, Kind::Retention, "retention settings")?.unwrap_or_default())
 }
 
 /// Their row.
-pub fn settings_write(settings: Retention) -> RowWrite {
+pub fn settings_write(settings: CustomerRetention) -> RowWrite {
     write(key::prefix(Kind::Retention).into(), &settings)
 }
 
@@ -33,11 +33,11 @@ pub fn settings_write(settings: Retention) -> RowWrite {
 pub fn cutoff_if_expired(
     records: &dyn Records,
     id: &CustomerId,
-    retention: Retention,
+    retention: CustomerRetention,
     version: DefinitionsVersion,
     now: Timestamp,
 ) -> Result<Option<Timestamp>, ReadError> {
-    let Some(days) = retention.days_of(id) else { return Ok(None) };
+    let Some(days) = retention.days_for(id) else { return Ok(None) };
     let cutoff = saturating_add(now, SignedDuration::from_hours(-24 * i64::from(days)));
     // Inputs after the stored head can only be later activity, so most customers need not be loaded.
     let stored = read_section(records, id, head::SECTION, |section| read_row::<Head>(head::VERSION, section))?;

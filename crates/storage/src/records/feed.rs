@@ -19,7 +19,7 @@ use jiff::Timestamp;
 use super::ReadError;
 use super::cluster::{VERSION, one, write};
 use super::key::{self, Kind, MalformedKey};
-use super::layout::{Input, Layout, layout_struct, read_row};
+use super::layout::{ByteReader, Layout, layout_struct, read_row};
 
 /// The most rows that one batch deletes.
 pub const TRIMMED_AT_ONCE: usize = 2_000;
@@ -90,7 +90,7 @@ pub fn open(records: &dyn Records, gate: Gate) -> Result<(FeedPosition, Option<R
     if state.is_on {
         return Ok((end(records)?, None));
     }
-    let started = FeedPosition::of_batch(gate.epoch, gate.seq).next_batch();
+    let started = FeedPosition::batch_start(gate.epoch, gate.seq).next_batch();
     Ok((started, Some(FeedState { is_on: true, started, ..state }.write())))
 }
 
@@ -102,7 +102,7 @@ pub fn trim(records: &dyn Records, cutoff: Option<Timestamp>) -> Result<Vec<RowW
     for row in records.range(rows_from(before.trimmed)).take(TRIMMED_AT_ONCE) {
         let row = row?;
         let position = position_of(&row.key)?;
-        let written_at = <(u8, Timestamp)>::take(&mut Input::new(&row.value)).ok().map(|(_, time)| time);
+        let written_at = <(u8, Timestamp)>::take(&mut ByteReader::new(&row.value)).ok().map(|(_, time)| time);
         if after.covers(position) && written_at >= cutoff {
             break;
         }
@@ -140,7 +140,7 @@ fn key_of(FeedPosition { epoch, seq, .. }: FeedPosition) -> Bytes {
 fn position_of(key: &[u8]) -> Result<FeedPosition, MalformedKey> {
     let parse = || {
         let (rest, seq) = key.split_last_chunk()?;
-        Some(FeedPosition::of_batch(Epoch(u64::from_be_bytes(*rest.last_chunk()?)), Seq(u64::from_be_bytes(*seq))))
+        Some(FeedPosition::batch_start(Epoch(u64::from_be_bytes(*rest.last_chunk()?)), Seq(u64::from_be_bytes(*seq))))
     };
     parse().ok_or_else(|| MalformedKey::new("feed", key))
 }

@@ -7,7 +7,7 @@ use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
 use jiff::Timestamp;
 
-use super::layout::{Input, Layout, Malformed};
+use super::layout::{ByteReader, Layout, MalformedDataError};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 1;
@@ -28,7 +28,7 @@ impl Layout for Head {
         }
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let ((at, version), ((first_input, next_input), (first_record, next_record))) = Layout::take(input)?;
         let silent_since = if input.rest().first() == Some(&1) { Layout::take(input)? } else { None };
         Ok(Self { at, version, first_input, next_input, first_record, next_record, silent_since })

@@ -10,11 +10,11 @@ use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::inbox::InboxMessage;
 use baton_model::text_id::{EventName, MessageId, TextIdError};
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by, row};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row};
 
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
@@ -65,7 +65,7 @@ pub fn outcome(outcome: &AttemptOutcome) -> Bytes {
 }
 
 /// Reads what [`outcome`] wrote.
-pub fn read_outcome(bytes: &[u8]) -> Result<AttemptOutcome, Malformed> {
+pub fn read_outcome(bytes: &[u8]) -> Result<AttemptOutcome, MalformedDataError> {
     read_row(VERSION, bytes)
 }
 
@@ -93,7 +93,7 @@ const ATTEMPTED: u8 = 15;
 type AttemptEnded = (SendId, AttemptOutcome, Asked);
 
 /// When an input was taken, and the attempt of whose end it tells; anything else is passed over.
-pub(crate) fn look_for_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptEnded>), Malformed> {
+pub(crate) fn look_for_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptEnded>), MalformedDataError> {
     read_row_by(VERSION, bytes, |input| {
         let _number = InputNumber::take(input)?;
         let at = Timestamp::take(input)?;
@@ -114,7 +114,7 @@ pub(crate) fn look_for_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<Attemp
 }
 
 /// Looks over an input: checks all of it, and copies of an event only its row.
-pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, Malformed> {
+pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, MalformedDataError> {
     read_row_by(VERSION, bytes, |input| {
         let number = Layout::take(input)?;
         let at = Layout::take(input)?;
@@ -147,7 +147,7 @@ pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, Malformed> {
 }
 
 /// Passes over an event, field after field as [`StoredEvent`] has them.
-fn event_at_rest(input: &mut Input<'_>, counts: bool) -> Result<EventAtRest, Malformed> {
+fn event_at_rest(input: &mut ByteReader<'_>, counts: bool) -> Result<EventAtRest, MalformedDataError> {
     let bytes = input.rest();
     let number = Layout::take(input)?;
     let message = EventAtRest::hash(valid(input.text()?, MessageId::check)?);
@@ -160,14 +160,14 @@ fn event_at_rest(input: &mut Input<'_>, counts: bool) -> Result<EventAtRest, Mal
     let _occurred_at = Timestamp::take(input)?;
     let received_at = Timestamp::take(input)?;
     let _historical = input.bool()?;
-    let fields_weight = Packed::skip(input)? + Packed::skip(input)?;
+    let fields_weight = EncodedFields::skip(input)? + EncodedFields::skip(input)?;
     let bytes = bytes[..bytes.len() - input.rest().len()].into();
     let read =
-        |row: &[u8]| StoredEvent::take(&mut Input::new(row)).expect("the row was checked when it was looked over");
+        |row: &[u8]| StoredEvent::take(&mut ByteReader::new(row)).expect("the row was checked when it was looked over");
     let event = EventSource::Row(EventRow { bytes, read });
     Ok(EventAtRest { number, message, received_at, fields_weight, counts, event })
 }
 
-fn valid(text: &str, check: fn(&str) -> Result<(), TextIdError>) -> Result<&str, Malformed> {
-    check(text).map(|()| text).map_err(|error| Malformed::InvalidText { reason: error.to_string() })
+fn valid(text: &str, check: fn(&str) -> Result<(), TextIdError>) -> Result<&str, MalformedDataError> {
+    check(text).map(|()| text).map_err(|error| MalformedDataError::InvalidText { reason: error.to_string() })
 }

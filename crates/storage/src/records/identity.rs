@@ -3,12 +3,12 @@
 //! Section 11. Only a customer who was part of a merge has one. Layout version 1.
 
 use baton_customer::{Claim, Handover, Identity, MergeCause, MergeStep, Piece, Refused, Seal};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
 use super::enrolments::{needs_version_5, put_version_5, take_version_5};
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by};
 use super::state::{State, read_section};
 use super::{ReadError, key, ledger, profile};
 
@@ -49,7 +49,8 @@ impl Layout for Handover {
         if is_version_5 {
             out.push(WITH_VERSION_5);
         }
-        for row in [profile::write(&self.profile, Format::NEWEST), ledger::write(&self.ledger, Format::NEWEST)] {
+        for row in [profile::write(&self.profile, DataFormat::NEWEST), ledger::write(&self.ledger, DataFormat::NEWEST)]
+        {
             (row.len() as u64).put(out);
             out.extend_from_slice(&row);
         }
@@ -63,7 +64,7 @@ impl Layout for Handover {
         self.aliases.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let mut conversation = None;
         if input.rest().first() == Some(&WITH_CONVERSATION) {
             u8::take(input)?;
@@ -117,7 +118,7 @@ pub fn merged_into(records: &dyn Records, id: &CustomerId) -> Result<Option<(Cus
 }
 
 /// The section in a row of a customer, if that row has it. A delta never does.
-pub(super) fn in_row(part: key::CustomerPart, value: &[u8]) -> Result<Option<Identity>, Malformed> {
+pub(super) fn in_row(part: key::CustomerPart, value: &[u8]) -> Result<Option<Identity>, MalformedDataError> {
     let section = match part {
         key::CustomerPart::Base => State::salvage(value, &[]).section(SECTION)?,
         key::CustomerPart::Section(SECTION) => Some(value.into()),

@@ -4,7 +4,7 @@
 //! catalog has.
 
 use baton_model::text_id::{CatalogId, ItemId};
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -15,7 +15,7 @@ use super::layout::Layout;
 use super::{ReadError, layout};
 
 /// The fields of an item.
-pub fn item(records: &dyn Records, catalog: &CatalogId, id: &ItemId) -> Result<Option<Packed>, ReadError> {
+pub fn item(records: &dyn Records, catalog: &CatalogId, id: &ItemId) -> Result<Option<EncodedFields>, ReadError> {
     let key = key_of(catalog, id.as_str());
     records.get(&key)?.map(|value| read(&key, &value)).transpose()
 }
@@ -25,7 +25,7 @@ pub fn items(
     records: &dyn Records,
     catalog: &CatalogId,
     after: Option<&ItemId>,
-) -> impl Iterator<Item = Result<(ItemId, Packed), ReadError>> + use<> {
+) -> impl Iterator<Item = Result<(ItemId, EncodedFields), ReadError>> + use<> {
     let prefix = key_of(catalog, "");
     let range = KeyRange::prefix(prefix.clone()).after(key_of(catalog, after.map_or("", ItemId::as_str)));
     records.range(range).map(move |row| {
@@ -60,7 +60,7 @@ pub fn item_counts(records: &dyn Records) -> Result<Vec<(CatalogId, u64)>, ReadE
 }
 
 /// The row of an item; without fields it is removed.
-pub fn item_write(catalog: &CatalogId, id: &ItemId, fields: Option<&Packed>) -> RowWrite {
+pub fn item_write(catalog: &CatalogId, id: &ItemId, fields: Option<&EncodedFields>) -> RowWrite {
     RowWrite { key: key_of(catalog, id.as_str()), value: fields.map(|fields| layout::row(VERSION, fields)) }
 }
 

@@ -2,20 +2,20 @@
 //!
 //! Key: kind 0x4c alone. Value, layout version 1. From format 5 on. A backup has it as a part of its own, which is restored only on request.
 
-use baton_model::access::{Browser, Key, KeyHash, Keyring, Role, SigningSecret, WebOrigin};
+use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, Role, SigningSecret, WebOrigin};
 use baton_model::encoding::put_text;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 
 use super::cluster::{VERSION, one, write};
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words, read_row};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, layout_words, read_row};
 use super::{ReadError, key};
 
 layout_words!(KeyHash, SigningSecret);
 layout_enum!(Role { 1 => Ingest, 2 => Read, 3 => Author, 4 => Approver, 5 => Operator, 6 => Admin, 7 => Privacy, 8 => Proposer, 9 => Backup });
-layout_struct!(Browser { origins, signing, previous_signing });
-layout_struct!(Key { name, roles, hash, previous, issued_at, expires_at, rate, last_used, browser });
-layout_struct!(Keyring { version, is_closed, keys });
+layout_struct!(BrowserKeySettings { origins, signing, previous_signing });
+layout_struct!(ApiKey { name, roles, hash, previous, issued_at, expires_at, rate, last_used, browser });
+layout_struct!(Keyring { version, is_secured, keys });
 
 /// The row of all keys.
 pub fn keyring_write(keyring: &Keyring) -> RowWrite {
@@ -46,8 +46,8 @@ impl Layout for WebOrigin {
         put_text(self.as_str(), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        input.text()?.parse::<Self>().map_err(|error| Malformed::InvalidText { reason: error.to_string() })
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        input.text()?.parse::<Self>().map_err(|error| MalformedDataError::InvalidText { reason: error.to_string() })
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! Key: kind 0x49 alone. Value, layout version 1.
 
-use baton_model::kill_switch::{KillSwitch, KillSwitches, Lifted, Scope};
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope, KillSwitches, LiftedSwitch};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 
@@ -10,9 +10,9 @@ use super::cluster::{VERSION, one, write};
 use super::layout::{layout_enum, layout_struct};
 use super::{ReadError, key, layout};
 
-layout_enum!(Scope { 1 => Everything, 2 => Journey(id), 3 => Channel(id) });
+layout_enum!(KillSwitchScope { 1 => Everything, 2 => Journey(id), 3 => Channel(id) });
 layout_struct!(KillSwitch { scope, hold });
-layout_struct!(Lifted { at, until });
+layout_struct!(LiftedSwitch { at, until });
 layout_struct!(KillSwitches { on, lifted });
 
 /// The row of all switches.

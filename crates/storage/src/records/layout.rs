@@ -17,7 +17,7 @@ use std::cell::Cell;
 pub(crate) use latest::Latest;
 pub(crate) use shapes::{layout_enum, layout_struct, layout_words};
 
-pub use baton_model::encoding::{Input, Malformed};
+pub use baton_model::encoding::{ByteReader, MalformedDataError};
 
 /// A value with a layout.
 pub(crate) trait Layout: Sized {
@@ -25,7 +25,7 @@ pub(crate) trait Layout: Sized {
     fn put(&self, out: &mut Vec<u8>);
 
     /// Reads the value from the front of what remains.
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed>;
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError>;
 }
 
 /// The largest buffer that a thread keeps for its next row.
@@ -52,7 +52,7 @@ pub(crate) fn row_by(version: u8, put: impl FnOnce(&mut Vec<u8>)) -> bytes::Byte
 }
 
 /// Reads a row's value that was written with layout `newest`.
-pub(crate) fn read_row<T: Layout>(newest: u8, bytes: &[u8]) -> Result<T, Malformed> {
+pub(crate) fn read_row<T: Layout>(newest: u8, bytes: &[u8]) -> Result<T, MalformedDataError> {
     read_row_by(newest, bytes, T::take)
 }
 
@@ -60,16 +60,16 @@ pub(crate) fn read_row<T: Layout>(newest: u8, bytes: &[u8]) -> Result<T, Malform
 pub(crate) fn read_row_by<'a, T>(
     newest: u8,
     bytes: &'a [u8],
-    take: impl FnOnce(&mut Input<'a>) -> Result<T, Malformed>,
-) -> Result<T, Malformed> {
-    let mut input = Input::new(bytes);
+    take: impl FnOnce(&mut ByteReader<'a>) -> Result<T, MalformedDataError>,
+) -> Result<T, MalformedDataError> {
+    let mut input = ByteReader::new(bytes);
     let version = input.byte()?;
     if version != newest {
-        return Err(Malformed::UnknownVersion { version, newest });
+        return Err(MalformedDataError::UnknownVersion { version, newest });
     }
     let value = take(&mut input)?;
     match input.rest().len() {
         0 => Ok(value),
-        bytes => Err(Malformed::TooMany { bytes }),
+        bytes => Err(MalformedDataError::TooMany { bytes }),
     }
 }

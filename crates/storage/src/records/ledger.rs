@@ -12,16 +12,18 @@ use std::sync::Arc;
 
 use baton_governance::{Carried, Contents, Cooldown, Ledger, Resend};
 use baton_model::address::AddressHash;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::inbox::InboxPlace;
-use baton_model::send::{Engagement, Hold, Rare, Send, SendKind, SendState};
-use baton_model::sends::{EndedSends, Sends};
+use baton_model::inbox::InboxPosition;
+use baton_model::send::{AttemptDeferral, MessageEngagement, OutboundMessage, SendAttributes, SendState, SparseBox};
+use baton_model::sends::{CustomerSends, EndedSends};
 use baton_model::text_id::PolicyId;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::layout::{Input, Latest, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by, row, row_by};
+use super::layout::{
+    ByteReader, Latest, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row, row_by,
+};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 5;
@@ -29,7 +31,7 @@ pub(crate) const SECTION: u8 = 5;
 pub(crate) const VERSION: u8 = 4;
 
 /// The section for nodes that read that format.
-pub(crate) fn write(ledger: &Ledger, format: Format) -> Bytes {
+pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
     let reports = early_reports(ledger);
     // No send is counted as unknown before all nodes read version 6.
     let has_unknown = !ledger.unknown().is_empty();
@@ -53,21 +55,21 @@ pub(crate) fn write(ledger: &Ledger, format: Format) -> Bytes {
         // There are none before all nodes read them.
         return row(VERSION, ledger);
     }
-    if format >= Format::SEND_ADDRESSES {
+    if format >= DataFormat::SEND_ADDRESSES {
         return row_by(3, |out| put_version_3(ledger, out));
     }
-    if format >= Format::PACKED_SENDS {
+    if format >= DataFormat::ENCODED_SENDS {
         let mut out = vec![2];
         put_version_2(ledger, &ledger.sends().ended().without_addresses(), &mut out);
         return out.into();
     }
-    let mut sends: Vec<Send> = ledger.sends().iter().collect();
+    let mut sends: Vec<OutboundMessage> = ledger.sends().iter().collect();
     sends.sort_unstable_by_key(|send| send.id);
     row(1, &LedgerOfVersion1 { sends, cooldowns: ledger.cooldowns().clone() })
 }
 
 /// Reads the section.
-pub(crate) fn read(row: &[u8]) -> Result<Ledger, Malformed> {
+pub(crate) fn read(row: &[u8]) -> Result<Ledger, MalformedDataError> {
     match row.first() {
         Some(1) => {
             let LedgerOfVersion1 { sends, cooldowns } = read_row(1, row)?;
@@ -89,19 +91,19 @@ struct EarlyReports {
 layout_struct!(EarlyReports { undelivered, unsubscribed });
 
 fn early_reports(ledger: &Ledger) -> BTreeMap<SendId, EarlyReports> {
-    let reports = |send: &Send| {
-        let Engagement { undelivered, unsubscribed, .. } = send.engagement.get();
+    let reports = |send: &OutboundMessage| {
+        let MessageEngagement { undelivered, unsubscribed, .. } = send.engagement.get();
         undelivered.or(unsubscribed).map(|_| (send.id, EarlyReports { undelivered, unsubscribed }))
     };
     ledger.pending().filter_map(reports).collect()
 }
 
-fn take_with_contents(version: u8, input: &mut Input<'_>) -> Result<Ledger, Malformed> {
+fn take_with_contents(version: u8, input: &mut ByteReader<'_>) -> Result<Ledger, MalformedDataError> {
     let mut ledger = Ledger::take(input)?;
     let reports: BTreeMap<SendId, EarlyReports> = Layout::take(input)?;
     for (id, EarlyReports { undelivered, unsubscribed }) in reports {
         let Some(mut send) = ledger.get(id) else { continue };
-        send.engagement = Engagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
+        send.engagement = MessageEngagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
         Ledger::put(&mut ledger, send);
     }
     let (items, inbox) = Layout::take(input)?;
@@ -112,10 +114,10 @@ fn take_with_contents(version: u8, input: &mut Input<'_>) -> Result<Ledger, Malf
     Ok(ledger.with_contents(Contents { items, inbox, places }))
 }
 
-layout_struct!(InboxPlace { released_at, number, expires_at });
+layout_struct!(InboxPosition { released_at, number, expires_at });
 
 struct LedgerOfVersion1 {
-    sends: Vec<Send>,
+    sends: Vec<OutboundMessage>,
     cooldowns: BTreeMap<PolicyId, Cooldown>,
 }
 
@@ -128,7 +130,7 @@ impl Layout for Ledger {
         self.resends().put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok(take_version_3(input)?.with_resends(Layout::take(input)?))
     }
 }
@@ -143,7 +145,7 @@ fn put_version_3(ledger: &Ledger, out: &mut Vec<u8>) {
     went.put(out);
 }
 
-fn take_version_3(input: &mut Input<'_>) -> Result<Ledger, Malformed> {
+fn take_version_3(input: &mut ByteReader<'_>) -> Result<Ledger, MalformedDataError> {
     let mut ledger = take_version_2(input)?;
     let went: BTreeMap<SendId, AddressHash> = Layout::take(input)?;
     for send in &mut ledger.pending {
@@ -168,22 +170,22 @@ fn put_version_2(ledger: &Ledger, ended: &EndedSends, out: &mut Vec<u8>) {
 }
 
 struct OfVersion2 {
-    pending: Vec<Send>,
+    pending: Vec<OutboundMessage>,
     ended: EndedSends,
     cooldowns: BTreeMap<PolicyId, Cooldown>,
 }
 
-fn take_version_2(input: &mut Input<'_>) -> Result<OfVersion2, Malformed> {
+fn take_version_2(input: &mut ByteReader<'_>) -> Result<OfVersion2, MalformedDataError> {
     let pending = Layout::take(input)?;
-    let kinds: Vec<SendKind> = Layout::take(input)?;
+    let kinds: Vec<SendAttributes> = Layout::take(input)?;
     let len = input.count()?;
-    let ended = EndedSends::of_parts(kinds.into_iter().map(shared).collect(), input.bytes(len)?)?;
+    let ended = EndedSends::from_parts(kinds.into_iter().map(shared).collect(), input.bytes(len)?)?;
     Ok(OfVersion2 { pending, ended, cooldowns: Layout::take(input)? })
 }
 
 impl OfVersion2 {
     fn into_ledger(self) -> Ledger {
-        let mut sends = Sends::from(self.ended);
+        let mut sends = CustomerSends::from(self.ended);
         for send in self.pending {
             sends.insert(send);
         }
@@ -192,11 +194,12 @@ impl OfVersion2 {
 }
 
 /// What a send has in common with others stands with each, around its visit.
-impl Layout for Send {
+impl Layout for OutboundMessage {
     fn put(&self, out: &mut Vec<u8>) {
         // Where it went stands elsewhere.
         let Self { id, enrolment, visit, kind, decided_at, defer_base, state, engagement, went_to: _ } = self;
-        let SendKind { journey, version, step, channel, template, category, priority, topic, purpose, role } = &**kind;
+        let SendAttributes { journey, version, step, channel, template, category, priority, topic, purpose, role } =
+            &**kind;
         id.put(out);
         enrolment.put(out);
         journey.put(out);
@@ -216,13 +219,13 @@ impl Layout for Send {
         engagement.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let (id, enrolment) = Layout::take(input)?;
         let journey = Layout::take(input)?;
         let version = Layout::take(input)?;
         let step = Layout::take(input)?;
         let visit = Layout::take(input)?;
-        let kind = SendKind {
+        let kind = SendAttributes {
             journey,
             version,
             step,
@@ -249,8 +252,8 @@ impl Layout for Send {
 }
 
 /// The kind that other customers' sends have as well.
-fn shared(kind: SendKind) -> Arc<SendKind> {
-    thread_local!(static LATEST: Latest<Arc<SendKind>> = const { Latest::new() });
+fn shared(kind: SendAttributes) -> Arc<SendAttributes> {
+    thread_local!(static LATEST: Latest<Arc<SendAttributes>> = const { Latest::new() });
     LATEST.with(|latest| {
         latest.find(&name(&kind), |known| **known == kind).unwrap_or_else(|| {
             let kind = Arc::new(kind);
@@ -261,7 +264,7 @@ fn shared(kind: SendKind) -> Arc<SendKind> {
 }
 
 /// What tells most kinds apart.
-fn name(kind: &SendKind) -> [&str; 3] {
+fn name(kind: &SendAttributes) -> [&str; 3] {
     [kind.journey.as_str(), kind.step.as_str(), kind.channel.as_str()]
 }
 
@@ -279,29 +282,29 @@ layout_enum!(SendState {
     11 => GuardFalse { at },
     12 => RenderError { at, reason },
 });
-layout_struct!(Hold { reason, wake });
-layout_struct!(SendKind { journey, version, step, channel, template, category, priority, topic, purpose, role });
+layout_struct!(AttemptDeferral { reason, wake });
+layout_struct!(SendAttributes { journey, version, step, channel, template, category, priority, topic, purpose, role });
 
-impl Layout for Rare<Engagement> {
+impl Layout for SparseBox<MessageEngagement> {
     fn put(&self, out: &mut Vec<u8>) {
-        let Engagement { delivered, opened, clicked, replied, bounced, complained, .. } = self.get();
+        let MessageEngagement { delivered, opened, clicked, replied, bounced, complained, .. } = self.get();
         FirstReports { delivered, opened, clicked, replied, bounced, complained }.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         FirstReports::take(input).map(Self::from)
     }
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for Send {
+impl super::tests::made_up::MadeUp for OutboundMessage {
     fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
         use super::tests::made_up::MadeUp;
         Self {
             id: MadeUp::make_up(choices),
             enrolment: MadeUp::make_up(choices),
             visit: MadeUp::make_up(choices),
-            kind: Arc::new(SendKind::make_up(choices)),
+            kind: Arc::new(SendAttributes::make_up(choices)),
             decided_at: MadeUp::make_up(choices),
             defer_base: MadeUp::make_up(choices),
             state: MadeUp::make_up(choices),
@@ -312,7 +315,7 @@ impl super::tests::made_up::MadeUp for Send {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for Rare<Engagement> {
+impl super::tests::made_up::MadeUp for SparseBox<MessageEngagement> {
     fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
         FirstReports::make_up(choices).into()
     }
@@ -328,9 +331,10 @@ struct FirstReports {
     complained: Option<Timestamp>,
 }
 
-impl From<FirstReports> for Rare<Engagement> {
+impl From<FirstReports> for SparseBox<MessageEngagement> {
     fn from(FirstReports { delivered, opened, clicked, replied, bounced, complained }: FirstReports) -> Self {
-        Engagement { delivered, opened, clicked, replied, bounced, complained, ..Engagement::default() }.into()
+        MessageEngagement { delivered, opened, clicked, replied, bounced, complained, ..MessageEngagement::default() }
+            .into()
     }
 }
 

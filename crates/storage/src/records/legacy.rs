@@ -6,7 +6,7 @@
 use std::ops::Range;
 
 use baton_customer::{Customer, Decision, SectionSet, StateRows};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, RecordError, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -16,7 +16,7 @@ use super::customer::delete;
 use super::customer::each_section;
 use super::customer::put;
 use super::key::{self, CustomerPart, Kind};
-use super::layout::Malformed;
+use super::layout::MalformedDataError;
 use super::loading::Reading;
 use super::scan::CustomerIds;
 use super::{
@@ -58,7 +58,7 @@ pub(super) fn write(
     customer: &mut Customer,
     decision: &Decision,
     is_head_implied: bool,
-    format: Format,
+    format: DataFormat,
     writes: &mut Vec<RowWrite>,
 ) {
     let id = customer.id();
@@ -99,7 +99,7 @@ pub(super) fn read_section<T>(
     records: &dyn Records,
     id: &CustomerId,
     number: u8,
-    read: impl FnOnce(&[u8]) -> Result<T, Malformed>,
+    read: impl FnOnce(&[u8]) -> Result<T, MalformedDataError>,
 ) -> Result<Option<T>, ReadError> {
     let key = section_key(id, number);
     records.get(&key)?.as_deref().map(read).transpose().map_err(|cause| ReadError::row("customer", &key, cause))

@@ -14,7 +14,7 @@ use baton_ports::record_store::{KeyRange, RecordError, Records, Row};
 
 use super::history::LookedOver;
 use super::key::{self, CustomerPart, Kind};
-use super::layout::{Malformed, read_row};
+use super::layout::{MalformedDataError, read_row};
 use super::state::State;
 use super::{
     ReadError, enrolments, event_index, failures, head, history, identity, ledger, legacy, marks, profile, rules, seen,
@@ -166,7 +166,7 @@ impl Reading {
     }
 
     /// Takes an input, a message id or a legacy section, and ignores other parts.
-    pub(super) fn take(&mut self, part: CustomerPart, value: &[u8]) -> Result<(), Malformed> {
+    pub(super) fn take(&mut self, part: CustomerPart, value: &[u8]) -> Result<(), MalformedDataError> {
         if !self.is_found() && matches!(part, CustomerPart::Section(_) | CustomerPart::Input(legacy::FIRST_INPUT)) {
             self.state_rows = StateRows::Legacy;
         }
@@ -187,7 +187,7 @@ impl Reading {
         }
     }
 
-    fn take_section(&mut self, section: u8, value: &[u8]) -> Result<(), Malformed> {
+    fn take_section(&mut self, section: u8, value: &[u8]) -> Result<(), MalformedDataError> {
         let sections = &mut self.sections;
         match section {
             head::SECTION => sections.head = read_row(head::VERSION, value)?,
@@ -201,7 +201,7 @@ impl Reading {
             identity::SECTION => sections.identity = read_row(identity::VERSION, value)?,
             rules::SECTION => self.rules = rules::read(value)?,
             rules::POSITION_SECTION => rules::read_position(value, &mut self.rules)?,
-            tag => return Err(Malformed::UnknownTag { kind: "section", tag }),
+            tag => return Err(MalformedDataError::UnknownTag { kind: "section", tag }),
         }
         Ok(())
     }

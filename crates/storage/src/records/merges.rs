@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use baton_customer::{Claim, Handover, Identity, Input, MergeStep, Piece, Request, Task};
-use baton_model::erasure::{Kept, Tombstone};
+use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::SendId;
 use baton_model::reason::ReasonCode;
@@ -18,7 +18,7 @@ use jiff::Timestamp;
 
 use super::cluster::{VERSION, list, write};
 use super::key::{self, Kind};
-use super::layout::{Malformed, layout_enum, layout_struct, read_row, row};
+use super::layout::{MalformedDataError, layout_enum, layout_struct, read_row, row};
 use super::{ReadError, history, identity, render_inputs};
 
 /// Marks the key of a [`Task::Forget`].
@@ -64,7 +64,7 @@ pub enum Reply {
     /// A piece, and where the next one begins.
     Piece(Arc<Piece>, Option<Cursor>),
     /// The opt-outs of an id that accepts events.
-    OptOuts(Kept),
+    OptOuts(RetainedState),
 }
 
 /// How far a sealed customer has been read.
@@ -91,7 +91,7 @@ impl Call {
     }
 
     /// Reads what [`Self::encode`] wrote.
-    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, MalformedDataError> {
         read_row(VERSION, bytes)
     }
 }
@@ -103,7 +103,7 @@ impl Reply {
     }
 
     /// Reads what [`Self::encode`] wrote.
-    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, MalformedDataError> {
         read_row(VERSION, bytes)
     }
 }

@@ -2,7 +2,7 @@
 //!
 //! Key: kind 0x4d, the type of channel, 0x00 and the number. Value, layout version 1.
 
-use baton_model::opt_out::{Number, OptOut};
+use baton_model::opt_out::{NumberOptOut, OptOutNumber};
 use baton_model::taxonomy::ChannelKind;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -13,51 +13,55 @@ use super::key::{self, Kind, MalformedKey};
 use super::layout::layout_struct;
 use super::{ReadError, layout};
 
-layout_struct!(OptOut { is_stopped, at, by });
+layout_struct!(NumberOptOut { is_stopped, at, by });
 
 /// What was said last for a number.
-pub fn opt_out(records: &dyn Records, number: &Number) -> Result<Option<OptOut>, ReadError> {
+pub fn opt_out(records: &dyn Records, number: &OptOutNumber) -> Result<Option<NumberOptOut>, ReadError> {
     let key = key_of(number);
     let read = records.get(&key)?.map(|value| layout::read_row(VERSION, &value));
     read.transpose().map_err(|cause| ReadError::row("opt-out", &key, cause))
 }
 
 /// Its row.
-pub fn opt_out_write(number: &Number, said: &OptOut) -> RowWrite {
+pub fn opt_out_write(number: &OptOutNumber, said: &NumberOptOut) -> RowWrite {
     write(key_of(number), said)
 }
 
 /// Removes its row.
-pub fn opt_out_forget(number: &Number) -> RowWrite {
+pub fn opt_out_forget(number: &OptOutNumber) -> RowWrite {
     RowWrite { key: key_of(number), value: None }
 }
 
 /// At most `max` numbers after that one.
-pub fn opt_outs(records: &dyn Records, after: Option<&Number>, max: usize) -> Result<Vec<(Number, OptOut)>, ReadError> {
+pub fn opt_outs(
+    records: &dyn Records,
+    after: Option<&OptOutNumber>,
+    max: usize,
+) -> Result<Vec<(OptOutNumber, NumberOptOut)>, ReadError> {
     let all = KeyRange::prefix(key::prefix(Kind::OptOut));
     let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(after)));
     records.range(range).take(max).map(|row| row.map(|row| read(&row.key, &row.value))?).collect()
 }
 
 /// Takes the numbers out of rows that were read elsewhere.
-pub fn take_opt_outs(rows: &mut Vec<RowWrite>) -> Result<Vec<(Number, OptOut)>, ReadError> {
+pub fn take_opt_outs(rows: &mut Vec<RowWrite>) -> Result<Vec<(OptOutNumber, NumberOptOut)>, ReadError> {
     let prefix = key::prefix(Kind::OptOut);
     let taken = rows.extract_if(.., |row| row.key.starts_with(&prefix));
     taken.filter_map(|row| Some(read(&row.key, &row.value?))).collect()
 }
 
-fn read(key: &[u8], value: &[u8]) -> Result<(Number, OptOut), ReadError> {
+fn read(key: &[u8], value: &[u8]) -> Result<(OptOutNumber, NumberOptOut), ReadError> {
     let number = || {
         let (name, digits) = str::from_utf8(key.get(key::prefix(Kind::OptOut).len()..)?).ok()?.split_once('\0')?;
         let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == name)?;
         // These zeros are taken away, and none of the number itself.
-        Number::new(kind, &format!("00{digits}"))
+        OptOutNumber::new(kind, &format!("00{digits}"))
     };
     let number = number().ok_or_else(|| MalformedKey::new("opt-out", key))?;
     Ok((number, layout::read_row(VERSION, value).map_err(|cause| ReadError::row("opt-out", key, cause))?))
 }
 
-fn key_of(number: &Number) -> Bytes {
+fn key_of(number: &OptOutNumber) -> Bytes {
     let mut key = key::prefix(Kind::OptOut);
     key::put_text(&mut key, number.kind().name());
     key.extend_from_slice(number.digits().as_bytes());

@@ -9,15 +9,15 @@
 use std::collections::BTreeMap;
 
 use baton_customer::{Customer, Decision};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::queue::{QueueId, Queues};
+use baton_model::queue::{QueueId, QueueSet};
 use baton_model::send::Category;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::record_store::{KeyRange, Records};
 use bytes::Bytes;
 
-use super::layout::{Malformed, layout_struct, read_row, row};
+use super::layout::{MalformedDataError, layout_struct, read_row, row};
 use super::{ReadError, key};
 
 /// The layout this version writes.
@@ -39,7 +39,7 @@ pub fn released(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, C
 }
 
 /// At most `limit` sends of each queue that is wanted. It is one pass over the rows, which ends early once all those queues have so many.
-pub fn queued(records: &dyn Records, wanted: &Queues, limit: usize) -> Result<Queued, ReadError> {
+pub fn queued(records: &dyn Records, wanted: &QueueSet, limit: usize) -> Result<Queued, ReadError> {
     let mut queued = Queued::new();
     let mut full = 0;
     for row in rows(records) {
@@ -52,7 +52,7 @@ pub fn queued(records: &dyn Records, wanted: &Queues, limit: usize) -> Result<Qu
             sends.push((send, customer));
             full += usize::from(sends.len() == limit);
         }
-        if matches!(wanted, Queues::Only(queues) if queues.len() == full) {
+        if matches!(wanted, QueueSet::Only(queues) if queues.len() == full) {
             break;
         }
     }
@@ -65,18 +65,20 @@ pub fn is_released(records: &dyn Records, send: SendId) -> Result<bool, ReadErro
 }
 
 /// The queue that the row of a customer's send names, for nodes that read that format.
-pub fn queue_of(customer: &Customer, decision: &Decision, send: SendId, format: Format) -> QueueId {
+pub fn queue_of(customer: &Customer, decision: &Decision, send: SendId, format: DataFormat) -> QueueId {
     match customer.sections().ledger.get(send) {
-        Some(send) if format >= Format::ATTACHMENT_QUEUES && decision.with_attachments.contains(&send.id) => {
+        Some(send) if format >= DataFormat::ATTACHMENT_QUEUES && decision.with_attachments.contains(&send.id) => {
             QueueId::Attachments(send.kind.category, send.kind.channel.clone())
         }
-        Some(send) if format >= Format::OUTBOX_QUEUES => QueueId::Named(send.kind.category, send.kind.channel.clone()),
+        Some(send) if format >= DataFormat::OUTBOX_QUEUES => {
+            QueueId::Named(send.kind.category, send.kind.channel.clone())
+        }
         _ => QueueId::Unnamed,
     }
 }
 
 /// The row of a customer's send, for nodes that read that format.
-pub(super) fn write(customer: &Customer, decision: &Decision, send: SendId, format: Format) -> Bytes {
+pub(super) fn write(customer: &Customer, decision: &Decision, send: SendId, format: DataFormat) -> Bytes {
     match queue_of(customer, decision, send, format) {
         QueueId::Unnamed => row(1, customer.id()),
         QueueId::Attachments(category, channel) => {
@@ -106,7 +108,7 @@ fn rows(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, CustomerI
     })
 }
 
-pub(super) fn read(row: &[u8]) -> Result<(CustomerId, QueueId), Malformed> {
+pub(super) fn read(row: &[u8]) -> Result<(CustomerId, QueueId), MalformedDataError> {
     if row.first() == Some(&1) {
         return Ok((read_row(1, row)?, QueueId::Unnamed));
     }

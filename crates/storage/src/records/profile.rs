@@ -5,16 +5,18 @@
 //! version 2 followed by the marks of unsigned values and the times of restated addresses, and is written only for a profile that has some.
 //! Version 4 adds the authorities of consents and subscriptions, former addresses and a guest, likewise.
 
-use baton_model::format::Format;
-use baton_model::permission::Authority;
+use baton_model::format::DataFormat;
+use baton_model::permission::StatementBasis;
 use baton_model::profile::{
-    Barred, Consent, Device, FormerAddress, Guest, LastSeen, Profile, Stated, Subscription, Ticket, Times, TraitTimes,
-    Unsigned,
+    BlockedAddress, Consent, Device, FormerAddress, Guest, LastSeen, Profile, StatedFact, Subscription, SupportTicket,
+    TimestampMap, TraitTimes, UnsignedValues,
 };
-use baton_model::value::Packed;
+use baton_model::value::EncodedFields;
 use bytes::Bytes;
 
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row, read_row_by, row, row_by};
+use super::layout::{
+    ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row, row_by,
+};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 2;
@@ -27,10 +29,10 @@ const VERSION_UNSIGNED: u8 = 3;
 const VERSION_PERSONAL: u8 = 4;
 
 /// The section for nodes that read that format.
-pub(crate) fn write(profile: &Profile, format: Format) -> Bytes {
+pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
     let has_authorities =
         profile.consents.values().any(has_authority) || profile.subscriptions.values().any(has_authority);
-    if format >= Format::PERSONAL_OPT_OUTS
+    if format >= DataFormat::PERSONAL_OPT_OUTS
         && (has_authorities || profile.guest.is_some() || !profile.former_addresses.is_empty())
     {
         return row_by(VERSION_PERSONAL, |out| {
@@ -41,10 +43,11 @@ pub(crate) fn write(profile: &Profile, format: Format) -> Bytes {
             profile.guest.as_deref().cloned().put(out);
         });
     }
-    if format >= Format::UNSIGNED_VALUES && !(profile.unsigned.is_empty() && profile.restated_addresses.is_empty()) {
+    if format >= DataFormat::UNSIGNED_VALUES && !(profile.unsigned.is_empty() && profile.restated_addresses.is_empty())
+    {
         return row_by(VERSION_UNSIGNED, |out| put_version_3(profile, out));
     }
-    if format >= Format::STATED_TIMES {
+    if format >= DataFormat::STATED_TIMES {
         return row(VERSION, profile);
     }
     let mut out = vec![1];
@@ -53,7 +56,7 @@ pub(crate) fn write(profile: &Profile, format: Format) -> Bytes {
 }
 
 /// Reads the section.
-pub(crate) fn read(row: &[u8]) -> Result<Profile, Malformed> {
+pub(crate) fn read(row: &[u8]) -> Result<Profile, MalformedDataError> {
     match row.first() {
         Some(1) => read_row_by(1, row, take_version_1),
         Some(&VERSION) => read_row(VERSION, row),
@@ -63,11 +66,11 @@ pub(crate) fn read(row: &[u8]) -> Result<Profile, Malformed> {
 }
 
 /// Whether the older layouts would lose its authority.
-fn has_authority<T>(stated: &Stated<T>) -> bool {
-    stated.authority != Authority::of_source(&stated.source)
+fn has_authority<T>(stated: &StatedFact<T>) -> bool {
+    stated.authority != StatementBasis::from_source(&stated.source)
 }
 
-fn take_version_4(input: &mut Input<'_>) -> Result<Profile, Malformed> {
+fn take_version_4(input: &mut ByteReader<'_>) -> Result<Profile, MalformedDataError> {
     let mut profile = take_version_3(input)?;
     for (_, stated) in profile.consents.iter_mut() {
         stated.authority = Layout::take(input)?;
@@ -89,9 +92,9 @@ fn put_version_3(profile: &Profile, out: &mut Vec<u8>) {
     profile.restated_addresses.put(out);
 }
 
-fn take_version_3(input: &mut Input<'_>) -> Result<Profile, Malformed> {
+fn take_version_3(input: &mut ByteReader<'_>) -> Result<Profile, MalformedDataError> {
     let profile = Profile::take(input)?;
-    let unsigned = Unsigned { traits: Vec::take(input)?.into_iter().collect(), locale: bool::take(input)? };
+    let unsigned = UnsignedValues { traits: Vec::take(input)?.into_iter().collect(), locale: bool::take(input)? };
     Ok(Profile { unsigned, restated_addresses: Layout::take(input)?, ..profile })
 }
 
@@ -103,7 +106,7 @@ impl Layout for Profile {
         self.barred.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let known = take_version_1(input)?;
         Ok(Self {
             trait_times: Layout::take(input)?,
@@ -128,7 +131,7 @@ fn put_version_1(profile: &Profile, out: &mut Vec<u8>) {
     profile.zone_changed_at.put(out);
 }
 
-fn take_version_1(input: &mut Input<'_>) -> Result<Profile, Malformed> {
+fn take_version_1(input: &mut ByteReader<'_>) -> Result<Profile, MalformedDataError> {
     Ok(Profile {
         traits: Layout::take(input)?,
         devices: Layout::take(input)?,
@@ -143,28 +146,28 @@ fn take_version_1(input: &mut Input<'_>) -> Result<Profile, Malformed> {
     })
 }
 
-layout_struct!(Barred { channel, address, stated });
+layout_struct!(BlockedAddress { channel, address, stated });
 layout_struct!(Guest { visitor, traits, until });
 layout_struct!(FormerAddress { kind, address, country, until });
-layout_enum!(Authority { 1 => Live, 2 => Dated, 3 => Step(enrolment), 4 => Undated, 5 => Visitor });
+layout_enum!(StatementBasis { 1 => Live, 2 => Dated, 3 => Step(enrolment), 4 => Undated, 5 => Visitor });
 layout_struct!(TraitTimes { most, others });
 layout_struct!(LastSeen { timezone, locale });
 layout_struct!(Device { kind, seen_at });
-layout_struct!(Ticket { severity, opened_at });
+layout_struct!(SupportTicket { severity, opened_at });
 layout_enum!(Consent { 1 => Granted, 2 => Denied });
 layout_enum!(Subscription { 1 => Subscribed, 2 => Unsubscribed });
 
-impl Layout for Times {
+impl Layout for TimestampMap {
     fn put(&self, out: &mut Vec<u8>) {
-        Layout::put(self.packed(), out);
+        Layout::put(self.encoded(), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        <Packed as Layout>::take(input).map(Self::from)
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        <EncodedFields as Layout>::take(input).map(Self::from)
     }
 }
 
-impl<T: Layout> Layout for Stated<T> {
+impl<T: Layout> Layout for StatedFact<T> {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { value, at, source, authority: _ } = self;
         value.put(out);
@@ -172,8 +175,8 @@ impl<T: Layout> Layout for Stated<T> {
         source.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let stated = Self::new(T::take(input)?, Layout::take(input)?, String::take(input)?);
-        Ok(Self { authority: Authority::of_source(&stated.source), ..stated })
+        Ok(Self { authority: StatementBasis::from_source(&stated.source), ..stated })
     }
 }

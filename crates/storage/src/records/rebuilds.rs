@@ -7,7 +7,7 @@ use super::ReadError;
 use super::cluster::{each, list, write};
 use super::key::{self, Kind};
 use super::layout::layout_struct;
-use baton_model::catch_up::CatchUp;
+use baton_model::catch_up::CatchUpPhase;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_placement::operation::Seat;
@@ -25,7 +25,7 @@ pub struct Rebuild {
     /// Its new id. All lower ids are fenced.
     pub replica: ReplicaId,
     /// The shard's catch-up. `backup_at` is the time up to which the survivor was complete.
-    pub catch_up: CatchUp,
+    pub catch_up: CatchUpPhase,
 }
 
 layout_struct!(Rebuild { shard, survivor, replica, catch_up });

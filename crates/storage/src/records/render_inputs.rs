@@ -13,7 +13,7 @@ use bytes::Bytes;
 
 use super::ReadError;
 use super::key::{self, Kind};
-use super::layout::{Input, Layout, Malformed, layout_struct, read_row, row};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row, row};
 
 /// The layout this version writes.
 const VERSION: u8 = 1;
@@ -38,10 +38,10 @@ impl Layout for Language {
         self.to_string().put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let tag = input.text()?;
         let language = Self::new(tag).filter(|language| language.to_string() == tag);
-        language.ok_or_else(|| Malformed::InvalidText { reason: "it is not a language tag".to_owned() })
+        language.ok_or_else(|| MalformedDataError::InvalidText { reason: "it is not a language tag".to_owned() })
     }
 }
 

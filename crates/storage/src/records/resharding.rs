@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::decision::Tally;
+use baton_model::decision::JourneyCounts;
 use baton_model::ids::{SendId, ShardId, Slot, WorkspaceId};
 use baton_model::source::PartitionId;
 use baton_model::text_id::{CustomerId, SegmentId};
@@ -61,15 +61,16 @@ impl Share {
         let mut other_shards = BTreeSet::new();
         if number == 0 {
             // A shard that gets no row is still checked for customers, and marked as restored.
-            let slots = (0..Slot::COUNT).map(Slot).filter(|slot| slot.shard(origin.shard_count) == origin.shard);
-            other_shards.extend(slots.map(|slot| slot.shard(shard_count)));
+            let slots =
+                (0..Slot::COUNT).map(Slot).filter(|slot| slot.initial_shard(origin.shard_count) == origin.shard);
+            other_shards.extend(slots.map(|slot| slot.initial_shard(shard_count)));
         }
         for RowWrite { key, value } in piece {
             let row = Row { key, value: value.unwrap_or_default() };
             let to = match owner(&row)? {
-                Owner::Customer(customer) => Slot::of(WorkspaceId(0), &customer).shard(shard_count),
-                Owner::Slot(slot) => slot.shard(shard_count),
-                Owner::Partition(partition) => partition.shard(shard_count),
+                Owner::Customer(customer) => Slot::for_customer(WorkspaceId(0), &customer).initial_shard(shard_count),
+                Owner::Slot(slot) => slot.initial_shard(shard_count),
+                Owner::Partition(partition) => partition.initial_shard(shard_count),
                 Owner::Totals => ShardId(origin.shard.0 * shard_count / origin.shard_count),
                 Owner::Recounted => continue,
             };
@@ -157,7 +158,7 @@ fn owner(row: &Row) -> Result<Owner, ReadError> {
 /// The slot of a row, if it has one.
 pub(super) fn slot_of(row: &Row) -> Result<Option<Slot>, ReadError> {
     Ok(match owner(row)? {
-        Owner::Customer(customer) => Some(Slot::of(WorkspaceId(0), &customer)),
+        Owner::Customer(customer) => Some(Slot::for_customer(WorkspaceId(0), &customer)),
         Owner::Slot(slot) => Some(slot),
         Owner::Partition(_) | Owner::Totals | Owner::Recounted => None,
     })
@@ -201,7 +202,7 @@ pub(super) fn count_members(records: &dyn Records, writes: &[RowWrite]) -> Resul
 fn merge_tallies(records: &dyn Records, rows: &[Row]) -> Result<Vec<RowWrite>, ReadError> {
     let merge = |Row { key, value }: &Row| {
         let read = |value: &[u8]| {
-            read_row::<Tally>(tallies::VERSION, value).map_err(|cause| ReadError::row("tally", key, cause))
+            read_row::<JourneyCounts>(tallies::VERSION, value).map_err(|cause| ReadError::row("tally", key, cause))
         };
         let mut sum = records.get(key)?.map(|known| read(&known)).transpose()?.unwrap_or_default();
         sum += read(value)?;
@@ -235,10 +236,10 @@ mod tests {
             let customer = CustomerId::new(&format!("c{number}")).unwrap();
             let send = SendId(number.into());
             let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number };
-            let home = Slot::of(WorkspaceId(0), &customer).shard(5);
+            let home = Slot::for_customer(WorkspaceId(0), &customer).initial_shard(5);
             let deferred = [key::customer_prefix(Kind::Deferred, &customer), vec![0; 8]].concat();
             let offset = [&key::prefix(Kind::Progress)[..], b"orders\0shop/orders\0", &number.to_be_bytes()].concat();
-            let id = ErasureId { slot: Slot::of(WorkspaceId(0), &customer), hash: number.into() };
+            let id = ErasureId { slot: Slot::for_customer(WorkspaceId(0), &customer), hash: number.into() };
             let tombstone = Tombstone { id, ..Tombstone::make_up(&mut Choices::new(&[])) };
             for (shard, write) in [
                 (home, erasures::tombstone_write(&tombstone)),
@@ -248,7 +249,7 @@ mod tests {
                 (home, RowWrite { key: deferred.into(), value: Some(Bytes::new()) }),
                 (home, attention_write(&customer, true)),
                 (home, provider_id_write("sms", &number.to_string(), Timestamp::UNIX_EPOCH, &(customer, send))),
-                (partition.shard(5), RowWrite { key: offset.into(), value: Some(Bytes::new()) }),
+                (partition.initial_shard(5), RowWrite { key: offset.into(), value: Some(Bytes::new()) }),
             ] {
                 expected.entry(shard).or_default().insert(write.key.clone());
                 piece.push(write);

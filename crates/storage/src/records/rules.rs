@@ -9,11 +9,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use baton_customer::{EventFields, Match, StoredRules, Track};
-use baton_model::encoding::instant;
+use baton_model::encoding::timestamp_from_millis;
 use baton_model::history::InputNumber;
 use bytes::Bytes;
 
-use super::layout::{Input, Layout, Malformed, read_row, read_row_by, row, row_by};
+use super::layout::{ByteReader, Layout, MalformedDataError, read_row, read_row_by, row, row_by};
 
 /// The sections' numbers within the customer.
 pub(crate) const SECTION: u8 = 16;
@@ -53,13 +53,13 @@ pub(crate) fn write(rules: &StoredRules) -> Bytes {
     })
 }
 
-pub(crate) fn read(bytes: &[u8]) -> Result<StoredRules, Malformed> {
-    let key = |input: &mut Input<'_>| input.array().map(u64::from_be_bytes);
+pub(crate) fn read(bytes: &[u8]) -> Result<StoredRules, MalformedDataError> {
+    let key = |input: &mut ByteReader<'_>| input.array().map(u64::from_be_bytes);
     read_row_by(VERSION, bytes, |input| {
         let (through, is_unsaved) = Layout::take(input)?;
         let untouched = (0..input.count()?).map(|_| key(input)).collect::<Result<_, _>>()?;
         let tracks = (0..input.count()?).map(|_| Ok((key(input)?, Arc::new(take_track(input)?))));
-        Ok(StoredRules { through, is_unsaved, untouched, tracks: tracks.collect::<Result<_, Malformed>>()? })
+        Ok(StoredRules { through, is_unsaved, untouched, tracks: tracks.collect::<Result<_, MalformedDataError>>()? })
     })
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn write_position(rules: &StoredRules) -> Bytes {
 }
 
 /// Applies section 17. It says nothing about unsaved tracks, which a leader has handed to the warm standby.
-pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRules) -> Result<(), Malformed> {
+pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRules) -> Result<(), MalformedDataError> {
     let through: InputNumber = read_row(VERSION, bytes)?;
     if !rules.is_unsaved {
         rules.through = rules.through.max(through);
@@ -86,7 +86,7 @@ fn put_track(track: &Track, out: &mut Vec<u8>) {
     }
 }
 
-fn take_track(input: &mut Input<'_>) -> Result<Track, Malformed> {
+fn take_track(input: &mut ByteReader<'_>) -> Result<Track, MalformedDataError> {
     let (floor, has_refused) = Layout::take(input)?;
     let mut before = (0, 0);
     let matches = (0..input.count()?).map(|_| take_match(input, &mut before)).collect::<Result<VecDeque<_>, _>>()?;
@@ -119,17 +119,17 @@ fn put_match(known: &Match, before: &mut (i64, i64), out: &mut Vec<u8>) {
     }
 }
 
-fn take_match(input: &mut Input<'_>, before: &mut (i64, i64)) -> Result<Match, Malformed> {
+fn take_match(input: &mut ByteReader<'_>, before: &mut (i64, i64)) -> Result<Match, MalformedDataError> {
     *before = (before.0.wrapping_add(input.i64()?), before.1.wrapping_add(input.i64()?));
     let bits = input.byte()?;
     if bits >= IS_UNKNOWN << 1 {
-        return Err(Malformed::UnknownTag { kind: "match", tag: bits });
+        return Err(MalformedDataError::UnknownTag { kind: "match", tag: bits });
     }
     let id = (bits & HAS_ID != 0).then(|| Layout::take(input)).transpose()?;
     let value = (bits & HAS_VALUE != 0).then(|| Layout::take(input)).transpose()?;
     let fields = (bits & HAS_FIELDS != 0).then(|| Layout::take(input)).transpose()?;
     Ok(Match {
-        at: instant(before.0)?,
+        at: timestamp_from_millis(before.0)?,
         number: InputNumber(before.1.cast_unsigned()),
         id,
         value,

@@ -14,7 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::ReadError;
 use super::cluster::{VERSION, one, write};
 use super::key::{self, Kind};
-use super::layout::{Malformed, layout_enum, layout_struct, layout_words, read_row, row};
+use super::layout::{MalformedDataError, layout_enum, layout_struct, layout_words, read_row, row};
 
 /// Identifies a scrub. It increases, and is taken from the wall clock so that it differs from the ids in a restored backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
@@ -133,7 +133,7 @@ impl NodeReport {
     }
 
     /// Reads what [`Self::encode`] wrote.
-    pub fn decode(bytes: &[u8]) -> Result<Self, Malformed> {
+    pub fn decode(bytes: &[u8]) -> Result<Self, MalformedDataError> {
         read_row(VERSION, bytes)
     }
 }

@@ -3,10 +3,10 @@
 //! Section 3. At most one per customer. Layout version 1; from format 8, version 2 if a segment has no value.
 
 use baton_customer::Segments;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use bytes::Bytes;
 
-use super::layout::{Layout, Malformed, layout_struct, read_row, row, row_by};
+use super::layout::{Layout, MalformedDataError, layout_struct, read_row, row, row_by};
 
 /// The section's number within the customer.
 pub(crate) const SECTION: u8 = 3;
@@ -16,8 +16,8 @@ const VERSION: u8 = 2;
 
 layout_struct!(Segments { members, flips, undecided });
 
-pub(crate) fn write(segments: &Segments, format: Format) -> Bytes {
-    if format >= Format::RULE_STATE && !segments.undecided.is_empty() {
+pub(crate) fn write(segments: &Segments, format: DataFormat) -> Bytes {
+    if format >= DataFormat::RULE_STATE && !segments.undecided.is_empty() {
         return row(VERSION, segments);
     }
     row_by(FIRST_VERSION, |out| {
@@ -26,7 +26,7 @@ pub(crate) fn write(segments: &Segments, format: Format) -> Bytes {
     })
 }
 
-pub(crate) fn read(bytes: &[u8]) -> Result<Segments, Malformed> {
+pub(crate) fn read(bytes: &[u8]) -> Result<Segments, MalformedDataError> {
     if bytes.first() != Some(&FIRST_VERSION) {
         return read_row(VERSION, bytes);
     }

@@ -12,7 +12,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
 use super::key::{self};
-use super::layout::{Input, Layout, Malformed, layout_struct, read_row_by};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row_by};
 use super::{ReadError, failures, identity, legacy, marks};
 
 pub(super) use self::write::write;
@@ -57,13 +57,13 @@ pub(super) struct State<'a> {
 }
 
 impl<'a> State<'a> {
-    pub(super) fn parse(base: &'a [u8], delta: Option<&'a [u8]>) -> Result<Self, Malformed> {
+    pub(super) fn parse(base: &'a [u8], delta: Option<&'a [u8]>) -> Result<Self, MalformedDataError> {
         let mut state = Self::default();
         state.header = split(base, &mut state.base)?;
         if let Some(delta) = delta {
             let header = split(delta, &mut state.delta)?;
             if header.base_checksum != state.header.base_checksum {
-                return Err(Malformed::WrongDelta);
+                return Err(MalformedDataError::WrongDelta);
             }
             state.header = header;
         }
@@ -79,29 +79,30 @@ impl<'a> State<'a> {
     }
 
     /// The current bytes of a section; `None` if it was never written.
-    pub(super) fn section(&self, number: u8) -> Result<Option<Cow<'a, [u8]>>, Malformed> {
+    pub(super) fn section(&self, number: u8) -> Result<Option<Cow<'a, [u8]>>, MalformedDataError> {
         let base = self.base[usize::from(number)];
         let Some(delta) = self.delta[usize::from(number)] else { return Ok(base.map(Cow::Borrowed)) };
-        let mut input = Input::new(delta);
+        let mut input = ByteReader::new(delta);
         let length = usize::try_from(input.u64()?).unwrap_or(usize::MAX);
         if length == 0 {
             return Ok(Some(input.rest().into()));
         }
         if length > delta.len() * EXPANSION_MAX {
-            return Err(Malformed::NumberTooLong);
+            return Err(MalformedDataError::NumberTooLong);
         }
         let section = lz4_flex::block::decompress_with_dict(input.rest(), length, base.unwrap_or_default());
-        section.map(|section| Some(section.into())).map_err(|_| Malformed::WrongDelta)
+        section.map(|section| Some(section.into())).map_err(|_| MalformedDataError::WrongDelta)
     }
 }
 
-fn split<'a>(row: &'a [u8], sections: &mut Sections<'a>) -> Result<Header, Malformed> {
+fn split<'a>(row: &'a [u8], sections: &mut Sections<'a>) -> Result<Header, MalformedDataError> {
     read_row_by(VERSION, row, |input| {
         let header = Header::take(input)?;
         while !input.rest().is_empty() {
             let tag = input.byte()?;
             let length = input.count()?;
-            let section = sections.get_mut(usize::from(tag)).ok_or(Malformed::UnknownTag { kind: "section", tag })?;
+            let section =
+                sections.get_mut(usize::from(tag)).ok_or(MalformedDataError::UnknownTag { kind: "section", tag })?;
             *section = Some(input.bytes(length)?);
         }
         Ok(header)
@@ -113,7 +114,7 @@ pub(super) fn read_section<T>(
     records: &dyn Records,
     id: &CustomerId,
     number: u8,
-    read: impl FnOnce(&[u8]) -> Result<T, Malformed>,
+    read: impl FnOnce(&[u8]) -> Result<T, MalformedDataError>,
 ) -> Result<Option<T>, ReadError> {
     let key = key::base(id);
     let Some(base) = records.get(&key)? else { return legacy::read_section(records, id, number, read) };

@@ -9,9 +9,12 @@ mod record;
 
 use std::collections::BTreeMap;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
-use baton_model::suppression::{Action, CanonicalAddress, Cause, ImportId, Record, Scope, Statement};
+use baton_model::suppression::{
+    CanonicalAddress, ImportId, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope,
+    SuppressionStatement,
+};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
@@ -22,7 +25,7 @@ use jiff::Timestamp;
 use super::cluster::{VERSION, one, write};
 use super::key::{self, Kind, MalformedKey};
 use super::kinds::Backup;
-use super::layout::{Layout, Malformed, layout_enum, layout_struct, layout_words, read_row, row};
+use super::layout::{Layout, MalformedDataError, layout_enum, layout_struct, layout_words, read_row, row};
 use super::{NodeRecord, ReadError};
 
 /// The keyed hash of an address or a token.
@@ -59,7 +62,7 @@ pub enum Change {
         /// Of its national digits, if it is an international number.
         national: Option<ListKey>,
         /// What is stated.
-        statement: Statement,
+        statement: SuppressionStatement,
     },
     /// The same as `State`, from an import.
     Import {
@@ -68,7 +71,7 @@ pub enum Change {
         /// Of its national digits, if it is an international number.
         national: Option<ListKey>,
         /// What is stated.
-        statement: Statement,
+        statement: SuppressionStatement,
         /// The [`ImportId`].
         import: u64,
     },
@@ -107,11 +110,11 @@ layout_enum!(Change { 1 => State { key, national, statement }, 2 => Claim(key, o
     6 => Import { key, national, statement, import }, 7 => UndoImport(key, import) });
 layout_enum!(Effect { 1 => None, 2 => Turned, 3 => Lost(customer, at) });
 layout_enum!(ChannelKind { 1 => Email, 2 => Sms, 3 => Whatsapp, 4 => Push, 5 => Chat, 6 => Inbox, 7 => Webhook, 8 => Voice });
-layout_enum!(Cause { 1 => Stop, 2 => Bounce, 3 => Complaint, 4 => Manual, 5 => Unsubscribe });
-layout_enum!(Scope { 1 => Everything, 2 => Marketing, 3 => Topic(topic) });
-layout_enum!(Action { 1 => Suppress(cause, scope), 2 => Lift(causes, scope) });
+layout_enum!(SuppressionCause { 1 => Stop, 2 => Bounce, 3 => Complaint, 4 => Manual, 5 => Unsubscribe });
+layout_enum!(SuppressionScope { 1 => Everything, 2 => Marketing, 3 => Topic(topic) });
+layout_enum!(SuppressionAction { 1 => Suppress(cause, scope), 2 => Lift(causes, scope) });
 layout_struct!(CanonicalAddress { kind, text });
-layout_struct!(Statement { address, action, at, id, by, detail });
+layout_struct!(SuppressionStatement { address, action, at, id, by, detail });
 
 impl ListKey {
     /// A short form, by which exports and syncs find the customers whom a change of the list may concern.
@@ -148,7 +151,7 @@ pub fn backed_up_group_rows() -> Vec<KeyRange> {
 }
 
 /// What the list holds for an address.
-pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<Record>, ReadError> {
+pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<SuppressionRecord>, ReadError> {
     let key = key_of(Kind::Suppression, &[address]);
     records.get(&key)?.map(|value| record::read(&key, &value)).transpose()
 }
@@ -157,7 +160,7 @@ pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<Record>,
 pub fn records(
     records: &dyn Records,
     after: Option<ListKey>,
-) -> impl Iterator<Item = Result<(ListKey, Record), ReadError>> + use<> {
+) -> impl Iterator<Item = Result<(ListKey, SuppressionRecord), ReadError>> + use<> {
     let all = KeyRange::prefix(key::prefix(Kind::Suppression));
     let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(Kind::Suppression, &[after])));
     records.range(range).map(|row| {
@@ -194,8 +197,11 @@ pub fn token_owners(
 
 /// The row that names an address and suppresses nothing.
 pub fn name_write(key: ListKey, address: CanonicalAddress) -> RowWrite {
-    let record = Record { address: Some(address), ..Record::default() };
-    RowWrite { key: key_of(Kind::Suppression, &[key]), value: Some(record::write(&record, Format::SUPPRESSION_LIST)) }
+    let record = SuppressionRecord { address: Some(address), ..SuppressionRecord::default() };
+    RowWrite {
+        key: key_of(Kind::Suppression, &[key]),
+        value: Some(record::write(&record, DataFormat::SUPPRESSION_LIST)),
+    }
 }
 
 /// Forgets a token.
@@ -220,7 +226,7 @@ pub fn apply(
     records: &dyn Records,
     changes: Vec<Change>,
     now: Timestamp,
-    format: Format,
+    format: DataFormat,
 ) -> Result<(Vec<RowWrite>, Vec<Effect>), ReadError> {
     let mut rows = Overlay { records, format, written: BTreeMap::new() };
     let effects = changes.into_iter().map(|change| rows.change(change, now)).collect::<Result<_, _>>()?;
@@ -233,7 +239,7 @@ pub fn encode_changes(changes: &Vec<Change>) -> Bytes {
 }
 
 /// Reads what [`encode_changes`] wrote.
-pub fn decode_changes(bytes: &[u8]) -> Result<Vec<Change>, Malformed> {
+pub fn decode_changes(bytes: &[u8]) -> Result<Vec<Change>, MalformedDataError> {
     read_row(VERSION, bytes)
 }
 
@@ -243,14 +249,14 @@ pub fn encode_effects(effects: &Vec<Effect>) -> Bytes {
 }
 
 /// Reads what [`encode_effects`] wrote.
-pub fn decode_effects(bytes: &[u8]) -> Result<Vec<Effect>, Malformed> {
+pub fn decode_effects(bytes: &[u8]) -> Result<Vec<Effect>, MalformedDataError> {
     read_row(VERSION, bytes)
 }
 
 /// The rows, with what earlier changes of the same batch wrote.
 struct Overlay<'r> {
     records: &'r dyn Records,
-    format: Format,
+    format: DataFormat,
     written: BTreeMap<Bytes, Option<Bytes>>,
 }
 
@@ -260,7 +266,7 @@ impl Overlay<'_> {
         &mut self,
         key: ListKey,
         national: Option<ListKey>,
-        change: impl FnOnce(&mut Record) -> bool,
+        change: impl FnOnce(&mut SuppressionRecord) -> bool,
     ) -> Result<Effect, ReadError> {
         let (is_turned, is_new) = self.update(key_of(Kind::Suppression, &[key]), change)?;
         if let Some(national) = national.filter(|_| is_new) {
@@ -297,7 +303,7 @@ impl Overlay<'_> {
                 Ok(Effect::None)
             }
             Change::Conceal(address) => {
-                self.update(key_of(Kind::Suppression, &[address]), Record::conceal)?;
+                self.update(key_of(Kind::Suppression, &[address]), SuppressionRecord::conceal)?;
                 Ok(Effect::None)
             }
             Change::Row { key, value: Some(value) } if key.starts_with(&key::prefix(Kind::Suppression)) => {
@@ -316,7 +322,11 @@ impl Overlay<'_> {
     }
 
     /// Changes the record of an address. Also returns whether that made its row.
-    fn update<T>(&mut self, key: Bytes, change: impl FnOnce(&mut Record) -> T) -> Result<(T, bool), ReadError> {
+    fn update<T>(
+        &mut self,
+        key: Bytes,
+        change: impl FnOnce(&mut SuppressionRecord) -> T,
+    ) -> Result<(T, bool), ReadError> {
         let before = self.value(&key)?.map(|value| record::read(&key, &value)).transpose()?.unwrap_or_default();
         let mut record = before.clone();
         let result = change(&mut record);

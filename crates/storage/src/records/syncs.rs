@@ -7,7 +7,7 @@
 pub mod holders;
 
 use baton_model::ids::DefinitionsVersion;
-use baton_model::sync::{Brake, ExternalList, Response, Sent};
+use baton_model::sync::{ExternalList, MemberRequest, MemberResponse, SyncBrake};
 use baton_model::text_id::SyncId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -40,7 +40,7 @@ pub struct ListRecord {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ListControl {
     /// The brake.
-    pub brake: Brake,
+    pub brake: SyncBrake,
     /// It is part of every member's hash, so a new one has all members sent again.
     pub generation: u64,
     /// The cluster that knows all members. After a restore, the provider may have further ones.
@@ -51,10 +51,10 @@ pub struct ListControl {
 
 layout_struct!(ListRecord { target, sync, version, repeat_after_seconds, behind_since });
 layout_struct!(ListControl { brake, generation, incarnation, has_holders });
-layout_struct!(Brake { accepted, size_before, engaged });
+layout_struct!(SyncBrake { accepted, size_before, engaged });
 layout_struct!(ExternalList { provider, list, key });
-layout_struct!(Sent { state, response, settles_at, repeat_at, was_never_added });
-layout_enum!(Response { 1 => Unknown, 2 => Accepted, 3 => Refused });
+layout_struct!(MemberRequest { state, response, settles_at, repeat_at, was_never_added });
+layout_enum!(MemberResponse { 1 => Unknown, 2 => Accepted, 3 => Refused });
 
 /// All lists.
 pub fn lists(records: &dyn Records) -> Result<Vec<ListRecord>, ReadError> {
@@ -70,7 +70,7 @@ pub fn list_write(target: &ExternalList, record: Option<&ListRecord>) -> RowWrit
 pub fn members(
     records: &dyn Records,
     target: &ExternalList,
-) -> impl Iterator<Item = Result<(String, Sent), ReadError>> + use<> {
+) -> impl Iterator<Item = Result<(String, MemberRequest), ReadError>> + use<> {
     let prefix = prefix(Kind::SyncedMember, target);
     let prefix_len = prefix.len();
     records.range(KeyRange::prefix(prefix)).map(move |row| {
@@ -81,13 +81,13 @@ pub fn members(
 }
 
 /// The row that stores or deletes a member.
-pub fn member_write(target: &ExternalList, member: &str, sent: Option<Sent>) -> RowWrite {
+pub fn member_write(target: &ExternalList, member: &str, sent: Option<MemberRequest>) -> RowWrite {
     let key = key_of(Kind::SyncedMember, target, member.as_bytes());
     RowWrite { key, value: sent.map(|sent| row(VERSION, &sent)) }
 }
 
 /// One member of a list.
-pub fn member(records: &dyn Records, target: &ExternalList, member: &str) -> Result<Option<Sent>, ReadError> {
+pub fn member(records: &dyn Records, target: &ExternalList, member: &str) -> Result<Option<MemberRequest>, ReadError> {
     get(records, &key_of(Kind::SyncedMember, target, member.as_bytes()), "list member")
 }
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::decision::Tally;
+use baton_model::decision::JourneyCounts;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::JourneyId;
 use baton_ports::record_store::{KeyRange, Records};
@@ -16,10 +16,10 @@ use super::{ReadError, key};
 /// The layout this version writes.
 pub(super) const VERSION: u8 = 1;
 
-layout_struct!(Tally { entered, sent, goals, exited });
+layout_struct!(JourneyCounts { entered, sent, goals, exited });
 
 /// Counts by journey and version.
-pub type Tallies = BTreeMap<(JourneyId, DefinitionsVersion), Tally>;
+pub type Tallies = BTreeMap<(JourneyId, DefinitionsVersion), JourneyCounts>;
 
 /// Everything that was counted.
 pub fn tallies(records: &dyn Records) -> Result<Tallies, ReadError> {
@@ -33,6 +33,6 @@ pub fn tallies(records: &dyn Records) -> Result<Tallies, ReadError> {
 }
 
 /// Notes what was counted for a version of a journey.
-pub fn tally_write(journey: &JourneyId, version: DefinitionsVersion, tally: &Tally) -> RowWrite {
+pub fn tally_write(journey: &JourneyId, version: DefinitionsVersion, tally: &JourneyCounts) -> RowWrite {
     RowWrite { key: key::tally(journey, version), value: Some(row(VERSION, tally)) }
 }

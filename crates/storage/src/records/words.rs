@@ -5,12 +5,12 @@ use baton_model::encoding::put_text;
 use baton_model::event::EventKind;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, Run, SendId, Visit};
-use baton_model::profile::Pause;
-use baton_model::reason::{Reason, ReasonCode, UnknownReasonCode};
+use baton_model::profile::SendingPause;
+use baton_model::reason::{ParseReasonCodeError, Reason, ReasonCode};
 use baton_model::send::{Category, MessageStatus};
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 
-use super::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, layout_words};
 
 layout_words!(AddressHash, DefinitionsVersion, EnrolmentId, Epoch, InputNumber, Run, SendId, Visit);
 
@@ -25,7 +25,7 @@ layout_enum!(MessageStatus {
 
 layout_struct!(Reason { code, detail });
 
-layout_struct!(Pause { by, reason, since, until });
+layout_struct!(SendingPause { by, reason, since, until });
 
 layout_struct!(StoredEvent {
     number,
@@ -45,9 +45,9 @@ impl Layout for ReasonCode {
         put_text(self.as_str(), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let code = input.text()?.parse();
-        code.map_err(|error: UnknownReasonCode| Malformed::InvalidText { reason: error.to_string() })
+        code.map_err(|error: ParseReasonCodeError| MalformedDataError::InvalidText { reason: error.to_string() })
     }
 }
 
@@ -59,11 +59,11 @@ macro_rules! own_layout {
                 Self::put(self, out);
             }
 
-            fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+            fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
                 Self::take(input)
             }
         })*
     };
 }
 
-own_layout!(Packed, Value);
+own_layout!(EncodedFields, Value);

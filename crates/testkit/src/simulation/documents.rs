@@ -7,7 +7,7 @@ use baton_journey::text::Source;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, EventName, MessageId};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 
 /// When a simulation begins: shortly before the quiet time.
 pub(super) const START: &str = "2024-01-08T20:59:40Z";
@@ -76,8 +76,8 @@ pub(super) fn sign_up(message: &MessageId) -> Event {
         timestamp: None,
         sent_at: None,
         historical: false,
-        properties: Packed::from_iter([("key".to_owned(), Value::from(message.as_str()))]),
-        context: Packed::default(),
+        properties: EncodedFields::from_iter([("key".to_owned(), Value::from(message.as_str()))]),
+        context: EncodedFields::default(),
         traits: Fields::new(),
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use baton_customer::{Environment, Input};
-use baton_model::decision::{DecisionRecord, SendFate, Verdict};
-use baton_model::send::{Send, SendState};
+use baton_model::decision::{DecisionOutcome, DecisionRecord, SendStatusChange};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_storage::records::decision_records;
 
@@ -141,7 +141,8 @@ fn no_send_is_decided_twice(before: Option<&Portrait>, now: &Portrait) -> Result
 /// 6. No silent "no": each refusal and deferral is a recorded decision, with its reason.
 fn every_no_is_recorded(judge: &Judge, now: &Portrait) -> Result<(), String> {
     let sends = now.customer.sections().ledger.sends().iter();
-    let refused: Vec<(Send, &str)> = sends.filter_map(|send| refusal(&send).map(|refused| (send, refused))).collect();
+    let refused: Vec<(OutboundMessage, &str)> =
+        sends.filter_map(|send| refusal(&send).map(|refused| (send, refused))).collect();
     if refused.is_empty() {
         return Ok(());
     }
@@ -150,10 +151,12 @@ fn every_no_is_recorded(judge: &Judge, now: &Portrait) -> Result<(), String> {
     for (send, expected) in refused {
         // The newest stands first.
         let told = records.iter().find_map(|record| match &record.verdict {
-            Verdict::Send { send: of, fate, .. } if *of == send.id => Some((fate, record)),
+            DecisionOutcome::Send { send: of, fate, .. } if *of == send.id => Some((fate, record)),
             _ => None,
         });
-        let reason = |fate: &SendFate| matches!(fate, SendFate::Deferred(_) | SendFate::Dropped(_) | SendFate::Held(_));
+        let reason = |fate: &SendStatusChange| {
+            matches!(fate, SendStatusChange::Deferred(_) | SendStatusChange::Dropped(_) | SendStatusChange::Held(_))
+        };
         let fine = told.is_some_and(|(fate, record)| reason(fate) && record.checks.iter().any(|check| !check.passed));
         if !fine {
             return Err(format!("send {} is {expected}, and no record says why", send.id));
@@ -163,7 +166,7 @@ fn every_no_is_recorded(judge: &Judge, now: &Portrait) -> Result<(), String> {
 }
 
 /// The name of a state into which a check refused.
-fn refusal(send: &Send) -> Option<&'static str> {
+fn refusal(send: &OutboundMessage) -> Option<&'static str> {
     match &send.state {
         SendState::Deferred { .. } => Some("deferred"),
         SendState::Dropped { .. } => Some("dropped"),
@@ -182,8 +185,9 @@ fn every_enrolment_has_a_wake_source(now: &mut Portrait, environment: &Environme
     if now.timers != armed {
         return Err(format!("the timer rows of {id} are not the timers that are armed"));
     }
-    let waiting =
-        |send: &Send| matches!(&send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. });
+    let waiting = |send: &OutboundMessage| {
+        matches!(&send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
+    };
     let released = now.customer.sections().ledger.sends().iter().filter(waiting).map(|send| send.id).collect();
     if now.outbox == released {
         return Ok(());

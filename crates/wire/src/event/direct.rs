@@ -4,7 +4,7 @@
 //! JSON lacks, it gives up, and [`request::decode`](crate::request::decode) finds the result or the error. A packed object is smaller than
 //! an encoded one, so the request need not be measured first.
 
-use baton_model::value::{Packed, Packer, Value};
+use baton_model::value::{EncodedFields, FieldsEncoder, Value};
 use prost::encoding::{WireType, decode_key, decode_varint};
 
 use super::{CustomerEvent, EventError, RawEvent, packed};
@@ -31,7 +31,7 @@ enum Field<'a> {
 
 /// The buffers that all objects of a request share.
 struct Objects<'a> {
-    packer: Packer,
+    packer: FieldsEncoder,
     /// The names and encoded values of the objects that are being packed, outermost first.
     entries: Vec<(&'a str, &'a [u8])>,
 }
@@ -40,7 +40,7 @@ impl DirectRequest {
     /// `None` if the request needs the general decoder.
     pub fn decode(mut message: &[u8], has_visitors: bool) -> Option<Self> {
         let mut request = Self::default();
-        let mut objects = Objects { packer: Packer::new(1), entries: Vec::new() };
+        let mut objects = Objects { packer: FieldsEncoder::new(1), entries: Vec::new() };
         while !message.is_empty() {
             match next(&mut message)? {
                 (1, Field::Varint(workspace)) => request.workspace = workspace.try_into().ok()?,
@@ -95,12 +95,12 @@ fn raw_event<'a>(mut message: &'a [u8], objects: &mut Objects<'a>) -> Option<Raw
 
 /// The numbers are those of `google/protobuf/struct.proto`.
 impl<'a> Objects<'a> {
-    fn pack(&mut self, object: &'a [u8]) -> Option<Packed> {
-        self.object(object, Packer::restart, FIELDS_DEPTH_MAX)?;
+    fn pack(&mut self, object: &'a [u8]) -> Option<EncodedFields> {
+        self.object(object, FieldsEncoder::restart, FIELDS_DEPTH_MAX)?;
         Some(self.packer.finish())
     }
 
-    fn object(&mut self, mut object: &'a [u8], begin: fn(&mut Packer, usize), depth_left: usize) -> Option<()> {
+    fn object(&mut self, mut object: &'a [u8], begin: fn(&mut FieldsEncoder, usize), depth_left: usize) -> Option<()> {
         let first = self.entries.len();
         while !object.is_empty() {
             let mut entry = next_bytes(&mut object, 1)?;
@@ -129,7 +129,7 @@ impl<'a> Objects<'a> {
             (2, Field::Double(number)) => self.packer.value(&fields::number(number)?),
             (3, Field::Bytes(text)) => self.packer.text(str::from_utf8(text).ok()?),
             (4, Field::Varint(flag)) => self.packer.value(&Value::Bool(flag != 0)),
-            (5, Field::Bytes(object)) => self.object(object, Packer::map, depth_left.checked_sub(1)?)?,
+            (5, Field::Bytes(object)) => self.object(object, FieldsEncoder::map, depth_left.checked_sub(1)?)?,
             (6, Field::Bytes(mut list)) => {
                 let depth_left = depth_left.checked_sub(1)?;
                 self.packer.list(crate::protobuf::records(list).count());

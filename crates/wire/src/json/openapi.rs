@@ -62,7 +62,7 @@ impl JsonMethod {
 fn path(method: &MethodDescriptor, schemas: &mut Schemas) -> (String, Value) {
     let service = method.parent_service();
     let path = format!("/{}/{}", service.full_name(), method.name());
-    let needs = match methods::by_path(&path).need.roles() {
+    let needs = match methods::by_path(&path).requirement.roles() {
         [] => "Any API key can call this method.".to_owned(),
         roles => format!("Requires the {} role.", Role::join(roles, " or ")),
     };

@@ -4,17 +4,17 @@ use std::sync::Arc;
 
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId, Visit};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Engagement, Hold, SendKind};
+use baton_model::send::{AttemptDeferral, MessageEngagement, SendAttributes};
 use baton_model::text_id::{ChannelId, JourneyId, StepId, TemplateId};
 
 use super::*;
 
-fn send(state: SendState) -> Send {
-    Send {
+fn send(state: SendState) -> OutboundMessage {
+    OutboundMessage {
         id: SendId(0xab),
         enrolment: EnrolmentId(1),
         visit: Visit(2),
-        kind: Arc::new(SendKind {
+        kind: Arc::new(SendAttributes {
             journey: JourneyId::new("tips").unwrap(),
             version: DefinitionsVersion(3),
             step: StepId::new("nudge").unwrap(),
@@ -29,7 +29,7 @@ fn send(state: SendState) -> Send {
         decided_at: instant(1),
         defer_base: instant(1),
         state,
-        engagement: Engagement { opened: Some(instant(9)), ..Engagement::default() }.into(),
+        engagement: MessageEngagement { opened: Some(instant(9)), ..MessageEngagement::default() }.into(),
         went_to: None,
     }
 }
@@ -42,7 +42,7 @@ fn instant(second: i64) -> Timestamp {
 fn each_state_has_its_word_its_instant_and_its_reason() {
     let at = instant(5);
     let reason = || Reason::new(ReasonCode::QuietHours, "22:00-08:00");
-    let hold = Some(Hold { reason: reason(), wake: None });
+    let hold = Some(AttemptDeferral { reason: reason(), wake: None });
     let attempting = |hold| SendState::Attempting { since: at, epoch: Epoch(1), attempts: 1, refused: 0, hold };
     let cases = [
         (SendState::Deferred { wake: Some(at), reason: reason() }, "deferred", Some(5), "quiet_hours"),
@@ -90,7 +90,7 @@ fn what_was_answered_last_is_why_a_message_is_dead_or_nobody_knows_of_it() {
     let attempt = |outcome, answer: &str| {
         let provider = "relay".to_owned();
         let answer = answer.to_owned();
-        Attempted { at, provider, outcome, answer, times: 1 }
+        AttemptSummary { at, provider, outcome, response: answer, count: 1 }
     };
     let attempts = [attempt("retry", "451 later"), attempt("exhausted", "452\nfull"), attempt("not_asked", "busy")];
     let dead = || SendState::Dead { at, maybe_delivered: false };

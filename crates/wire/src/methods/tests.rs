@@ -3,7 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_model::access::{Attempt, Browser, Key, KeyError, KeyHash, Keyring, Refusal, SigningSecret, Transport};
+use baton_model::access::{
+    AccessError, AccessRequest, ApiKey, BrowserKeySettings, CallerTransport, KeyHash, Keyring, KeyringError,
+    SigningSecret,
+};
 use baton_model::text_id::KeyName;
 use jiff::{SignedDuration, Timestamp};
 
@@ -24,7 +27,7 @@ fn keyring() -> Keyring {
     let roles = vec![Role::Admin];
     let hash = KeyHash(vec![1]);
     let expires_at = Some(at(100));
-    let key = Key {
+    let key = ApiKey {
         name: name(),
         roles,
         hash,
@@ -37,7 +40,7 @@ fn keyring() -> Keyring {
     };
     let mut keyring = Keyring::default();
     keyring.create(key.clone()).unwrap();
-    assert_eq!(keyring.create(key), Err(KeyError::Exists(name())));
+    assert_eq!(keyring.create(key), Err(KeyringError::Exists(name())));
     keyring
 }
 
@@ -51,17 +54,24 @@ fn keyring_of_a_site() -> Keyring {
     let key = Arc::make_mut(keyring.keys.get_mut(&name()).unwrap());
     let origins = vec!["https://shop.example".parse().unwrap()];
     key.roles = Vec::new();
-    key.browser = Some(Browser { origins, signing: signing("old"), previous_signing: None });
+    key.browser = Some(BrowserKeySettings { origins, signing: signing("old"), previous_signing: None });
     keyring
 }
 
-fn attempt(path: &str, secret: Option<u8>) -> Attempt {
-    let need = by_path(path).need;
+fn attempt(path: &str, secret: Option<u8>) -> AccessRequest {
+    let need = by_path(path).requirement;
     let key = secret.map(|secret| KeyHash(vec![secret]));
-    Attempt { need, transport: Transport::Tls, key, now: at(1), is_closed: false, keyring_age: Duration::ZERO }
+    AccessRequest {
+        requirement: need,
+        transport: CallerTransport::Tls,
+        key,
+        now: at(1),
+        is_secured: false,
+        keyring_age: Duration::ZERO,
+    }
 }
 
-fn answer(keyring: &Keyring, attempt: &Attempt) -> &'static str {
+fn answer(keyring: &Keyring, attempt: &AccessRequest) -> &'static str {
     keyring.admit(attempt).map_or_else(|refusal| refusal.reason(), |_| "served")
 }
 
@@ -69,19 +79,20 @@ fn answer(keyring: &Keyring, attempt: &Attempt) -> &'static str {
 fn an_open_cluster_serves_strangers_but_makes_them_no_key() {
     let create = "/baton.admin.v1.AccessService/CreateKey";
     for (path, transport, secret, open, closed) in [
-        (APPLY, Transport::Plain, None, "served", "plaintext"),
-        (APPLY, Transport::Plain, Some(1), "served", "plaintext"),
-        (APPLY, Transport::Tls, None, "served", "no_key"),
-        (APPLY, Transport::Tls, Some(9), "unknown_key", "unknown_key"),
-        (create, Transport::Tls, None, "no_key", "no_key"),
-        (create, Transport::Socket, None, "served", "served"),
-        ("/v1/{call}", Transport::Tls, None, "no_key", "no_key"),
-        ("/v1/{call}", Transport::Plain, Some(1), "served", "plaintext"),
-        ("/readyz", Transport::Plain, Some(9), "served", "served"),
-        ("/forgotten", Transport::Tls, None, "served", "no_key"),
+        (APPLY, CallerTransport::Plain, None, "served", "plaintext"),
+        (APPLY, CallerTransport::Plain, Some(1), "served", "plaintext"),
+        (APPLY, CallerTransport::Tls, None, "served", "no_key"),
+        (APPLY, CallerTransport::Tls, Some(9), "unknown_key", "unknown_key"),
+        (create, CallerTransport::Tls, None, "no_key", "no_key"),
+        (create, CallerTransport::Socket, None, "served", "served"),
+        ("/v1/{call}", CallerTransport::Tls, None, "no_key", "no_key"),
+        ("/v1/{call}", CallerTransport::Plain, Some(1), "served", "plaintext"),
+        ("/readyz", CallerTransport::Plain, Some(9), "served", "served"),
+        ("/forgotten", CallerTransport::Tls, None, "served", "no_key"),
     ] {
-        let answers = [false, true]
-            .map(|is_closed| answer(&keyring(), &Attempt { transport, is_closed, ..attempt(path, secret) }));
+        let answers = [false, true].map(|is_closed| {
+            answer(&keyring(), &AccessRequest { transport, is_secured: is_closed, ..attempt(path, secret) })
+        });
         assert_eq!(answers, [open, closed], "{path} by {transport:?} with {secret:?}");
     }
 }
@@ -96,7 +107,7 @@ fn a_node_out_of_touch_takes_events_and_reads_alone() {
         ("/metrics", 1, 3_600, "served"),
         ("/metrics", 9, 2, "out_of_touch"),
     ] {
-        let attempt = Attempt { keyring_age: Duration::from_secs(age), ..attempt(path, Some(secret)) };
+        let attempt = AccessRequest { keyring_age: Duration::from_secs(age), ..attempt(path, Some(secret)) };
         assert_eq!(answer(&keyring(), &attempt), expected, "{path} after {age} s");
     }
 }
@@ -116,7 +127,7 @@ fn a_rotation_overlaps_and_revives_no_secret() {
         keyring
             .rotate(&name(), KeyHash(vec![2]), signing("new"), SignedDuration::from_secs(overlap), at(rotated))
             .unwrap();
-        let attempt = Attempt { now: at(now), ..attempt(APPLY, Some(secret)) };
+        let attempt = AccessRequest { now: at(now), ..attempt(APPLY, Some(secret)) };
         assert_eq!(
             answer(&keyring, &attempt),
             expected,
@@ -130,11 +141,11 @@ fn a_rotation_overlaps_and_revives_no_secret() {
 #[test]
 fn a_browser_key_sends_events_from_its_pages_and_does_nothing_else() {
     let site = keyring_of_a_site();
-    let served = METHODS.iter().filter(|method| method.need != Need::Nothing);
+    let served = METHODS.iter().filter(|method| method.requirement != AccessRequirement::Nothing);
     let served = served.filter(|method| answer(&site, &attempt(method.path, Some(1))) == "served");
     assert_eq!(served.map(|method| method.path).collect::<Vec<_>>(), ["/v1/{call}", "/v1/projects/{key}/settings"]);
-    assert!(site.knows_origin("https://shop.example") && !site.knows_origin("https://other.example"));
-    assert_eq!(keyring().keys[&name()].admit_page("https://shop.example"), Err(Refusal::SecretInPage(name())));
+    assert!(site.allows_origin("https://shop.example") && !site.allows_origin("https://other.example"));
+    assert_eq!(keyring().keys[&name()].check_origin("https://shop.example"), Err(AccessError::SecretInPage(name())));
 }
 
 #[test]

@@ -7,8 +7,8 @@ use jiff::Timestamp;
 
 use super::*;
 
-fn stated<T>(value: T) -> Stated<T> {
-    Stated::new(value, Timestamp::from_second(7).unwrap(), "form")
+fn stated<T>(value: T) -> StatedFact<T> {
+    StatedFact::new(value, Timestamp::from_second(7).unwrap(), "form")
 }
 
 #[test]
@@ -26,10 +26,10 @@ fn everything_a_profile_says_arrives() {
         ]),
         tickets: SmallMap::from_iter([(
             TicketId::new("t1").unwrap(),
-            Ticket { severity: "high".to_owned(), opened_at: since },
+            SupportTicket { severity: "high".to_owned(), opened_at: since },
         )]),
         suppressed: SmallMap::from_iter([(ChannelId::new("sms").unwrap(), stated("STOP".to_owned()))]),
-        pause: Some(Pause { by: Owner::new("jo").unwrap(), reason: "asked".to_owned(), since, until: None }),
+        pause: Some(SendingPause { by: Owner::new("jo").unwrap(), reason: "asked".to_owned(), since, until: None }),
         last_seen: LastSeen { timezone: Some("GMT+2".into()), locale: None },
         ..Profile::default()
     };

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use baton_model::value::least_packed_bytes;
+use baton_model::value::encoded_bytes_min;
 use prost::Message;
 use serde_json::value::RawValue;
 use serde_json::{Map, Value};
@@ -115,7 +115,7 @@ impl<'b> Request<'b> {
                  {REQUEST_BYTES_MAX})"
             ));
         }
-        let envelope_weight = fields.values().map(|value| least_packed_bytes(value.get())).sum();
+        let envelope_weight = fields.values().map(|value| encoded_bytes_min(value.get())).sum();
         if envelope_weight <= OBJECT_BYTES_MAX {
             inherited(&fields)?;
         }
@@ -160,7 +160,7 @@ impl<'b> Request<'b> {
             return Err(format!("the call is larger than {CALL_BYTES_MAX} bytes: omit fields that no rule uses"));
         }
         if self.envelope_weight + text.len() > OBJECT_BYTES_MAX
-            && self.envelope_weight + least_packed_bytes(text) > OBJECT_BYTES_MAX
+            && self.envelope_weight + encoded_bytes_min(text) > OBJECT_BYTES_MAX
         {
             return Err(format!("together with the batch's `context`, the call has {}", too_many_values()));
         }

@@ -1,6 +1,6 @@
 //! One clear line per verdict.
 
-use baton_model::decision::{Cause, Check};
+use baton_model::decision::{CheckRecord, DecisionCause};
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::reason::{Reason, ReasonCode};
@@ -9,25 +9,25 @@ use baton_model::text_id::{JourneyId, SegmentId};
 use super::*;
 use crate::decision;
 
-fn enrolled() -> Enrolled {
-    Enrolled { enrolment: EnrolmentId(1), journey: JourneyId::new("tips").unwrap(), version: DefinitionsVersion(1) }
+fn enrolled() -> EnrolmentRef {
+    EnrolmentRef { enrolment: EnrolmentId(1), journey: JourneyId::new("tips").unwrap(), version: DefinitionsVersion(1) }
 }
 
 fn step(id: &str) -> StepId {
     StepId::new(id).unwrap()
 }
 
-fn sent(fate: SendFate) -> Verdict {
+fn sent(fate: SendStatusChange) -> DecisionOutcome {
     let channel = ChannelId::new("push").unwrap();
-    Verdict::Send { send: SendId(2), enrolled: enrolled(), step: step("nudge"), channel, fate }
+    DecisionOutcome::Send { send: SendId(2), enrolled: enrolled(), step: step("nudge"), channel, fate }
 }
 
-fn of(verdict: Verdict) -> DecisionRecord {
+fn of(verdict: DecisionOutcome) -> DecisionRecord {
     DecisionRecord {
         number: 1,
         at: Timestamp::UNIX_EPOCH,
         input: InputNumber(1),
-        cause: Cause::Operator("jo".to_owned()),
+        cause: DecisionCause::Operator("jo".to_owned()),
         definitions_version: DefinitionsVersion(1),
         tzdb_version: "2026a".to_owned(),
         verdict,
@@ -37,24 +37,28 @@ fn of(verdict: Verdict) -> DecisionRecord {
 }
 
 /// A verdict, its word, the word of its send's fate, its line.
-type Row = (Verdict, &'static str, &'static str, &'static str);
+type Row = (DecisionOutcome, &'static str, &'static str, &'static str);
 
 fn about_journeys() -> Vec<Row> {
-    let segment = |entered| Verdict::Segment { segment: SegmentId::new("vip").unwrap(), entered };
+    let segment = |entered| DecisionOutcome::Segment { segment: SegmentId::new("vip").unwrap(), entered };
     let journey = || JourneyId::new("tips").unwrap();
-    let left = |visit, to: Option<&str>| Verdict::StepLeft {
+    let left = |visit, to: Option<&str>| DecisionOutcome::StepLeft {
         enrolled: enrolled(),
         step: step("wait"),
         visit: Visit(visit),
         to: to.map(step),
         by: "elapsed".to_owned(),
     };
-    let exited =
-        |goal| Verdict::Exited { enrolled: enrolled(), step: Some(step("wait")), reason: "exit_rule".to_owned(), goal };
+    let exited = |goal| DecisionOutcome::Exited {
+        enrolled: enrolled(),
+        step: Some(step("wait")),
+        reason: "exit_rule".to_owned(),
+        goal,
+    };
     vec![
-        (Verdict::Entered(enrolled()), "entered", "", "entered tips"),
+        (DecisionOutcome::Entered(enrolled()), "entered", "", "entered tips"),
         (
-            Verdict::EntryRefused { journey: journey(), reason: Reason::new(ReasonCode::ReentryNever, "") },
+            DecisionOutcome::EntryRefused { journey: journey(), reason: Reason::new(ReasonCode::ReentryNever, "") },
             "entry_refused",
             "",
             "did not enter tips: reentry_never",
@@ -64,13 +68,13 @@ fn about_journeys() -> Vec<Row> {
         (exited(false), "exited", "", "left tips at wait: exit_rule"),
         (exited(true), "exited", "", "left tips at wait: exit_rule, goal reached"),
         (
-            Verdict::GoalReached { enrolled: enrolled(), value: Some(Value::Double(12.5)) },
+            DecisionOutcome::GoalReached { enrolled: enrolled(), value: Some(Value::Double(12.5)) },
             "goal_reached",
             "",
             "reached the goal of tips, worth 12.5",
         ),
         (
-            Verdict::NoSend {
+            DecisionOutcome::NoSend {
                 enrolled: enrolled(),
                 step: step("nudge"),
                 reason: Reason::new(ReasonCode::Unreachable, ""),
@@ -81,10 +85,10 @@ fn about_journeys() -> Vec<Row> {
         ),
         (segment(true), "segment_entered", "", "entered segment vip"),
         (segment(false), "segment_left", "", "left segment vip"),
-        (Verdict::Paused { held: true, reason: "jo: asked".to_owned() }, "paused", "", "paused: jo: asked"),
-        (Verdict::Paused { held: false, reason: "jo".to_owned() }, "resumed", "", "resumed: jo"),
+        (DecisionOutcome::Paused { held: true, reason: "jo: asked".to_owned() }, "paused", "", "paused: jo: asked"),
+        (DecisionOutcome::Paused { held: false, reason: "jo".to_owned() }, "resumed", "", "resumed: jo"),
         (
-            Verdict::BoundReached { reason: Reason::new(ReasonCode::LiveEnrolments, "50") },
+            DecisionOutcome::BoundReached { reason: Reason::new(ReasonCode::LiveEnrolments, "50") },
             "bound_reached",
             "",
             "limit reached: live_enrolments: 50",
@@ -96,41 +100,51 @@ fn about_sends() -> Vec<Row> {
     let quiet = || Reason::new(ReasonCode::QuietHours, "");
     let caps = || Reason::new(ReasonCode::FrequencyCap, "2 of 2 in 24h");
     vec![
-        (sent(SendFate::Released), "send", "released", "push nudge released for delivery"),
+        (sent(SendStatusChange::Released), "send", "released", "push nudge released for delivery"),
         (
-            sent(SendFate::Deferred(quiet())),
+            sent(SendStatusChange::Deferred(quiet())),
             "send",
             "deferred",
             "push nudge deferred until 2026-05-02T06:00:00Z: quiet_hours",
         ),
-        (sent(SendFate::Dropped(caps())), "send", "dropped", "push nudge dropped: frequency_cap: 2 of 2 in 24h"),
-        (sent(SendFate::Cancelled(quiet())), "send", "cancelled", "push nudge cancelled: quiet_hours"),
-        (sent(SendFate::Expired), "send", "expired", "push nudge expired: deferred for longer than max_defer"),
-        (sent(SendFate::Permitted), "send", "permitted", "push nudge permitted for a delivery attempt"),
-        (sent(SendFate::Held(quiet())), "send", "held", "push nudge held until 2026-05-02T06:00:00Z: quiet_hours"),
-        (sent(SendFate::Accepted), "send", "accepted", "push nudge sent"),
         (
-            sent(SendFate::AcceptedAfterExit),
+            sent(SendStatusChange::Dropped(caps())),
+            "send",
+            "dropped",
+            "push nudge dropped: frequency_cap: 2 of 2 in 24h",
+        ),
+        (sent(SendStatusChange::Cancelled(quiet())), "send", "cancelled", "push nudge cancelled: quiet_hours"),
+        (sent(SendStatusChange::Expired), "send", "expired", "push nudge expired: deferred for longer than max_defer"),
+        (sent(SendStatusChange::Permitted), "send", "permitted", "push nudge permitted for a delivery attempt"),
+        (
+            sent(SendStatusChange::Held(quiet())),
+            "send",
+            "held",
+            "push nudge held until 2026-05-02T06:00:00Z: quiet_hours",
+        ),
+        (sent(SendStatusChange::Accepted), "send", "accepted", "push nudge sent"),
+        (
+            sent(SendStatusChange::AcceptedAfterExit),
             "send",
             "accepted_after_exit",
             "push nudge sent, after its enrolment had ended",
         ),
-        (sent(SendFate::Failed(caps())), "send", "failed", "push nudge failed: frequency_cap: 2 of 2 in 24h"),
+        (sent(SendStatusChange::Failed(caps())), "send", "failed", "push nudge failed: frequency_cap: 2 of 2 in 24h"),
         (
-            sent(SendFate::Unknown),
+            sent(SendStatusChange::Unknown),
             "send",
             "unknown",
             "push nudge outcome unknown: no clear response, so it counts as sent",
         ),
         (
-            sent(SendFate::Dead(caps())),
+            sent(SendStatusChange::Dead(caps())),
             "send",
             "dead",
             "push nudge is a dead letter, waiting for an operator: frequency_cap: 2 of 2 in 24h",
         ),
-        (sent(SendFate::GuardFalse), "send", "guard_false", "push nudge not sent: its guard was false"),
+        (sent(SendStatusChange::GuardFalse), "send", "guard_false", "push nudge not sent: its guard was false"),
         (
-            sent(SendFate::RenderError(Reason::new(ReasonCode::Render, "no `name`"))),
+            sent(SendStatusChange::RenderError(Reason::new(ReasonCode::Render, "no `name`"))),
             "send",
             "render_error",
             "push nudge not sent: render: no `name`",
@@ -173,9 +187,10 @@ fn an_event_is_told_with_what_it_was_about() {
 
 #[test]
 fn an_exit_over_a_message_names_the_check_that_refused_it() {
-    let reason = Reason::of_check(ReasonCode::SuppressWhile, "require_before", "`first`");
-    let check = Check { name: "message".to_owned(), passed: false, detail: reason.to_string(), explain: None };
-    let exited = Verdict::Exited { enrolled: enrolled(), step: None, reason: "suppress_while".to_owned(), goal: false };
+    let reason = Reason::for_check(ReasonCode::SuppressWhile, "require_before", "`first`");
+    let check = CheckRecord { name: "message".to_owned(), passed: false, detail: reason.to_string(), explain: None };
+    let exited =
+        DecisionOutcome::Exited { enrolled: enrolled(), step: None, reason: "suppress_while".to_owned(), goal: false };
     let record = DecisionRecord { checks: vec![check], ..of(exited) };
     let message = decision::to_pb(&record);
     assert_eq!((&*message.reason, &*message.summary), ("suppress_while", "left tips: require_before: `first`"));
@@ -183,6 +198,7 @@ fn an_exit_over_a_message_names_the_check_that_refused_it() {
 
 #[test]
 fn a_deferral_without_an_end_names_none() {
-    let record = DecisionRecord { next: None, ..of(sent(SendFate::Deferred(Reason::new(ReasonCode::Paused, "jo")))) };
+    let record =
+        DecisionRecord { next: None, ..of(sent(SendStatusChange::Deferred(Reason::new(ReasonCode::Paused, "jo")))) };
     assert_eq!(super::record(&record), "push nudge deferred: paused: jo");
 }

@@ -2,13 +2,13 @@
 //!
 //! Records of earlier releases have other details: they are told with fewer words, never wrong ones.
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};
 
 use crate::explain;
 
 /// Why a message is not sent, or not yet.
-pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
+pub(super) fn why(reason: &Reason, checks: &[CheckRecord]) -> String {
     let check = refused(reason.name(), checks);
     let seen = check.map_or(reason.detail.as_str(), |check| check.detail.as_str());
     let words = match reason.code {
@@ -54,7 +54,7 @@ pub(super) fn why(reason: &Reason, checks: &[Check]) -> String {
 }
 
 /// Why a journey was not entered.
-pub(super) fn why_not_entered(reason: &Reason, checks: &[Check]) -> String {
+pub(super) fn why_not_entered(reason: &Reason, checks: &[CheckRecord]) -> String {
     let words = match reason.code {
         ReasonCode::EntryWhere | ReasonCode::ExitHolds => {
             let rule = checks.iter().rfind(|check| check.explain.is_some());
@@ -72,7 +72,7 @@ pub(super) fn why_not_entered(reason: &Reason, checks: &[Check]) -> String {
 }
 
 /// What a rule saw that made it what it is, behind what that means.
-pub(super) fn ruled(what: &str, check: Option<&Check>) -> String {
+pub(super) fn ruled(what: &str, check: Option<&CheckRecord>) -> String {
     let rule = check.and_then(|check| check.explain.as_ref()).map(explain::to_pb);
     let because = rule.as_ref().and_then(|rule| explain::deciding(rule).first().map(|leaf| explain::words(leaf)));
     match (what, because) {
@@ -83,12 +83,12 @@ pub(super) fn ruled(what: &str, check: Option<&Check>) -> String {
 }
 
 /// The check of that name that refused.
-fn refused<'c>(name: &str, checks: &'c [Check]) -> Option<&'c Check> {
+fn refused<'c>(name: &str, checks: &'c [CheckRecord]) -> Option<&'c CheckRecord> {
     checks.iter().find(|check| !check.passed && check.name.split(' ').next() == Some(name))
 }
 
 /// `suppress_while`, its cool-down, and `require_before`.
-fn suppressed(reason: &Reason, check: Option<&Check>) -> String {
+fn suppressed(reason: &Reason, check: Option<&CheckRecord>) -> String {
     let policy = quoted(&reason.detail);
     let holds = check.is_none_or(|check| check.explain.as_ref().is_none_or(|rule| rule.value));
     match check.map(|check| check.detail.as_str()) {

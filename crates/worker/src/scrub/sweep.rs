@@ -8,7 +8,7 @@ use baton_control::suppression::SuppressionList;
 use baton_journey::definitions::Definitions;
 use baton_model::feed::FeedPosition;
 use baton_model::ids::{Epoch, Slot};
-use baton_model::source::Progress;
+use baton_model::source::PartitionProgress;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::feed::customers::{marker_deletions, redact};
@@ -101,7 +101,7 @@ async fn redact_feed(
 }
 
 /// A source that was paused or deleted within a batch has saved whom its addresses belong to. If it resumes, it looks them up again.
-fn forget_lookups(partitions: Vec<Progress>, documents: &Definitions) -> Vec<RowWrite> {
+fn forget_lookups(partitions: Vec<PartitionProgress>, documents: &Definitions) -> Vec<RowWrite> {
     let mut writes = Vec::new();
     for mut progress in partitions {
         let is_idle = documents.event_sources.get(&progress.partition.source).is_none_or(|source| source.is_paused);
@@ -138,21 +138,24 @@ async fn write(served: &ServedShard, epoch: Epoch, rows: Vec<RowWrite>) -> Resul
 mod tests {
     use baton_journey::library::Library;
     use baton_model::ids::DefinitionsVersion;
-    use baton_model::source::{Found, PartitionId, Pin, Progress, SourceCounts};
+    use baton_model::source::{PartitionId, PartitionProgress, ReplayPin, ResolvedCustomers, SourceCounts};
 
     use super::{forget_lookups, progress_write};
 
     #[test]
     fn a_deleted_source_forgets_whom_it_found_but_not_where_it_was() {
-        let progress = |found| Progress {
+        let progress = |found| PartitionProgress {
             partition: PartitionId { source: "orders".parse().unwrap(), topic: "orders".to_owned(), number: 0 },
             next: 7,
-            pin: Some(Pin { until: 9, version: DefinitionsVersion(1), found }),
+            pin: Some(ReplayPin { until: 9, version: DefinitionsVersion(1), found }),
             counts: SourceCounts::default(),
             loss: None,
             mark: None,
         };
-        let stored = progress(Found::from([((7, 0), "ada".parse().ok())]));
-        assert_eq!(forget_lookups(vec![stored], Library::new().current()), [progress_write(&progress(Found::new()))]);
+        let stored = progress(ResolvedCustomers::from([((7, 0), "ada".parse().ok())]));
+        assert_eq!(
+            forget_lookups(vec![stored], Library::new().current()),
+            [progress_write(&progress(ResolvedCustomers::new()))]
+        );
     }
 }

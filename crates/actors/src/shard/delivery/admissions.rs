@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use baton_customer::Plan;
 use baton_model::ids::SendId;
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_ports::clock::MachineTime;
 use baton_ports::courier::{Admission, Courier};
 
@@ -25,7 +25,7 @@ enum Stage {
 
 /// A send that may have a permit.
 pub(crate) struct Admitted {
-    pub(crate) route: Route,
+    pub(crate) route: DeliveryRoute,
     pub(crate) admission: Box<dyn Admission>,
     /// When its customer decided about the permit.
     pub(crate) decided_at: MachineTime,
@@ -41,7 +41,7 @@ impl Admissions {
     /// Whether a send is admitted on its route, or can be at once. If not, its plan is kept.
     pub(crate) fn admit(&self, send: SendId, plan: Plan, courier: &dyn Courier, now: MachineTime) -> bool {
         let fits = |admitted: &Admitted| {
-            let Route { category, channel, providers, platform, .. } = &admitted.route;
+            let DeliveryRoute { category, channel, providers, platform, .. } = &admitted.route;
             let route = &plan.route;
             (category, channel, providers, platform)
                 == (&route.category, &route.channel, &route.providers, &route.platform)

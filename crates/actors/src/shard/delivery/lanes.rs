@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_model::ids::SendId;
-use baton_model::queue::{QueueId, Route};
+use baton_model::queue::{DeliveryRoute, QueueId};
 use baton_ports::courier::Admission;
 
 use super::admissions::Admitted;
@@ -20,7 +20,7 @@ const PATIENCE: Duration = Duration::from_hours(2);
 const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
 
 /// An admission for the first send of a lane.
-type Successor = (QueueId, Route, Box<dyn Admission>);
+type Successor = (QueueId, DeliveryRoute, Box<dyn Admission>);
 
 impl ShardActor {
     /// Asks for permits for the sends that a provider has room for, and has the other lanes wait for room.
@@ -72,11 +72,11 @@ impl ShardActor {
     }
 
     /// How many sends of a lane could begin an attempt now.
-    fn wanted(&self, queue: &QueueId, route: &Route) -> usize {
+    fn wanted(&self, queue: &QueueId, route: &DeliveryRoute) -> usize {
         self.deliveries.outbox.lane_len(queue, route).min(self.free_attempts(queue))
     }
 
-    fn join_line(&mut self, queue: QueueId, route: Route, ctx: &mut Context<Self>) {
+    fn join_line(&mut self, queue: QueueId, route: DeliveryRoute, ctx: &mut Context<Self>) {
         let admit = self.ports.courier.admit(route.clone(), self.wanted(&queue, &route), PATIENCE);
         let admitted = async move {
             let admissions = admit.await;
@@ -104,7 +104,7 @@ impl ShardActor {
     fn use_admission(
         &mut self,
         context: &Rc<ShardContext>,
-        (queue, route): (&QueueId, &Route),
+        (queue, route): (&QueueId, &DeliveryRoute),
         admission: Box<dyn Admission>,
         ctx: &mut Context<Self>,
     ) {

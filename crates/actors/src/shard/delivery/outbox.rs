@@ -12,7 +12,7 @@ use actix::SpawnHandle;
 use baton_customer::{Permitted, Plan};
 use baton_governance::AttemptOutcome;
 use baton_model::ids::SendId;
-use baton_model::queue::{QueueId, Queues, Route};
+use baton_model::queue::{DeliveryRoute, QueueId, QueueSet};
 use baton_model::send::Category;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
@@ -83,9 +83,9 @@ pub(crate) struct Outbox {
     /// Those that have a send here.
     queues: BTreeMap<QueueId, Queue>,
     /// Those of which rows may be on disk that are not here.
-    unread: Queues,
+    unread: QueueSet,
     /// Those whose rows are being read.
-    reading: Queues,
+    reading: QueueSet,
     /// Wakes the shard for the next retry.
     pub(crate) alarm: Option<SpawnHandle>,
 }
@@ -93,7 +93,13 @@ pub(crate) struct Outbox {
 impl Outbox {
     /// An empty one that holds so many sends of each queue.
     pub(crate) fn new(queued_max: usize) -> Self {
-        Self { queued_max, queues: BTreeMap::new(), unread: Queues::default(), reading: Queues::default(), alarm: None }
+        Self {
+            queued_max,
+            queues: BTreeMap::new(),
+            unread: QueueSet::default(),
+            reading: QueueSet::default(),
+            alarm: None,
+        }
     }
 
     /// A send was released. One that is known already stays where it is, and one that `is_attempted` waits until that is over: see
@@ -120,25 +126,25 @@ impl Outbox {
     /// A send waits for admission, unless it was withdrawn meanwhile.
     pub(crate) fn line_up(&mut self, waiting: WaitingSend, plan: Plan) {
         if let Some(queue) = self.queues.values_mut().find(|queue| queue.has(waiting.send)) {
-            let route = Route { was_turned_away: waiting.turned_away > 0, ..plan.route };
+            let route = DeliveryRoute { was_turned_away: waiting.turned_away > 0, ..plan.route };
             queue.line_up(waiting, route, plan.deadline);
         }
     }
 
     /// The lanes that are not among those, the most urgent category first.
-    pub(crate) fn lanes_except(&self, those: &BTreeSet<(QueueId, Route)>) -> Vec<(QueueId, Route)> {
+    pub(crate) fn lanes_except(&self, those: &BTreeSet<(QueueId, DeliveryRoute)>) -> Vec<(QueueId, DeliveryRoute)> {
         let lanes = self.queues.iter().rev().flat_map(|(id, queue)| queue.lanes().map(move |(route, ..)| (id, route)));
         let others = lanes.filter(|lane| those.iter().all(|(id, route)| (id, route) != *lane));
         others.map(|(id, route)| (id.clone(), route.clone())).collect()
     }
 
     /// How many sends wait in a lane.
-    pub(crate) fn lane_len(&self, queue: &QueueId, route: &Route) -> usize {
+    pub(crate) fn lane_len(&self, queue: &QueueId, route: &DeliveryRoute) -> usize {
         self.queues.get(queue).map_or(0, |queue| queue.lane_len(route))
     }
 
     /// The first send of a lane.
-    pub(crate) fn next_in_lane(&mut self, queue: &QueueId, route: &Route) -> Option<WaitingSend> {
+    pub(crate) fn next_in_lane(&mut self, queue: &QueueId, route: &DeliveryRoute) -> Option<WaitingSend> {
         self.queues.get_mut(queue)?.next_in_lane(route)
     }
 
@@ -172,7 +178,7 @@ impl Outbox {
     }
 
     /// The queues in which sends may wait for their turn, here or on disk.
-    pub(crate) fn backed_up(&self) -> Queues {
+    pub(crate) fn backed_up(&self) -> QueueSet {
         let mut backed_up = self.unread.union(&self.reading);
         for (id, _) in self.queues.iter().filter(|(_, queue)| queue.is_backed_up()) {
             backed_up.insert(id.clone());
@@ -201,7 +207,7 @@ impl Outbox {
     }
 
     /// What waits in each lane, and for another attempt at each provider.
-    pub(crate) fn waiting(&self, now: MachineTime, obstacle: impl Fn(&Route) -> Obstacle) -> Vec<Waiting> {
+    pub(crate) fn waiting(&self, now: MachineTime, obstacle: impl Fn(&DeliveryRoute) -> Obstacle) -> Vec<Waiting> {
         let mut all = Vec::new();
         for (id, queue) in &self.queues {
             for (route, first, sends) in queue.lanes() {
@@ -240,19 +246,19 @@ impl Outbox {
 
     /// Says that rows of any queue may be on disk that are not here.
     pub(crate) fn mark_unread(&mut self) {
-        self.unread = Queues::All;
+        self.unread = QueueSet::All;
     }
 
     /// The queues whose rows are to be read now, if any: some may not be here, and there is room. Answer with [`Outbox::take_rows`].
-    pub(crate) fn begin_reading(&mut self) -> Option<Queues> {
+    pub(crate) fn begin_reading(&mut self) -> Option<QueueSet> {
         if self.is_reading() {
             return None;
         }
         let (reading, unread) = match std::mem::take(&mut self.unread) {
-            Queues::All => (Queues::All, Queues::default()),
-            Queues::Only(unread) => {
+            QueueSet::All => (QueueSet::All, QueueSet::default()),
+            QueueSet::Only(unread) => {
                 let (roomy, crowded) = unread.into_iter().partition(|queue| self.len_of(queue) * 2 < self.queued_max);
-                (Queues::Only(roomy), Queues::Only(crowded))
+                (QueueSet::Only(roomy), QueueSet::Only(crowded))
             }
         };
         self.reading = reading;
@@ -262,7 +268,7 @@ impl Outbox {
 
     /// Takes in rows that were read. Where they are as many as a queue holds, some may be left behind.
     pub(crate) fn take_rows(&mut self, rows: Queued, since: MachineTime, is_attempted: impl Fn(SendId) -> bool) {
-        self.reading = Queues::default();
+        self.reading = QueueSet::default();
         for (queue, sends) in rows {
             if sends.len() >= self.queued_max {
                 self.unread.insert(queue.clone());

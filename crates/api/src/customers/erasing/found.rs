@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use baton_customer::{Customer, Input, RenderInputs, opt_outs_in, token_in};
 use baton_journey::definitions::Definitions;
-use baton_model::erasure::{ErasureId, Kept, Tombstone};
+use baton_model::erasure::{ErasureId, RetainedState, Tombstone};
 use baton_model::event::EventKind;
 use baton_model::profile::Profile;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::record_store::Records;
 use baton_storage::records::{
     Deferred, ReadError, backlog, deferred, erasures, inputs, load_customer_at_rest, render_inputs, salvage,
@@ -40,7 +40,7 @@ pub(super) struct Found {
     /// The newest address, by the position of its channel.
     pub current: BTreeMap<usize, (ChannelKind, String)>,
     /// The opt-outs among the stored events.
-    pub opt_outs: Kept,
+    pub opt_outs: RetainedState,
     pub response: pb::EraseCustomerResponse,
 }
 
@@ -84,7 +84,7 @@ impl Found {
         let profile = sections.identity.handover().map_or(sections.profile, |state| &state.profile);
         self.profile = profile.clone();
         self.has_customer = true;
-        self.current = self.note(channels, profile.traits.clone(), &Packed::default());
+        self.current = self.note(channels, profile.traits.clone(), &EncodedFields::default());
         for token in profile.devices.keys() {
             self.add(ChannelKind::Push, token);
         }
@@ -137,7 +137,7 @@ impl Found {
         &mut self,
         channels: &[Channel],
         traits: Fields,
-        context: &Packed,
+        context: &EncodedFields,
     ) -> BTreeMap<usize, (ChannelKind, String)> {
         let profile = Profile { traits, ..Profile::default() };
         let mut stated = BTreeMap::new();
@@ -156,7 +156,7 @@ impl Found {
     /// Adds the recipient of a message, and the values from which its copies can have been rendered.
     fn add_recipients(&mut self, rendered: &RenderInputs) {
         if let Some(kind) = rendered.channel_kind.filter(|_| !rendered.address.is_empty()) {
-            self.add(kind.listed_as(), &rendered.address);
+            self.add(kind.suppression_kind(), &rendered.address);
         }
         let properties = rendered.event.as_ref().map(|event| event.properties.to_fields()).unwrap_or_default();
         for fields in [&rendered.traits, &rendered.vars, &rendered.captured, &properties] {

@@ -2,11 +2,11 @@
 
 use baton_control::suppression::BY_ERASURE;
 use baton_governance::destination;
-use baton_model::address::{Address, AddressKind};
-use baton_model::erasure::{HashedAddress, Kept, Tombstone};
-use baton_model::permission::Person;
+use baton_model::address::{AddressKind, LookupAddress};
+use baton_model::erasure::{HashedAddress, RetainedState, Tombstone};
+use baton_model::permission::CustomerRecipient;
 use baton_model::profile::{Profile, Subscription};
-use baton_model::suppression::{CanonicalAddress, Destination, KINDS, Scope};
+use baton_model::suppression::{CanonicalAddress, DestinationAddress, SUPPRESSIBLE_KINDS, SuppressionScope};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
@@ -23,8 +23,9 @@ impl CustomerService {
             let is_current = found.current.values().any(|current| current == address);
             Some((self.list.destination(*kind, written, &country)?, is_current))
         };
-        let mut destinations: Vec<(Destination, bool)> = found.addresses.iter().filter_map(destination).collect();
-        for kind in KINDS {
+        let mut destinations: Vec<(DestinationAddress, bool)> =
+            found.addresses.iter().filter_map(destination).collect();
+        for kind in SUPPRESSIBLE_KINDS {
             let former =
                 destination::former(kind, &found.profile, self.customers.settings().default_country.as_deref());
             destinations.extend(former.into_iter().map(|(destination, _)| (destination, false)));
@@ -41,17 +42,21 @@ impl CustomerService {
     }
 
     /// The listed opt-outs that the profile lacks. It will no longer name the addresses that have them.
-    pub(super) async fn listed_opt_outs(&self, id: &CustomerId, profile: &Profile) -> Result<Kept, ClusterError> {
+    pub(super) async fn listed_opt_outs(
+        &self,
+        id: &CustomerId,
+        profile: &Profile,
+    ) -> Result<RetainedState, ClusterError> {
         let channels = self.address_channels();
         let addresses = channels.iter().map(|channel| self.list.addresses_of(channel, profile)).collect();
         let all = self.list.listed(addresses).await?;
-        let mut kept = Kept::default();
+        let mut kept = RetainedState::default();
         for (channel, listed) in channels.iter().zip(all) {
-            for entry in listed.personal().filter(|entry| entry.by != BY_ERASURE) {
-                let topic = if let Scope::Topic(topic) = &entry.scope { Some(topic) } else { None };
+            for entry in listed.personal_entries().filter(|entry| entry.by != BY_ERASURE) {
+                let topic = if let SuppressionScope::Topic(topic) = &entry.scope { Some(topic) } else { None };
                 let is_known =
                     profile.subscription(topic).is_some_and(|stated| stated.value == Subscription::Unsubscribed);
-                if !is_known && (Person { id, profile }).subscribed_at(topic) <= Some(entry.at) {
+                if !is_known && (CustomerRecipient { id, profile }).subscribed_at(topic) <= Some(entry.at) {
                     let newest = kept
                         .unsubscribed
                         .entry(topic.cloned().unwrap_or_else(|| channel.kind.all_topics()))
@@ -78,7 +83,7 @@ impl CustomerService {
             }
             Ok(readable)
         });
-        let (keys, addresses): (Vec<u128>, Vec<Address>) = readable.await?.into_iter().unzip();
+        let (keys, addresses): (Vec<u128>, Vec<LookupAddress>) = readable.await?.into_iter().unzip();
 
         let holders = Box::pin(self.find_all(addresses)).await.map_err(ClusterError::unavailable)?;
         let shared =
@@ -88,10 +93,10 @@ impl CustomerService {
 }
 
 /// The address as customers are found by it. Chat ids are not indexed.
-fn indexed(address: &CanonicalAddress) -> Option<Address> {
+fn indexed(address: &CanonicalAddress) -> Option<LookupAddress> {
     match address.kind {
-        ChannelKind::Email => Address::new(AddressKind::Email, &address.text),
-        ChannelKind::Sms | ChannelKind::Whatsapp => Address::new(AddressKind::Phone, &address.text),
+        ChannelKind::Email => LookupAddress::new(AddressKind::Email, &address.text),
+        ChannelKind::Sms | ChannelKind::Whatsapp => LookupAddress::new(AddressKind::Phone, &address.text),
         _ => None,
     }
 }

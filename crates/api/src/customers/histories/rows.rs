@@ -4,7 +4,7 @@
 //! infers a schema from a sample therefore finds the same columns in every file.
 
 use baton_customer::{HistoryRow, Input, MergeStep, MessageReport, goal_value};
-use baton_model::decision::{DecisionRecord, Verdict};
+use baton_model::decision::{DecisionOutcome, DecisionRecord};
 use baton_model::history::StoredEvent;
 use baton_model::redaction::SignedLinks;
 use baton_model::send::MessageStatus;
@@ -79,7 +79,7 @@ fn of_input(row: &HistoryRow) -> Option<Row> {
         // The original is in `events`, unless it expired before it was exported.
         Input::Absorbed { event, traits } => {
             let (_, mut row) = of_event(event, traits, "merged");
-            row["alias"] = baton_model::identity::origin(&event.context).unwrap_or_default().into();
+            row["alias"] = baton_model::identity::merged_from(&event.context).unwrap_or_default().into();
             ("merged_events", row)
         }
         _ => return None,
@@ -104,7 +104,7 @@ fn of_event(event: &StoredEvent, traits: &Fields, origin: &str) -> Row {
 }
 
 fn of_record(record: &DecisionRecord) -> Row {
-    let value = if let Verdict::GoalReached { value, .. } = &record.verdict { value.as_ref() } else { None };
+    let value = if let DecisionOutcome::GoalReached { value, .. } = &record.verdict { value.as_ref() } else { None };
     let record = decision::to_pb(record);
     let check = |check: &pb::Check| json!({"name": check.name, "passed": check.passed, "detail": check.detail});
     let row = json!({

@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 use baton_control::suppression::{Hasher, SuppressionList};
 use baton_customer::{Customer, HistoryRow, Input};
 use baton_journey::step::call::CALL;
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
-use baton_model::permission::{Contact, Person, Recipient, may_contact};
-use baton_model::send::{Category, Send};
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_ports::record_store::Records;
@@ -45,7 +45,7 @@ impl TouchedMessages {
             }
             Entry::Input(row) => self.ids.extend(row.input.send()),
             Entry::Record(record) => {
-                if let Verdict::Send { send, .. } = record.verdict {
+                if let DecisionOutcome::Send { send, .. } = record.verdict {
                     self.ids.insert(send);
                 }
             }
@@ -95,7 +95,7 @@ impl StateReader<'_> {
         let stand_in = channels
             .clone()
             .all(|channel| channel.kind != ChannelKind::Email)
-            .then(|| Channel::of_kind(ChannelKind::Email));
+            .then(|| Channel::placeholder(ChannelKind::Email));
         let mut rows = Vec::new();
         for channel in channels.chain(&stand_in) {
             let address = channel.address(profile).filter(|_| !customer.is_alias());
@@ -105,8 +105,12 @@ impl StateReader<'_> {
             let addresses = self.list.addresses_of(channel, profile);
             tags.extend(self.hasher.tags(self.list_records, &addresses)?);
             let listed = self.hasher.listed(self.list_records, &addresses)?;
-            let recipient = Recipient { channel, person: Some(Person { id: customer.id(), profile }), listed: &listed };
-            let refusal = |contact: &Contact| match address {
+            let recipient = ContactTarget {
+                channel,
+                person: Some(CustomerRecipient { id: customer.id(), profile }),
+                suppressions: &listed,
+            };
+            let refusal = |contact: &ContactIntent| match address {
                 Some(_) => {
                     may_contact(contact, recipient, self.taxonomy, &mut Vec::new()).err().map(|reason| reason.detail)
                 }
@@ -114,14 +118,14 @@ impl StateReader<'_> {
             };
             let topics = self.taxonomy.topics.values().filter(|topic| {
                 (topic.channels.is_empty() || topic.channels.contains(&channel.id))
-                    && refusal(&Contact::about(topic.id.clone())).is_none()
+                    && refusal(&ContactIntent::marketing_for(topic.id.clone())).is_none()
             });
-            let of_marketing = refusal(&Contact { category: Category::Marketing, purpose: None, topic: None });
+            let of_marketing = refusal(&ContactIntent { category: Category::Marketing, purpose: None, topic: None });
             rows.push(json!({
                 "channel": channel.id.as_str(),
                 "channel_type": channel.kind.name(),
                 "address": address.as_deref().filter(|_| channel.address_trait().is_some()).unwrap_or_default(),
-                "transactional": refusal(&Contact::TRANSACTIONAL).is_none(),
+                "transactional": refusal(&ContactIntent::TRANSACTIONAL).is_none(),
                 "marketing": of_marketing.is_none(),
                 "reason": of_marketing.unwrap_or_default(),
                 "topics": topics.map(|topic| topic.id.as_str()).collect::<Value>(),
@@ -143,7 +147,7 @@ fn profile(customer: &Customer) -> Value {
     })
 }
 
-fn message(customer: &CustomerId, send: &Send) -> Value {
+fn message(customer: &CustomerId, send: &OutboundMessage) -> Value {
     let message = baton_wire::message::to_pb(customer, send);
     let reports = send.engagement.get();
     json!({

@@ -11,7 +11,7 @@ use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_journey::step::StepKind;
 use baton_model::ids::{DefinitionsVersion, ShardId};
-use baton_model::permission::{Contact, Listed, Person, Recipient, may_contact};
+use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, StepId, TemplateId};
@@ -157,7 +157,12 @@ impl Sender {
         None
     }
 
-    fn attempt(&mut self, mut pending: Pending, prepared: Option<AttemptOutcome>, listed: &Listed) -> Option<Pending> {
+    fn attempt(
+        &mut self,
+        mut pending: Pending,
+        prepared: Option<AttemptOutcome>,
+        listed: &RecipientSuppressions,
+    ) -> Option<Pending> {
         let outcome = prepared.unwrap_or_else(|| self.deliver(&mut pending, listed));
         let Pending { mut forecast, attempt, demand, missing } = pending;
         forecast.settle(&attempt, outcome, &self.world.environment());
@@ -167,7 +172,7 @@ impl Sender {
     fn deliver(
         &mut self,
         Pending { forecast, attempt, demand, missing }: &mut Pending,
-        listed: &Listed,
+        listed: &RecipientSuppressions,
     ) -> AttemptOutcome {
         let customer = forecast.customer();
         let channel = self.channel(attempt);
@@ -180,12 +185,16 @@ impl Sender {
                 return AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, ""));
             }
         };
-        let contact = Contact { category: attempt.category, purpose: None, topic: attempt.topic.clone() };
-        let person = Some(Person { id: customer.id(), profile: customer.sections().profile });
+        let contact = ContactIntent { category: attempt.category, purpose: None, topic: attempt.topic.clone() };
+        let person = Some(CustomerRecipient { id: customer.id(), profile: customer.sections().profile });
         let taxonomy = &self.world.library.current().taxonomy;
         if attempt.is_to_customer()
-            && let Err(reason) =
-                may_contact(&contact, Recipient { channel: &channel, person, listed }, taxonomy, &mut Vec::new())
+            && let Err(reason) = may_contact(
+                &contact,
+                ContactTarget { channel: &channel, person, suppressions: listed },
+                taxonomy,
+                &mut Vec::new(),
+            )
         {
             return AttemptOutcome::Refused(reason);
         }
@@ -239,7 +248,7 @@ impl Sender {
             .library
             .channel(&attempt.channel, attempt.version)
             .cloned()
-            .unwrap_or_else(|| Channel::of_kind(ChannelKind::Webhook))
+            .unwrap_or_else(|| Channel::placeholder(ChannelKind::Webhook))
     }
 }
 

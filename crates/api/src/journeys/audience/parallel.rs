@@ -3,7 +3,7 @@
 //! The counts are a random sample whenever `searched_shards` grows, so shards are finished in groups. The first is a group by itself,
 //! which gives the first estimate soon.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::slots::SlotTable;
 use baton_model::text_id::CustomerId;
 
@@ -31,7 +31,7 @@ impl JourneyService {
     ) -> Result<Response<pb::Audience>, Status> {
         let shard_count = slots.count();
         let (mut open, first, found) = read_token(request.get_ref(), slots)?;
-        if first == 0 || self.system.format() < Format::PARALLEL_COUNTS {
+        if first == 0 || self.system.format() < DataFormat::PARALLEL_COUNTS {
             return self.audience_of_one_shard(slots, request).await;
         }
         let (metadata, extensions, request) = request.into_parts();

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_model::audit::Change;
-use baton_model::format::Format;
-use baton_model::suppression::{CanonicalAddress, KINDS};
+use baton_model::audit::AuditChange;
+use baton_model::format::DataFormat;
+use baton_model::suppression::{CanonicalAddress, SUPPRESSIBLE_KINDS};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::Fields;
 use baton_storage::records::audit_write;
@@ -19,7 +19,7 @@ impl SuppressionList {
     pub async fn migrate_audit_log(self: Arc<Self>) {
         loop {
             sleep(LOOK_EVERY).await;
-            if self.system.format() >= Format::PERSONAL_OPT_OUTS && self.system.led().is_some() {
+            if self.system.format() >= DataFormat::PERSONAL_OPT_OUTS && self.system.led().is_some() {
                 match self.rewrite_audit_log().await {
                     Ok(()) => return,
                     Err(error) => tracing::debug!(%error, "cannot remove addresses from the audit log yet"),
@@ -53,10 +53,10 @@ impl SuppressionList {
     }
 
     /// The readable address in a change, as it is written and in its canonical form.
-    fn address_in(&self, action: &str, change: &Change) -> Option<(String, CanonicalAddress)> {
+    fn address_in(&self, action: &str, change: &AuditChange) -> Option<(String, CanonicalAddress)> {
         let (kind, written) = if action.starts_with("suppression ") {
             let (name, written) = change.what.split_once(' ')?;
-            (KINDS.into_iter().find(|kind| kind.name() == name)?, written)
+            (SUPPRESSIBLE_KINDS.into_iter().find(|kind| kind.name() == name)?, written)
         } else {
             let (_, written) = change.what.split_once(" to ").filter(|_| action.starts_with("send-test "))?;
             let is_number = !written.contains(char::is_alphabetic);

@@ -2,8 +2,8 @@
 
 use baton_customer::Input;
 use baton_model::address::AddressHash;
-use baton_model::profile::{ALL_TOPICS, Profile, Stated, Subscription};
-use baton_model::suppression::{Action, Cause, Scope, Statement};
+use baton_model::profile::{ALL_TOPICS, Profile, StatedFact, Subscription};
+use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
@@ -54,11 +54,11 @@ pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Re
 }
 
 impl Stored {
-    pub(super) fn statements(&self, list: &SuppressionList, taxonomy: &Taxonomy) -> Vec<Statement> {
+    pub(super) fn statements(&self, list: &SuppressionList, taxonomy: &Taxonomy) -> Vec<SuppressionStatement> {
         let Self { profile, .. } = self;
         let statement = |channel: &Channel, written: &str, action, at: Timestamp, detail: &str| {
             let address = list.destination(channel.kind, written, &profile.country_traits())?.address;
-            Some(Statement {
+            Some(SuppressionStatement {
                 address,
                 action,
                 at: Some(at),
@@ -73,27 +73,44 @@ impl Stored {
             let channel = taxonomy.channels.get(channel)?;
             let cause = cause(stated)?;
             let written = match hash {
-                Some(hash) => self.addresses(channel).find(|(_, it)| AddressHash::of(it) == hash)?.1,
+                Some(hash) => self.addresses(channel).find(|(_, it)| AddressHash::new(it) == hash)?.1,
                 None => channel.address(profile)?.into_owned(),
             };
-            statement(channel, &written, Action::Suppress(cause, Scope::Everything), stated.at, &stated.source)
+            statement(
+                channel,
+                &written,
+                SuppressionAction::Suppress(cause, SuppressionScope::Everything),
+                stated.at,
+                &stated.source,
+            )
         });
         let email = taxonomy.channels.values().find(|channel| channel.kind == ChannelKind::Email);
-        let unsubscribed = self.unsubscribed(taxonomy).filter_map(|(scope, Stated { at, source, .. })| {
+        let unsubscribed = self.unsubscribed(taxonomy).filter_map(|(scope, StatedFact { at, source, .. })| {
             let written = self.address_at(email?, *at)?;
-            statement(email?, &written, Action::Suppress(Cause::Unsubscribe, scope), *at, source)
+            statement(email?, &written, SuppressionAction::Suppress(SuppressionCause::Unsubscribe, scope), *at, source)
         });
         bounced.chain(unsubscribed).collect()
     }
 
     /// What was unsubscribed by link. Before format 8, "Unsubscribe from all" left only a statement about each topic.
-    fn unsubscribed(&self, taxonomy: &Taxonomy) -> impl Iterator<Item = (Scope, &Stated<Subscription>)> {
+    fn unsubscribed(&self, taxonomy: &Taxonomy) -> impl Iterator<Item = (SuppressionScope, &StatedFact<Subscription>)> {
         let subscriptions = &self.profile.subscriptions;
         let on_page = |topic| subscriptions.get(topic).filter(|stated| is_by_link(stated) && stated.source == BY_PAGE);
         let of_all: Option<Vec<_>> = taxonomy.topics.keys().map(on_page).collect();
-        let all = of_all.into_iter().flatten().max_by_key(|stated| stated.at).map(|stated| (Scope::Marketing, stated));
+        let all = of_all
+            .into_iter()
+            .flatten()
+            .max_by_key(|stated| stated.at)
+            .map(|stated| (SuppressionScope::Marketing, stated));
         let each = subscriptions.iter().filter(|(_, stated)| is_by_link(stated)).map(|(topic, stated)| {
-            (if topic.as_str() == ALL_TOPICS { Scope::Marketing } else { Scope::Topic(topic.clone()) }, stated)
+            (
+                if topic.as_str() == ALL_TOPICS {
+                    SuppressionScope::Marketing
+                } else {
+                    SuppressionScope::Topic(topic.clone())
+                },
+                stated,
+            )
         });
         each.chain(all)
     }
@@ -110,14 +127,14 @@ impl Stored {
 }
 
 /// `None` for a push token that has ended.
-fn cause(stated: &Stated<String>) -> Option<Cause> {
+fn cause(stated: &StatedFact<String>) -> Option<SuppressionCause> {
     match stated.value.as_str() {
         "unregistered" => None,
-        "complained" => Some(Cause::Complaint),
-        _ => Some(Cause::Bounce),
+        "complained" => Some(SuppressionCause::Complaint),
+        _ => Some(SuppressionCause::Bounce),
     }
 }
 
-fn is_by_link(stated: &Stated<Subscription>) -> bool {
+fn is_by_link(stated: &StatedFact<Subscription>) -> bool {
     stated.value == Subscription::Unsubscribed && [BY_LINK, BY_PAGE].contains(&stated.source.as_str())
 }

@@ -1,6 +1,6 @@
 //! The token that lets a node join.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::join::JoinToken;
 use baton_storage::records::{JoinTokenRecord, cluster_write, join_token_write};
@@ -11,7 +11,7 @@ use crate::membership::join_secrets::hash;
 impl Placing {
     /// Puts a token that was drawn in the place of the one before, which lets nobody join any more.
     pub fn renew_join_token(&mut self, drawn: &JoinToken) -> Result<(), ClusterError> {
-        let is_kept = self.topology.format() >= Some(Format::JOIN_TOKEN);
+        let is_kept = self.topology.format() >= Some(DataFormat::JOIN_TOKEN);
         let Some(cluster) = &mut self.topology.cluster else {
             return Err(refused("the cluster is still being initialised".to_owned()));
         };

@@ -1,7 +1,7 @@
 //! Changes of who may call.
 
-use baton_model::access::{KeyError, Keyring};
-use baton_model::format::Format;
+use baton_model::access::{Keyring, KeyringError};
+use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::keyring_write;
 
@@ -11,11 +11,11 @@ impl Placing {
     /// Changes the keyring, once all nodes read one.
     pub fn change_keyring<T>(
         &mut self,
-        change: impl FnOnce(&mut Keyring) -> Result<T, KeyError>,
+        change: impl FnOnce(&mut Keyring) -> Result<T, KeyringError>,
     ) -> Result<T, ClusterError> {
         match self.topology.format() {
             None => return Err(ClusterError::unavailable("the cluster is still being initialised")),
-            Some(format) if format < Format::KEYS => {
+            Some(format) if format < DataFormat::KEYS => {
                 return Err(refused(format!(
                     "the cluster uses data format {format}, which does not support API keys: upgrade all nodes and \
                      remove `cluster.format_max`"

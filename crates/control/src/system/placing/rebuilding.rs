@@ -1,8 +1,8 @@
 //! Rebuilds a shard that has lost its majority. The survivor becomes the shard's only replica, under a new id, and ordinary moves add
 //! the others. The shard stays in a catch-up until an operator releases it.
 
-use baton_model::catch_up::{CatchUp, Finish};
-use baton_model::format::Format;
+use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
+use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::time::saturating_add;
 use baton_placement::observed::RaftGroup;
@@ -44,7 +44,7 @@ impl Placing {
                 "a majority of the replicas of shard {shard} is reachable, so it recovers by itself"
             )));
         }
-        if self.topology.format() < Some(Format::REBUILDS) || self.topology.catch_up().is_some() {
+        if self.topology.format() < Some(DataFormat::REBUILDS) || self.topology.catch_up().is_some() {
             return Err(refused(
                 "a shard cannot be rebuilt during an upgrade or a restore: restore a backup instead".to_owned(),
             ));
@@ -101,7 +101,7 @@ impl Placing {
         // Later than the end of any earlier catch-up, by which the shard tells them apart.
         let latest = now.max(planned.complete_at).max(earlier.map_or(now, |earlier| earlier.catch_up.since));
         let since = saturating_add(latest, SignedDuration::from_millis(1));
-        let catch_up = CatchUp { backup_at: planned.complete_at, since, finish: None };
+        let catch_up = CatchUpPhase { backup_at: planned.complete_at, since, finish: None };
         self.put_rebuild(Rebuild { shard, survivor: planned.survivor, replica, catch_up });
         for change in plan(&self.layout()).moves.into_iter().filter(|change| change.shard == shard) {
             self.begin(change, by)?;
@@ -110,7 +110,7 @@ impl Placing {
     }
 
     /// Finishes the catch-up of a rebuilt shard. Repeating it changes nothing.
-    pub fn release(&mut self, shard: ShardId, finish: Finish) -> Result<(), ClusterError> {
+    pub fn release(&mut self, shard: ShardId, finish: CatchUpFinish) -> Result<(), ClusterError> {
         let rebuild = self.topology.rebuilds.get(&shard).copied();
         let mut rebuild = rebuild.ok_or_else(|| refused(format!("shard {shard} was not rebuilt")))?;
         if finish.drop_before > Some(finish.at) {

@@ -2,9 +2,9 @@
 
 use baton_config::ClusterConfig;
 use baton_config::check::cluster as check;
-use baton_model::erasure::Retention;
+use baton_model::erasure::CustomerRetention;
 use baton_model::identity::MergeMode;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::scrubs::scrubs_write;
 use baton_storage::records::{cluster_write, expiry, merges};
@@ -23,7 +23,7 @@ impl Placing {
     pub fn set_settings(
         &mut self,
         change: SettingsChange,
-        fits: impl FnOnce(Span) -> Result<(), String>,
+        fits: impl FnOnce(CalendarSpan) -> Result<(), String>,
     ) -> Result<(), ClusterError> {
         let Some(cluster) = &mut self.topology.cluster else {
             return Err(refused("the cluster is still being initialised".to_owned()));
@@ -66,7 +66,7 @@ impl Placing {
         }
         if visitor_days.is_some() || silent_days.is_some() {
             let known = self.topology.retention;
-            self.topology.retention = Retention {
+            self.topology.retention = CustomerRetention {
                 visitor_days: retention_days("visitor_days", visitor_days.unwrap_or(known.visitor_days))?,
                 silent_days: retention_days("silent_days", silent_days.unwrap_or(known.silent_days))?,
             };

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::SlotTable;
 use baton_placement::observed::{ObservedState, TargetError};
@@ -59,7 +59,7 @@ impl Topology {
 impl Placing {
     /// Queues splits. Those that are already queued count, so the request can be repeated. Returns all that it needs.
     pub fn request_splits(&mut self, target: SplitTarget, by: &str) -> Result<Vec<Split>, ClusterError> {
-        if self.topology.format() < Some(Format::SPLITS) || self.topology.shards.is_empty() {
+        if self.topology.format() < Some(DataFormat::SPLITS) || self.topology.shards.is_empty() {
             return Err(refused(
                 "a shard cannot be split before all nodes have joined and are upgraded: see `baton cluster status`"
                     .to_owned(),

@@ -2,8 +2,8 @@
 
 mod catch_up;
 
-use baton_model::kill_switch::{KillSwitch, KillSwitches, Scope};
-use baton_model::profile::Pause;
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope, KillSwitches};
+use baton_model::profile::SendingPause;
 use baton_storage::records::kill_switches_write;
 use jiff::Timestamp;
 
@@ -20,7 +20,7 @@ impl Topology {
 
 impl Placing {
     /// Holds messages and steps, or no more. `now` is customer time, as holds are.
-    pub fn set_kill_switch(&mut self, scope: &Scope, hold: Option<Pause>, now: Timestamp) {
+    pub fn set_kill_switch(&mut self, scope: &KillSwitchScope, hold: Option<SendingPause>, now: Timestamp) {
         let mut switches = self.topology.kill_switches.clone();
         let backed_up: Vec<_> = switches.on.extract_if(.., |switch| self.topology.is_backed_up(switch)).collect();
         if switches.set(scope, hold, now) {

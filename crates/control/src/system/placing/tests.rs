@@ -1,6 +1,6 @@
 //! Rows of a made-up cluster, changed step by step.
 
-use baton_model::audit::Change;
+use baton_model::audit::AuditChange;
 use baton_model::ids::ClusterId;
 use baton_placement::balancer::Balancer;
 use baton_placement::observed::RaftGroup;
@@ -229,8 +229,11 @@ fn what_is_asked_for_is_kept_with_what_it_changed_or_why_not() {
     placing.administer(call(), |placing| placing.prefer_leader(SHARD, NodeId(3))).unwrap();
     let entry = placing.entry.clone().unwrap();
     assert_eq!((entry.number, entry.by.as_str(), entry.action.as_str()), (1, "ada", "transfer"));
-    let change =
-        Change { what: "shard 0".to_owned(), before: "on nodes 1 2 3".to_owned(), after: "on nodes 3 2 1".to_owned() };
+    let change = AuditChange {
+        what: "shard 0".to_owned(),
+        before: "on nodes 1 2 3".to_owned(),
+        after: "on nodes 3 2 1".to_owned(),
+    };
     assert_eq!((entry.changes, entry.refused), (vec![change], None));
     assert_eq!(placing.rows().len(), 3, "the shard, the version and the entry");
 
@@ -282,18 +285,18 @@ fn leadership_goes_with_the_move_that_takes_the_place_of_a_failed_one() {
 fn a_format_is_raised_for_the_nodes_that_were_asked() {
     let mut placing = cluster();
     let asked = |last: u64| (1..=last).map(NodeId).collect::<BTreeSet<_>>();
-    check_refused(placing.raise_format(Format(2), &asked(3)), "membership has changed");
+    check_refused(placing.raise_format(DataFormat(2), &asked(3)), "membership has changed");
     assert_eq!(
         decision_settings(&placing.topology, &baton_model::capabilities::Capabilities::default(), None).format,
-        Format(1),
+        DataFormat(1),
         "what is decided is written for all nodes"
     );
-    placing.raise_format(Format(2), &asked(4)).unwrap();
+    placing.raise_format(DataFormat(2), &asked(4)).unwrap();
     assert_eq!(
         decision_settings(&placing.topology, &baton_model::capabilities::Capabilities::default(), None).format,
-        Format(2)
+        DataFormat(2)
     );
-    check_refused(placing.raise_format(Format(2), &asked(4)), "already uses data format 2");
+    check_refused(placing.raise_format(DataFormat(2), &asked(4)), "already uses data format 2");
 }
 
 #[test]

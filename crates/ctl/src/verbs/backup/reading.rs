@@ -5,7 +5,7 @@ use std::num::NonZeroUsize;
 use std::ops::Range;
 use std::time::Duration;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::SlotTable;
 use baton_wire::pb::admin::v1 as admin;
@@ -103,7 +103,7 @@ impl Reading {
         let mut source =
             Source { reading: self, connection, to, older, recipients: &recipients, offsets: BTreeMap::new() };
         let format = before.format;
-        if format >= Format::SOURCES.0 {
+        if format >= DataFormat::SOURCES.0 {
             let offsets = source.of_each_shard(&table, async |shard, _| source.read_offsets(shard).await).await?;
             source.offsets = offsets.into_values().filter_map(|(start, pieces)| Some((start, pieces?))).collect();
         }
@@ -114,11 +114,11 @@ impl Reading {
         // Read last, so that they have every version which the shards name.
         read.push(source.read_part(self.request(None)).await?);
         let mut keys = None;
-        if format >= Format::PORTABLE_BACKUPS.0 && !self.without_keys {
+        if format >= DataFormat::PORTABLE_BACKUPS.0 && !self.without_keys {
             keys = Some(source.read_part(admin::ReadPartRequest { keys: true, ..self.request(None) }).await?.part);
         }
         // Read after the shards, so that it also has the customers who were erased meanwhile.
-        let has_erasures = format >= Format::ERASURES.0 && self.survivors_of.is_none();
+        let has_erasures = format >= DataFormat::ERASURES.0 && self.survivors_of.is_none();
         let erasures = if has_erasures { source.read_erasures().await? } else { None };
         bar.finish_and_clear();
         let unchanged = read.iter().filter(|read| read.is_unchanged).count();
@@ -141,7 +141,7 @@ impl Reading {
         now: Timestamp,
     ) -> Result<Whole, Failure> {
         let cluster = cluster(connection).await?;
-        if cluster.format < Format::ARCHIVES.0 || cluster.shards.iter().any(|shard| shard.catching_up) {
+        if cluster.format < DataFormat::ARCHIVES.0 || cluster.shards.iter().any(|shard| shard.catching_up) {
             let message = "a supplement needs data format 9, and cannot be taken during a catch-up";
             return Err(Failure::new(Exit::Refused, message, "take a backup without --supplement"));
         }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
 use baton_model::plural::agreeing;
-use baton_model::redaction::{HIDDEN, redacted, without_provider_words};
+use baton_model::redaction::{HIDDEN, redact_provider_response, redacted};
 use baton_wire::json;
 use baton_wire::pb::admin::v1 as admin;
 use flate2::Compression;
@@ -135,7 +135,7 @@ fn hide(value: &mut Value) {
                     Value::String(text) if ABOUT_PEOPLE.contains(&name.as_str()) && !text.is_empty() => {
                         HIDDEN.clone_into(text);
                     }
-                    Value::String(text) if name == "answer" => *text = without_provider_words(text),
+                    Value::String(text) if name == "answer" => *text = redact_provider_response(text),
                     value => hide(value),
                 }
             }

@@ -48,9 +48,9 @@ pub(super) async fn read(
             }
             page => page?,
         };
-        changed
-            .customers
-            .extend(page.customer_ids.into_iter().filter_map(|id| Some((slot_of(&id)?.shard(shard_count).0, id))));
+        changed.customers.extend(
+            page.customer_ids.into_iter().filter_map(|id| Some((slot_of(&id)?.initial_shard(shard_count).0, id))),
+        );
         changed.erased_slots.extend(page.erased_slots);
         changed.address_tags.extend(page.address_tags);
         let is_complete = !page.restarted && before.is_some_and(|before| before.rules_digest == page.rules_digest);
@@ -107,5 +107,5 @@ impl Changed {
 }
 
 pub(super) fn slot_of(id: &str) -> Option<Slot> {
-    Some(Slot::of(WorkspaceId(0), &id.parse().ok()?))
+    Some(Slot::for_customer(WorkspaceId(0), &id.parse().ok()?))
 }

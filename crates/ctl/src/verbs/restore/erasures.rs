@@ -5,7 +5,7 @@ use std::path::Path;
 
 use baton_backup::archive::Contents;
 use baton_model::erasure::ErasureId;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_wire::limits::LIST_ENTRIES_MAX;
 use baton_wire::pb::admin::v1 as admin;
@@ -140,7 +140,7 @@ impl Erasures {
 
     /// Refuses a cluster that cannot repeat them.
     pub(super) fn check_format(&self, cluster: &admin::Cluster) -> Result<(), Failure> {
-        if self.is_empty() || cluster.format >= Format::ERASURES.0 {
+        if self.is_empty() || cluster.format >= DataFormat::ERASURES.0 {
             return Ok(());
         }
         let message =
@@ -168,7 +168,7 @@ impl Erasures {
         let as_of = Some(Sender::as_of(manifest.parts.iter()));
         let mut requests = BTreeMap::<u32, Vec<(usize, Vec<String>)>>::new();
         for (id, Line { record, .. }, _) in &self.all {
-            let of_shard = requests.entry(id.slot.shard(shard_count).0).or_default();
+            let of_shard = requests.entry(id.slot.initial_shard(shard_count).0).or_default();
             match of_shard
                 .last_mut()
                 .filter(|(bytes, records)| *bytes < REQUEST_BYTES_MAX && records.len() < LIST_ENTRIES_MAX)

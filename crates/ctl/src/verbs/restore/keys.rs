@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_wire::pb::admin::v1 as admin;
 use futures::TryStreamExt;
 use serde_json::json;
@@ -45,7 +45,7 @@ impl KeyOptions {
             let message = "the backup has no API keys: it was taken with --without-keys, or by an older release";
             return Err(Failure::new(Exit::Refused, message, "restore it without them, and run `baton key create`"));
         }
-        if cluster.format < Format::PORTABLE_BACKUPS.0 {
+        if cluster.format < DataFormat::PORTABLE_BACKUPS.0 {
             let message = format!("a cluster with data format {} cannot restore API keys", cluster.format);
             return Err(Failure::new(Exit::Refused, message, "upgrade every node and remove `cluster.format_max`"));
         }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use self::rows::SuppressionFile;
 use baton_files::{FileOptions, StoredFile};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::admin::v1::GetClusterRequest;
 use baton_wire::pb::v1 as pb;
@@ -178,7 +178,7 @@ async fn check_dry_run(connection: &Connection) -> Result<(), Failure> {
         .client()
         .ask(GetClusterRequest::default(), async |node, request| node.cluster().get_cluster(request).await)
         .await?;
-    if cluster.format < Format::CONTACT_IMPORTS.0 {
+    if cluster.format < DataFormat::CONTACT_IMPORTS.0 {
         return Err(Failure::new(Exit::Refused, "--dry-run needs data format 9", "upgrade all nodes first"));
     }
     Ok(())

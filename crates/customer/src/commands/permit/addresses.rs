@@ -8,11 +8,11 @@ use baton_journey::binding::Binding;
 use baton_journey::step::message::Message;
 use baton_journey::template::Template;
 use baton_model::history::StoredEvent;
-use baton_model::identity::{is_from_visitor, origin};
+use baton_model::identity::{is_from_visitor, merged_from};
 use baton_model::profile::Profile;
-use baton_model::send::{Category, Send};
+use baton_model::send::{Category, OutboundMessage};
 use baton_model::taxonomy::{Channel, text_or_number};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 
 use crate::turn::Turn;
 use crate::turn::evaluate::View;
@@ -35,7 +35,7 @@ pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: View
 }
 
 /// Where a message comes from. If an event under a visitor's alias chooses its `to`, the reader may be anyone, so they count as a guest.
-pub(super) fn provenance(turn: &Turn<'_>, send: &Send, carried: Option<&Carried>) -> Provenance {
+pub(super) fn provenance(turn: &Turn<'_>, send: &OutboundMessage, carried: Option<&Carried>) -> Provenance {
     let provenance = carried.map(|carried| Provenance::of(&carried.event)).unwrap_or_default();
     let is_chosen = || {
         let message = turn.environment.library.message_step(send.kind.version, &send.kind.journey, &send.kind.step);
@@ -43,7 +43,7 @@ pub(super) fn provenance(turn: &Turn<'_>, send: &Send, carried: Option<&Carried>
     };
     if provenance.trust == Trust::Browser
         && is_chosen()
-        && let Some(guest) = carried.and_then(|carried| origin(&carried.event.context)?.parse().ok())
+        && let Some(guest) = carried.and_then(|carried| merged_from(&carried.event.context)?.parse().ok())
     {
         return Provenance { trust: Trust::Guest(guest), ..provenance };
     }
@@ -98,7 +98,7 @@ pub(super) fn with_trusted_addresses<'t, T>(
             (unsigned.contains(name) && mentions(&addresses, name))
                 || (trust == Trust::Browser && is_from_visitor(&event.context) && mentions(&copies, name))
         };
-        let trusted = |fields: &Packed| without(fields.to_fields(), &is_hidden).into();
+        let trusted = |fields: &EncodedFields| without(fields.to_fields(), &is_hidden).into();
         Carried {
             event: Arc::new(StoredEvent { properties: trusted(&event.properties), ..StoredEvent::clone(event) }),
             context: context.as_ref().map(trusted),

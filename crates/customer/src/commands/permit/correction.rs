@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
-use baton_model::send::{Send, SendKind};
+use baton_model::send::{OutboundMessage, SendAttributes};
 
 use crate::turn::Turn;
 
@@ -14,7 +14,7 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let ledger = &turn.state.ledger;
     let current = &turn.current;
     let send = ledger.pending().find(|send| send.id == id && send.kind.version < current.version)?;
-    if turn.environment.settings.format < Format::CAMPAIGNS || ledger.may_have_left(send) || ledger.is_resend(id) {
+    if turn.environment.settings.format < DataFormat::CAMPAIGNS || ledger.may_have_left(send) || ledger.is_resend(id) {
         return None;
     }
     let earlier = turn.environment.library.version(send.kind.version)?;
@@ -23,14 +23,14 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let message = new.correction(old, &send.kind.step, &send.kind.channel)?;
     let has_same_items = old.digest == new.digest
         && earlier.templates.get(&send.kind.template) == current.templates.get(&message.template);
-    let kind = SendKind {
+    let kind = SendAttributes {
         version: current.version,
         template: message.template.clone(),
         topic: message.topic.clone(),
         purpose: new.purpose.clone().filter(|_| send.kind.is_to_customer()),
-        ..SendKind::clone(&send.kind)
+        ..SendAttributes::clone(&send.kind)
     };
-    let corrected = Send { kind: Arc::new(kind), ..send.clone() };
+    let corrected = OutboundMessage { kind: Arc::new(kind), ..send.clone() };
     let ledger = Arc::make_mut(&mut turn.state.ledger);
     ledger.put(corrected);
     if !has_same_items {

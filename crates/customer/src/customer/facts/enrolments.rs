@@ -1,6 +1,6 @@
 //! The facts of enrolments: where they came and went, for how long they waited, and where they stand.
 
-use baton_model::decision::{DecisionRecord, Enrolled, Verdict};
+use baton_model::decision::{DecisionOutcome, DecisionRecord, EnrolmentRef};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::StepId;
@@ -15,17 +15,17 @@ const MOVED: &str = "moved";
 /// What the records say.
 pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before: &Enrolments, after: &Enrolments) {
     for (number, DecisionRecord { verdict, at, definitions_version, .. }) in records.iter().enumerate() {
-        if let Verdict::EntryRefused { journey, reason } = verdict {
+        if let DecisionOutcome::EntryRefused { journey, reason } = verdict {
             let place = Place::of(journey, *definitions_version);
             facts.happened(place, *at, Measure::Refused(reason.name().to_owned()), 0.0);
         }
-        let Some(Enrolled { enrolment, journey, version }) = verdict.enrolled() else { continue };
+        let Some(EnrolmentRef { enrolment, journey, version }) = verdict.enrolled() else { continue };
         let earlier = &records[..number];
         let library = facts.library;
         let variants = variants(*enrolment, earlier, before, after);
         let segments = after.analytics.segments_of(*enrolment);
         let place = Place { variants: &variants, segments, ..Place::of(journey, *version) };
-        if let Verdict::StepLeft { step, .. } | Verdict::Exited { step: Some(step), .. } = verdict
+        if let DecisionOutcome::StepLeft { step, .. } | DecisionOutcome::Exited { step: Some(step), .. } = verdict
             && let Some(since) = waiting_since(*enrolment, earlier, before).filter(|since| since < at)
         {
             // In whole seconds, so that a delay of an hour whose timer is a moment late counts as an hour.
@@ -38,12 +38,12 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
             facts.happened(Place { step, ..place }, *at, measure, 0.0);
         };
         match verdict {
-            Verdict::Entered(_) => {
+            DecisionOutcome::Entered(_) => {
                 let entered = library.version(*version).and_then(|definitions| definitions.journeys.get(journey));
                 count(place, None, Measure::Entered);
                 count(place, entered.and_then(|it| it.steps.first()).map(|first| &first.id), Measure::Arrived);
             }
-            Verdict::StepLeft { step, to, by, .. } => {
+            DecisionOutcome::StepLeft { step, to, by, .. } => {
                 // What follows the word may have values of the customer.
                 let by = if by.starts_with("error: ") { "error" } else { by }.to_owned();
                 let from_here = self::variants(*enrolment, &records[..=number], before, after);
@@ -56,7 +56,7 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
                     facts.happened(Place { step: to.as_ref(), ..onward }, *at, Measure::Arrived, 0.0);
                 }
             }
-            Verdict::Followed { from, step, to, .. } => {
+            DecisionOutcome::Followed { from, step, to, .. } => {
                 count(
                     Place { version: *from, ..place },
                     Some(step),
@@ -64,13 +64,13 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
                 );
                 count(place, Some(to), Measure::Arrived);
             }
-            Verdict::Exited { step, reason, goal, .. } => {
+            DecisionOutcome::Exited { step, reason, goal, .. } => {
                 count(place, ends_at(*enrolment, earlier, step.as_ref()), Measure::Exited(reason.clone()));
                 if *goal && !has_reached(*enrolment, earlier, before) {
                     count(place, None, Measure::Goal);
                 }
             }
-            Verdict::NoSend { step, reason, .. } => {
+            DecisionOutcome::NoSend { step, reason, .. } => {
                 count(place, Some(step), Measure::Message(MessageStatus::Decided));
                 count(place, Some(step), Measure::NotSent(reason.name().to_owned()));
             }
@@ -103,7 +103,7 @@ fn variants<'a>(
     after: &'a Enrolments,
 ) -> Vec<&'a Assignment> {
     let has_left = |split: &StepId| {
-        let is_it = |record: &DecisionRecord| matches!(&record.verdict, Verdict::StepLeft { enrolled, step, .. } if enrolled.enrolment == id && step == split);
+        let is_it = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::StepLeft { enrolled, step, .. } if enrolled.enrolment == id && step == split);
         // A pause may have kept it there.
         let was_there = before.live.get(&id).is_some_and(|live| live.position.step == *split);
         records.iter().any(is_it) || (!was_there && assignments(before, id).any(|known| known.variant.split == *split))
@@ -118,8 +118,8 @@ pub(super) fn assignments(enrolments: &Enrolments, id: EnrolmentId) -> impl Iter
 /// The step on which an enrolment ends: none if it has just left the last one.
 fn ends_at<'r>(id: EnrolmentId, records: &'r [DecisionRecord], stood_on: Option<&'r StepId>) -> Option<&'r StepId> {
     let went_to = |record: &'r DecisionRecord| match &record.verdict {
-        Verdict::StepLeft { enrolled, to, .. } if enrolled.enrolment == id => Some(to.as_ref()),
-        Verdict::Followed { enrolled, to, .. } if enrolled.enrolment == id => Some(Some(to)),
+        DecisionOutcome::StepLeft { enrolled, to, .. } if enrolled.enrolment == id => Some(to.as_ref()),
+        DecisionOutcome::Followed { enrolled, to, .. } if enrolled.enrolment == id => Some(Some(to)),
         _ => None,
     };
     records.iter().rev().find_map(went_to).unwrap_or(stood_on)
@@ -127,13 +127,13 @@ fn ends_at<'r>(id: EnrolmentId, records: &'r [DecisionRecord], stood_on: Option<
 
 /// An enrolment may meet its `goal` and then leave by an exit that is one too. That is one goal.
 fn has_reached(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> bool {
-    let is_it = |record: &DecisionRecord| matches!(&record.verdict, Verdict::GoalReached { enrolled, .. } if enrolled.enrolment == id);
+    let is_it = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::GoalReached { enrolled, .. } if enrolled.enrolment == id);
     before.live.get(&id).is_some_and(|live| live.goal_reached) || records.iter().any(is_it)
 }
 
 /// When an enrolment came to the step that it is on after those records, unless that was in this decision.
 fn waiting_since(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> Option<jiff::Timestamp> {
-    let moves = |record: &DecisionRecord| matches!(&record.verdict, Verdict::StepLeft { enrolled, .. } if enrolled.enrolment == id);
+    let moves = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::StepLeft { enrolled, .. } if enrolled.enrolment == id);
     before.live.get(&id).filter(|_| !records.iter().any(moves)).map(|live| live.position.entered_at)
 }
 

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use baton_governance::Ledger;
 use baton_journey::step::call::CALL;
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::money::Money;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{MessageStatus, Send, SendState};
+use baton_model::send::{MessageStatus, OutboundMessage, SendState};
 use baton_model::time::saturating_add;
 use baton_stats::{Amount, Fact, Figure, Horizon, Measure, Statistic, Subject};
 use jiff::Timestamp;
@@ -25,7 +25,7 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     let recorded = decision
         .records
         .iter()
-        .filter_map(|record| if let Verdict::Send { send, .. } = record.verdict { Some(send) } else { None });
+        .filter_map(|record| if let DecisionOutcome::Send { send, .. } = record.verdict { Some(send) } else { None });
     let reported = decision
         .history
         .iter()
@@ -62,7 +62,7 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
 }
 
 /// When a message began to cost money: a provider has accepted it, or may have.
-fn charged_at(send: &Send, ledger: &Ledger) -> Option<Timestamp> {
+fn charged_at(send: &OutboundMessage, ledger: &Ledger) -> Option<Timestamp> {
     send.counted_at().or_else(|| ledger.unknown().get(&send.id).copied())
 }
 
@@ -72,18 +72,18 @@ fn charge(
     facts: &mut Facts<'_>,
     place: Place<'_>,
     at: Timestamp,
-    send: &Send,
+    send: &OutboundMessage,
     parts: u32,
-    (before, charged): (&Ledger, &mut Vec<Send>),
+    (before, charged): (&Ledger, &mut Vec<OutboundMessage>),
 ) -> Money {
     let (price, mut step) = facts.library.costs(&send.kind);
     let sending = price.times(parts);
     if step > Money::ZERO {
-        let is_sibling = |other: &Send| {
+        let is_sibling = |other: &OutboundMessage| {
             (other.enrolment, &other.kind.step, other.visit) == (send.enrolment, &send.kind.step, send.visit)
         };
         let mut earlier =
-            before.sends().of_enrolment(send.enrolment).filter(|other| charged_at(other, before).is_some());
+            before.sends().for_enrolment(send.enrolment).filter(|other| charged_at(other, before).is_some());
         if earlier.any(|other| is_sibling(&other)) || charged.iter().any(is_sibling) {
             step = Money::ZERO;
         }
@@ -110,7 +110,7 @@ fn charge(
 }
 
 /// How many parts of a message its channel charges for.
-fn parts(decision: &Decision, send: &Send) -> u32 {
+fn parts(decision: &Decision, send: &OutboundMessage) -> u32 {
     let extra = decision.history.iter().find_map(|row| match &row.input {
         Input::Attempted { send: id, asked, .. } if *id == send.id => Some(asked.extra_parts),
         _ => None,
@@ -119,7 +119,13 @@ fn parts(decision: &Decision, send: &Send) -> u32 {
 }
 
 /// Counts a cost for a participant whose arm has a say in the message.
-fn charge_participant(facts: &mut Facts<'_>, participant: &Participant, send: &Send, at: Timestamp, cost: Money) {
+fn charge_participant(
+    facts: &mut Facts<'_>,
+    participant: &Participant,
+    send: &OutboundMessage,
+    at: Timestamp,
+    cost: Money,
+) {
     let journeys = &facts.library.current().journeys;
     let is_shared = || {
         journeys
@@ -169,7 +175,7 @@ pub(super) fn erased(facts: &mut Facts<'_>, at: Timestamp, ledger: &Ledger, enro
 }
 
 /// All that is true of a message for good, with the instant for which it counts.
-fn outcomes(send: &Send, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
+fn outcomes(send: &OutboundMessage, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
     let not_sent = |at, reason: &str| Some((at, Measure::NotSent(reason.to_owned())));
     let end = match &send.state {
         // The ledger names each unknown send but those that an earlier format has counted as sent.
@@ -191,7 +197,7 @@ fn outcomes(send: &Send, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
     let at = end.as_ref().map_or(send.decided_at, |(at, _)| *at);
     let reported = MessageStatus::REPORTED
         .into_iter()
-        .filter(|status| send.reached(*status).is_some())
+        .filter(|status| send.reached_at(*status).is_some())
         .map(|status| (at, Measure::Message(status)));
     [(send.decided_at, Measure::Message(MessageStatus::Decided))].into_iter().chain(end).chain(reported).collect()
 }
@@ -222,15 +228,15 @@ pub(super) fn standing(
 }
 
 /// Whether it is a dead letter, and what holds it.
-fn stand(send: &Send) -> (bool, Option<&str>) {
+fn stand(send: &OutboundMessage) -> (bool, Option<&str>) {
     (matches!(send.state, SendState::Dead { .. }), held_by(send))
 }
 
-fn held_by(send: &Send) -> Option<&str> {
+fn held_by(send: &OutboundMessage) -> Option<&str> {
     send.state.reason().filter(|_| !send.is_final()).map(Reason::name)
 }
 
-pub(super) fn variants<'a>(send: &Send, enrolments: &'a Enrolments) -> Vec<&'a Assignment> {
+pub(super) fn variants<'a>(send: &OutboundMessage, enrolments: &'a Enrolments) -> Vec<&'a Assignment> {
     enrolments
         .experiments
         .assignments
@@ -239,7 +245,11 @@ pub(super) fn variants<'a>(send: &Send, enrolments: &'a Enrolments) -> Vec<&'a A
         .collect()
 }
 
-pub(super) fn place<'p>(send: &'p Send, variants: &'p [&'p Assignment], enrolments: &'p Enrolments) -> Place<'p> {
+pub(super) fn place<'p>(
+    send: &'p OutboundMessage,
+    variants: &'p [&'p Assignment],
+    enrolments: &'p Enrolments,
+) -> Place<'p> {
     let kind = &*send.kind;
     let segments = enrolments.analytics.segments_of(send.enrolment);
     Place {

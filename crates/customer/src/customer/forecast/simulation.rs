@@ -5,11 +5,11 @@ use std::sync::Arc;
 use baton_governance::{Asked, AttemptOutcome};
 use baton_journey::journey::Journey;
 use baton_journey::step::StepKind;
-use baton_model::budget::Charge;
-use baton_model::decision::{SendFate, Verdict};
+use baton_model::budget::BudgetCharge;
+use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::ReasonCode;
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::StepId;
 use baton_model::time::saturating_add;
 use jiff::{SignedDuration, Timestamp};
@@ -42,7 +42,7 @@ pub(super) struct Simulation {
     /// Whether the last attempt is of the message that is forecast.
     pub(super) is_observing: bool,
     /// What other messages of the journey have taken from its budget, and when.
-    pub(super) other_charges: Vec<(Timestamp, Charge)>,
+    pub(super) other_charges: Vec<(Timestamp, BudgetCharge)>,
 }
 
 impl Simulation {
@@ -76,12 +76,12 @@ impl Simulation {
         } else if journey.entry.broadcast().is_some() && turn.state.enrolments.runs.has(&journey.id) {
             simulation.kept_out = "already_entered";
             let ledger = &turn.state.ledger;
-            let is_over = |send: Send| {
+            let is_over = |send: OutboundMessage| {
                 step.is_none_or(|step| *step == send.kind.step) && (send.is_final() || ledger.may_have_left(&send))
             };
             let live = turn.state.enrolments.live.values().find(|enrolment| enrolment.journey == journey.id);
             simulation.enrolment =
-                live.map(|enrolment| enrolment.id).filter(|id| !ledger.sends().of_enrolment(*id).any(is_over));
+                live.map(|enrolment| enrolment.id).filter(|id| !ledger.sends().for_enrolment(*id).any(is_over));
         } else if let Some(at) = invitations::upcoming(&mut turn, journey) {
             // An entry that is due already gets a timer just after the adoption.
             simulation.entry_at = Some(at.max(saturating_add(turn.at, SignedDuration::from_millis(1))));
@@ -103,7 +103,7 @@ impl Simulation {
 
     pub(super) fn next_attempt(&mut self, customer: &mut Customer, environment: &Environment<'_>) -> Option<Permitted> {
         while self.decisions < DECISIONS_MAX && self.is_open(customer) {
-            let is_in_outbox = |send: &&Send| {
+            let is_in_outbox = |send: &&OutboundMessage| {
                 matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
             };
             let Some(send) = customer.state.ledger.pending().find(is_in_outbox).cloned() else {
@@ -157,7 +157,7 @@ impl Simulation {
         is_on_its_way || customer.state.ledger.pending().any(|send| self.is_observed(send))
     }
 
-    fn is_observed(&self, send: &Send) -> bool {
+    fn is_observed(&self, send: &OutboundMessage) -> bool {
         self.observes(send.enrolment, &send.kind.step)
     }
 
@@ -188,19 +188,19 @@ impl Simulation {
         decision.answer
     }
 
-    fn observe(&mut self, verdict: &Verdict) {
+    fn observe(&mut self, verdict: &DecisionOutcome) {
         match verdict {
-            Verdict::Entered(enrolled) if enrolled.journey == self.journey.id => {
+            DecisionOutcome::Entered(enrolled) if enrolled.journey == self.journey.id => {
                 self.enrolment.get_or_insert(enrolled.enrolment);
             }
-            Verdict::EntryRefused { journey, reason } if *journey == self.journey.id => {
+            DecisionOutcome::EntryRefused { journey, reason } if *journey == self.journey.id => {
                 self.kept_out = reason.code.as_str();
             }
-            Verdict::Send { enrolled, step, .. } | Verdict::NoSend { enrolled, step, .. }
+            DecisionOutcome::Send { enrolled, step, .. } | DecisionOutcome::NoSend { enrolled, step, .. }
                 if self.observes(enrolled.enrolment, step) =>
             {
                 self.step = Some(step.clone());
-                self.is_sent |= matches!(verdict, Verdict::Send { fate: SendFate::Accepted, .. });
+                self.is_sent |= matches!(verdict, DecisionOutcome::Send { fate: SendStatusChange::Accepted, .. });
                 match prospect::of(verdict) {
                     Some(Prospect::Held(reason)) if self.held.is_none() && !self.is_sent => self.held = Some(reason),
                     Some(Prospect::NotSent(reason)) if self.not_sent.is_none() => self.not_sent = Some(reason),

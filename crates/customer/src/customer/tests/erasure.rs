@@ -1,6 +1,6 @@
 //! What survives an erasure, and how a customer returns after one.
 
-use baton_model::erasure::{ErasureId, Kept, Tombstone};
+use baton_model::erasure::{ErasureId, RetainedState, Tombstone};
 use baton_model::ids::{Run, Slot};
 use baton_stats::{JournalEntry, Measure};
 
@@ -46,7 +46,7 @@ fn new_bench() -> Bench {
 }
 
 /// A customer with one run, two opt-outs and two opt-ins; what must survive their erasure; and their first send id.
-fn opted_out() -> (Bench, Kept, SendId) {
+fn opted_out() -> (Bench, RetainedState, SendId) {
     let mut bench = new_bench();
     let send = released(&bench.apply(sign_up("m1"))).unwrap();
     for (name, field, id, status) in [
@@ -59,7 +59,7 @@ fn opted_out() -> (Bench, Kept, SendId) {
         let statement = Command::Ingest(Box::new(Event { properties, ..event(id, EventKind::Track, name) }));
         assert_eq!(bench.apply(statement).answer, Answer::Ingest(IngestAnswer::Accepted));
     }
-    let kept = Kept {
+    let kept = RetainedState {
         runs_floor: Run(1),
         denied: [("ads".parse().unwrap(), bench.now)].into(),
         unsubscribed: [("offers".parse().unwrap(), bench.now)].into(),
@@ -81,7 +81,7 @@ fn erase() -> Command {
         reason: "ticket 7".to_owned(),
         allowed: None,
         suppressed_at: None,
-        kept: Kept::default(),
+        kept: RetainedState::default(),
         addresses: Vec::new(),
         tokens: Vec::new(),
         expiry: None,
@@ -124,7 +124,7 @@ fn opt_outs_and_the_run_floor_survive_every_erasure() {
         assert_eq!(kept_by(&mut bench, erase()), kept, "the customer returned and entered no journey");
         kept_by(&mut bench, allow());
         bench.apply(sign_up("m1"));
-        assert_eq!(kept_by(&mut bench, erase()), Kept { runs_floor: Run(2), ..kept });
+        assert_eq!(kept_by(&mut bench, erase()), RetainedState { runs_floor: Run(2), ..kept });
     }
 }
 

@@ -161,8 +161,7 @@ fn an_enrolment_ends_when_its_exit_or_wait_loses_its_value() {
         ));
         bench.apply(track("go", "Go", []));
         let records = bench.apply(huge("huge", "Huge")).records;
-        let has_ended =
-            |verdict: &Verdict| matches!(verdict, Verdict::Exited { reason, .. } if reason == "step_budget");
+        let has_ended = |verdict: &DecisionOutcome| matches!(verdict, DecisionOutcome::Exited { reason, .. } if reason == "step_budget");
         assert!(records.iter().any(|record| has_ended(&record.verdict)), "{rest}: {records:?}");
     }
 }
@@ -250,7 +249,7 @@ fn a_guard_does_not_trust_a_stale_membership_under_an_earlier_format() {
         "---\n{{kind: Segment, id: s, rule: {COSTLY}}}\n---\n{{kind: Journey, id: j, category: service, entry: {{event: Go}}, \
          steps: [{{id: t, message: {{channel: app, template: note, guard: {{not: {{segment: s}}}}}}}}]}}"
     ));
-    bench.settings.format = Format(Format::RULE_STATE.0 - 1);
+    bench.settings.format = DataFormat(DataFormat::RULE_STATE.0 - 1);
     let [OutboxChange::Release(send)] = bench.apply(track("go", "Go", [])).outbox[..] else { panic!("no message") };
     bench.apply(huge("huge", "Huge"));
     // As after loading the customer.

@@ -1,7 +1,7 @@
 //! What is said of a customer when nothing is decided, and keys with each of their digits.
 
-use baton_model::decision::Check;
-use baton_model::explain::Explain;
+use baton_model::decision::CheckRecord;
+use baton_model::explain::RuleExplanation;
 use proptest::prelude::*;
 
 use super::*;
@@ -59,16 +59,16 @@ impl Bench {
     /// What the entry of a journey would say, one line for each check.
     fn entry(&self, journey: &str) -> Vec<String> {
         let checks = self.customer.clone().explain_entry(&journey.parse().unwrap(), &self.environment()).unwrap();
-        let line = |check: &Check| {
+        let line = |check: &CheckRecord| {
             format!("{} {} {}{}", check.name, check.passed, check.detail, misfits(check.explain.as_ref()))
         };
         checks.iter().map(line).collect()
     }
 }
 
-fn misfits(explain: Option<&Explain>) -> String {
+fn misfits(explain: Option<&RuleExplanation>) -> String {
     let operands = explain.into_iter().flat_map(|explain| &explain.operands);
-    operands.filter_map(|operand| Some(format!("{} {}", operand.name, operand.misfit_text()?))).collect()
+    operands.filter_map(|operand| Some(format!("{} {}", operand.name, operand.describe_mismatch()?))).collect()
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What becomes of those whose timers failed or were taken away by other documents, and of those about whom nobody could decide.
 
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 
 use super::*;
 
@@ -40,7 +40,7 @@ fn set_aside(id: &str) -> Command {
 
 fn exits(decision: &Decision) -> Vec<&str> {
     let exit = decision.records.iter().filter_map(|record| match &record.verdict {
-        Verdict::Exited { reason, .. } => Some(reason.as_str()),
+        DecisionOutcome::Exited { reason, .. } => Some(reason.as_str()),
         _ => None,
     });
     exit.collect()

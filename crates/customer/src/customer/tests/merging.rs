@@ -1,6 +1,6 @@
 //! A merge or a broadcast that is in progress when a backup is taken.
 
-use baton_model::catch_up::{CatchUp, Finish};
+use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
 use baton_model::history::InputNumber;
 
 use super::*;
@@ -25,8 +25,8 @@ fn a_catch_up_drops_a_message_that_was_waiting_for_a_merge() {
 
     let backup_at = bench.now;
     let now = bench.now + SignedDuration::from_hours(1);
-    let finish = Some(Finish { at: now, drop_before: Some(now) });
-    (bench.now, bench.settings.catch_up) = (now, Some(CatchUp { backup_at, since: now, finish }));
+    let finish = Some(CatchUpFinish { at: now, drop_before: Some(now) });
+    (bench.now, bench.settings.catch_up) = (now, Some(CatchUpPhase { backup_at, since: now, finish }));
     assert!(catch_up::is_behind(&bench.customer, now, &bench.settings));
     assert!((0..10).any(|_| bench.apply(Command::CatchUp { next: None }).answer == Answer::Unknown));
     let sends = bench.customer.sections().ledger.sends();
@@ -63,8 +63,8 @@ fn a_catch_up_drops_a_broadcast_that_had_not_reached_the_customer() {
     bench.library.insert(Arc::new(definitions));
     let backup_at = bench.now;
     bench.now += SignedDuration::from_hours(1);
-    let finish = Some(Finish { at: bench.now, drop_before: Some(backup_at + SignedDuration::from_secs(5)) });
-    bench.settings.catch_up = Some(CatchUp { backup_at, since: bench.now, finish });
+    let finish = Some(CatchUpFinish { at: bench.now, drop_before: Some(backup_at + SignedDuration::from_secs(5)) });
+    bench.settings.catch_up = Some(CatchUpPhase { backup_at, since: bench.now, finish });
     bench.settings.unadopted_version = DefinitionsVersion(2);
     assert!(catch_up::is_behind(&bench.customer, bench.now, &bench.settings));
     assert!((0..10).any(|_| bench.apply(Command::CatchUp { next: None }).answer == Answer::Unknown));

@@ -51,7 +51,7 @@ fn traits_stored_without_a_time_were_stated_at_the_newest_decision_by_then() {
 fn nodes_that_have_no_place_for_times_get_no_rows_for_them() {
     let mut bench = Bench::new();
     stored_before(&mut bench);
-    bench.settings.format = Format::PACKED_SENDS;
+    bench.settings.format = DataFormat::ENCODED_SENDS;
     let first = bench.apply(Command::Ingest(Box::new(event("m2", EventKind::Track, "Seen"))));
     assert!(!first.sections.contains(SectionSet::PROFILE));
     bench.apply(identify("m3", bench.now - SignedDuration::from_secs(1), traits("plan", "trial")));

@@ -2,8 +2,8 @@
 //! again.
 
 use baton_governance::Carried;
-use baton_model::decision::SendFate;
-use baton_model::format::Format;
+use baton_model::decision::SendStatusChange;
+use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::MessageStatus;
 use baton_stats::Measure;
@@ -105,7 +105,7 @@ impl Life {
     fn resend(&mut self, send: SendId, request: &str) -> (SendId, Answer) {
         let by = Owner::new("eve").unwrap();
         let reason = "it never came".to_owned();
-        let again = send.again(request);
+        let again = send.for_resend(request);
         let carried = self.carried(send);
         (again, self.apply(Command::Resend { send, again, carried, by, reason }).answer)
     }
@@ -171,7 +171,9 @@ fn a_report_that_an_earlier_release_took_is_lived_again() {
     let accepted = |documents: Documents| {
         let recorded = Recorded { customer: customer.id().clone(), inputs: life.inputs.clone() };
         let records = replay(recorded, documents, ClusterId(1), settings, at).unwrap();
-        let is = |verdict: &Verdict| matches!(verdict, Verdict::Send { fate: SendFate::AcceptedAfterExit, .. });
+        let is = |verdict: &DecisionOutcome| {
+            matches!(verdict, DecisionOutcome::Send { fate: SendStatusChange::AcceptedAfterExit, .. })
+        };
         records.iter().any(|record| is(&record.verdict))
     };
     assert!(accepted(Documents::OfThen(Arc::new(library.clone()))), "it was decided so then");
@@ -188,7 +190,10 @@ fn a_message_that_other_documents_keep_back_is_not_sent_because_it_was_then() {
         let documents = Documents::Instead(Arc::new(publish(text, 2)));
         let records = replay(recorded, documents, ClusterId(1), settings, *now).unwrap();
         records.iter().any(|record| {
-            matches!(record.verdict, Verdict::Send { fate: SendFate::Accepted | SendFate::AcceptedAfterExit, .. })
+            matches!(
+                record.verdict,
+                DecisionOutcome::Send { fate: SendStatusChange::Accepted | SendStatusChange::AcceptedAfterExit, .. }
+            )
         })
     };
     assert!(is_sent(DOCUMENTS));
@@ -198,7 +203,7 @@ fn a_message_that_other_documents_keep_back_is_not_sent_because_it_was_then() {
 
 #[test]
 fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_first() {
-    for (format, at_first) in [(Format::FIGURES, [1, 0]), (Format::UNKNOWN_COUNTED, [0, 1])] {
+    for (format, at_first) in [(DataFormat::STATISTICS, [1, 0]), (DataFormat::UNKNOWN_COUNTED, [0, 1])] {
         let mut life = Life::new();
         life.bench.library.insert(Arc::new(publish(&DOCUMENTS.replace("webhook", "webhook\nat_most_once: true"), 3)));
         life.bench.settings.format = format;
@@ -210,7 +215,7 @@ fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_
             let before = life.bench.customer.before();
             let decision = life.apply(command);
             facts.extend(life.bench.customer.facts(&before, &decision, &life.bench.library));
-            life.bench.settings.format = Format::UNKNOWN_COUNTED;
+            life.bench.settings.format = DataFormat::UNKNOWN_COUNTED;
             [Measure::Message(MessageStatus::Accepted), Measure::Unknown].map(|measure| {
                 facts.iter().filter(|fact| fact.figure.measure == measure).map(|fact| fact.amount.count).sum::<i64>()
             })

@@ -7,7 +7,7 @@ fn journey(id: &str, fields: &str) -> String {
 }
 
 /// A known customer, under these documents.
-fn bench(documents: &str, format: Format) -> Bench {
+fn bench(documents: &str, format: DataFormat) -> Bench {
     let mut bench = Bench::new();
     bench.settings.format = format;
     bench.library.insert(Arc::new(publish(documents, 2)));
@@ -22,7 +22,7 @@ fn viewed(id: &str, shelf: &str) -> Command {
 }
 
 fn entered(decision: &Decision) -> Vec<&str> {
-    let entries = decision.records.iter().filter(|record| matches!(record.verdict, Verdict::Entered(_)));
+    let entries = decision.records.iter().filter(|record| matches!(record.verdict, DecisionOutcome::Entered(_)));
     entries.filter_map(|record| Some(record.verdict.enrolled()?.journey.as_str())).collect()
 }
 
@@ -54,9 +54,10 @@ fn a_refusal_is_stored_only_if_the_event_and_the_document_do_not_imply_it() {
         ("event.properties.price == 5", "valid: {until: '2024-01-01T00:00'}", ignored),
     ] {
         let mut bench =
-            bench(&journey("one", &format!("entry: {{event: Viewed, where: {filter}}}, {more}")), Format::NEWEST);
+            bench(&journey("one", &format!("entry: {{event: Viewed, where: {filter}}}, {more}")), DataFormat::NEWEST);
         let decision = bench.apply(viewed("m-1", "tea"));
-        let refusals = decision.records.iter().filter(|record| matches!(record.verdict, Verdict::EntryRefused { .. }));
+        let refusals =
+            decision.records.iter().filter(|record| matches!(record.verdict, DecisionOutcome::EntryRefused { .. }));
         let derived = bench.customer.clone().explain_ignored(&decision.history[0], None, &bench.environment());
         assert_eq!((refusals.count(), derived.len(), entered(&decision).len()), expected, "{filter} {more}");
     }
@@ -68,7 +69,7 @@ fn journeys_that_require_another_property_value_are_not_evaluated() {
         let shelf = |n| {
             journey(&format!("j{n}"), &format!("entry: {{event: Viewed, where: event.properties.shelf == 's{n}'}}"))
         };
-        bench(&(0..count).map(shelf).collect::<String>(), Format::NEWEST).apply(viewed("m-1", "s0"))
+        bench(&(0..count).map(shelf).collect::<String>(), DataFormat::NEWEST).apply(viewed("m-1", "s0"))
     };
     let one = decide(1);
     let many = decide(200);
@@ -83,7 +84,7 @@ fn journeys_are_entered_by_priority_however_they_are_indexed() {
         journey("b", "priority: 20, entry: {event: Viewed}"),
         journey("c", "priority: 30, entry: {event: Viewed, where: event.properties.shelf == 'tea'}"),
     ];
-    assert_eq!(entered(&bench(&documents.concat(), Format::NEWEST).apply(viewed("m-1", "tea"))), ["c", "b", "a"]);
+    assert_eq!(entered(&bench(&documents.concat(), DataFormat::NEWEST).apply(viewed("m-1", "tea"))), ["c", "b", "a"]);
 }
 
 #[test]
@@ -97,8 +98,8 @@ fn only_a_candidate_of_a_schedule_has_its_timer() {
         "entry: {schedule: {cron: '0 12 * * *', audience: {all: [{segment: viewers}, event.name != '']}}}",
     ] {
         let documents = format!("{segment}{}", journey("news", fields));
-        assert!(has_schedule_timer(&bench(&documents, Format(7))), "an older leader would not arm it: {fields}");
-        let mut bench = bench(&documents, Format::NEWEST);
+        assert!(has_schedule_timer(&bench(&documents, DataFormat(7))), "an older leader would not arm it: {fields}");
+        let mut bench = bench(&documents, DataFormat::NEWEST);
         assert!(!has_schedule_timer(&bench), "{fields}");
         bench.apply(viewed("m-1", "tea"));
         assert!(has_schedule_timer(&bench), "{fields}");
@@ -111,14 +112,14 @@ fn only_a_candidate_of_a_schedule_has_its_timer() {
 #[test]
 fn a_schedule_that_has_ended_has_no_timer() {
     let documents = journey("news", "entry: {schedule: {cron: '0 12 * * *'}}, valid: {until: '2024-01-01T00:00'}");
-    assert!(!has_schedule_timer(&bench(&documents, Format::NEWEST)));
+    assert!(!has_schedule_timer(&bench(&documents, DataFormat::NEWEST)));
 }
 
 /// The publish does not reach the customer, who is no member yet, and the timer of the segment fires late.
 #[test]
 fn a_customer_who_joins_by_time_at_the_scheduled_instant_enters() {
     let segment = "{kind: Segment, id: late, rule: now >= timestamp('2024-01-08T12:00:00Z')}\n";
-    let mut bench = bench(segment, Format::NEWEST);
+    let mut bench = bench(segment, DataFormat::NEWEST);
     let news = journey("news", "entry: {schedule: {at: '2024-01-08T12:00', audience: {segment: late}}}");
     bench.library.insert(Arc::new(publish(&format!("{segment}{news}"), 3)));
     bench.now += SignedDuration::from_hours(4);
@@ -130,7 +131,7 @@ fn an_overdue_timer_does_not_reach_a_scheduled_time_before_the_journey_was_publi
     let segment = "{kind: Segment, id: late, rule: now >= timestamp('2024-01-08T10:00:00Z')}\n";
     let news = journey("news", "entry: {schedule: {cron: '0 12 * * *', audience: {segment: late}}}");
     for (published_at, entries) in [("2024-01-08T11:00:00Z", 1), ("2024-01-08T12:30:00Z", 0)] {
-        let mut bench = bench(segment, Format::NEWEST);
+        let mut bench = bench(segment, DataFormat::NEWEST);
         let mut published = publish(&format!("{segment}{news}"), 3);
         published.scheduled_since.insert("news".parse().unwrap(), published_at.parse().unwrap());
         bench.library.insert(Arc::new(published));
@@ -144,7 +145,7 @@ fn an_overdue_timer_does_not_reach_a_scheduled_time_before_the_journey_was_publi
 fn a_customer_whom_the_shard_reaches_late_still_gets_a_recurring_issue() {
     let news = journey("news", "entry: {schedule: {cron: '0 12 * * *'}}");
     for (published_at, entries) in [("2024-01-08T11:00:00Z", 1), ("2024-01-08T12:30:00Z", 0)] {
-        let mut bench = bench("", Format::NEWEST);
+        let mut bench = bench("", DataFormat::NEWEST);
         let mut published = publish(&news, 3);
         published.scheduled_since.insert("news".parse().unwrap(), published_at.parse().unwrap());
         bench.library.insert(Arc::new(published));

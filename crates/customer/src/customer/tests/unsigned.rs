@@ -62,7 +62,7 @@ impl Bench {
 
 #[test]
 fn no_unsigned_event_changes_an_address() {
-    for format in [Format::FIGURES, Format::NEWEST] {
+    for format in [DataFormat::STATISTICS, DataFormat::NEWEST] {
         let mut bench = Bench::with(CHANNELS);
         bench.settings.format = format;
         let own = r#"{"traits": {"email": "ana@example.org", "phone": "0151 1234567", "telegram_id": 7, "group": "g"},

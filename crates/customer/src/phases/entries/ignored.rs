@@ -4,7 +4,7 @@
 //! derived on request.
 
 use baton_journey::journey::{Journey, Trigger};
-use baton_model::decision::{Cause, DecisionRecord, Verdict};
+use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
 use baton_model::history::StoredEvent;
 use baton_model::reason::{Reason, ReasonCode};
 
@@ -44,10 +44,10 @@ pub(crate) fn refusal(turn: &mut Turn<'_>, journey: &Journey, row: &HistoryRow) 
         number: 0,
         at: row.at,
         input: row.number,
-        cause: Cause::Event(event.message_id.clone()),
+        cause: DecisionCause::Event(event.message_id.clone()),
         definitions_version: row.version,
         tzdb_version: baton_model::time::tzdb_version().to_owned(),
-        verdict: Verdict::EntryRefused { journey: journey.id.clone(), reason },
+        verdict: DecisionOutcome::EntryRefused { journey: journey.id.clone(), reason },
         checks,
         next: None,
     })

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use baton_journey::journey::{JOURNEY_STARTED, Journey, Trigger};
-use baton_model::decision::Check;
-use baton_model::history::{Past as _, StoredEvent};
+use baton_model::decision::CheckRecord;
+use baton_model::history::{HistorySource as _, StoredEvent};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{EventName, SegmentId};
 use jiff::Timestamp;
@@ -21,7 +21,7 @@ const ENTRY: &str = "entry";
 
 /// What lets the customer in, and whatever else would be asked: of the newest event that did not, as if it came now; without one, what can
 /// be said of the customer alone.
-pub(crate) fn outlook(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
+pub(crate) fn outlook(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
     let event = match &journey.entry.on {
         Trigger::Event(name) => {
             newest(turn, name, |_| true).ok_or_else(|| format!("the stored history has no event `{name}`"))
@@ -78,7 +78,7 @@ fn newest(turn: &Turn<'_>, name: &EventName, fits: impl Fn(&StoredEvent) -> bool
 }
 
 /// What the event would meet now.
-fn as_if_now(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec<Check> {
+fn as_if_now(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec<CheckRecord> {
     let triggered = if event.historical { ", but historical events do not trigger journeys" } else { "" };
     let came = format!(
         "the latest `{}` occurred at {}{triggered}; the next one would be checked as follows",
@@ -96,7 +96,7 @@ fn as_if_now(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec
 }
 
 /// The next scheduled time, and the rules on who enters then. Those that keep the customer out come first.
-fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
+fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
     if journey.valid.has_ended(turn.at, &turn.zone_for(journey)) {
         return vec![check(ReasonCode::NotValid.as_str(), false, "")];
     }
@@ -125,7 +125,7 @@ fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check> {
 }
 
 /// Whether the customer is where the change would have led that lets them in, and what the segment's rule says.
-fn of_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) -> Check {
+fn of_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) -> CheckRecord {
     let since = turn.state.segments.members.get(segment).copied();
     let detail = match (entered, since) {
         (true, None) => format!("the customer is not in segment `{segment}`"),
@@ -136,11 +136,11 @@ fn of_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) -> Check 
     let current = Arc::clone(&turn.current);
     let rule = current.segments.iter().find(|known| known.id == *segment).map(|known| &known.rule);
     let explain = rule.map(|rule| turn.explain(rule, View::default()));
-    Check { explain, ..check(ENTRY, false, detail) }
+    CheckRecord { explain, ..check(ENTRY, false, detail) }
 }
 
 /// The rule on who may enter at all, unless it looks at the event.
-fn audience(turn: &mut Turn<'_>, journey: &Journey) -> Option<Check> {
+fn audience(turn: &mut Turn<'_>, journey: &Journey) -> Option<CheckRecord> {
     let rule = journey.audience.as_ref().filter(|rule| !rule.reads().event)?;
     Some(turn.check_rule("audience", rule, View { journey: Some(journey), ..View::default() }))
 }

@@ -2,7 +2,7 @@
 
 use baton_governance::entry_refusal;
 use baton_journey::journey::{Journey, OnDuplicateKey, ReentryPolicy, Trigger};
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -35,7 +35,7 @@ pub(super) fn admit(
     turn: &mut Turn<'_>,
     journey: &Journey,
     event: &StoredEvent,
-    checks: &mut Vec<Check>,
+    checks: &mut Vec<CheckRecord>,
 ) -> Result<Admitted, Reason> {
     debug_assert!(journey.id.as_str() != PANICKING_JOURNEY, "an injected failure");
     if matches!(&journey.entry.on, Trigger::Segment { segment, .. } if turn.state.segments.undecided.contains(segment))

@@ -1,6 +1,6 @@
 //! What is known of addresses that change, and change back.
 
-use baton_model::profile::Stated;
+use baton_model::profile::StatedFact;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 use baton_model::value::Value;
@@ -23,8 +23,8 @@ fn taxonomy() -> Taxonomy {
     Taxonomy { channels: channels.into(), ..Taxonomy::default() }
 }
 
-fn stated(word: &str) -> Stated<String> {
-    Stated::new(word.to_owned(), Timestamp::UNIX_EPOCH, String::new())
+fn stated(word: &str) -> StatedFact<String> {
+    StatedFact::new(word.to_owned(), Timestamp::UNIX_EPOCH, String::new())
 }
 
 /// The profile once a trait is another one, or removed.
@@ -72,7 +72,10 @@ fn so_many_addresses_are_remembered_and_tokens_leave_first() {
     let push = ChannelId::new("push").unwrap();
     for number in 0..50_u32 {
         let (channel, word) = if number < 5 { (&news, "bounced") } else { (&push, UNREGISTERED) };
-        bar(&mut profile, Barred { channel: channel.clone(), address: AddressHash(number), stated: stated(word) });
+        bar(
+            &mut profile,
+            BlockedAddress { channel: channel.clone(), address: AddressHash(number), stated: stated(word) },
+        );
     }
     let left: Vec<u32> = profile.barred.iter().map(|barred| barred.address.0).collect();
     assert_eq!(left, (0..5).chain(35..50).collect::<Vec<_>>());

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use baton_journey::step::StepIndex;
 use baton_journey::step::wait_for::{Condition, Edge, WaitBranch};
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::history::StoredEvent;
-use baton_model::send::{MessageStatus, Send};
+use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_rules::Rule;
 use jiff::Timestamp;
 
@@ -128,7 +128,7 @@ pub(super) fn explain(
     place: usize,
     branch: &WaitBranch,
     event: Option<&StoredEvent>,
-) -> Check {
+) -> CheckRecord {
     let name = format!("branch {}", place + 1);
     match (&branch.condition, event) {
         (Condition::When(rule), _) => turn.check_rule(&name, rule, View::of(visiting.journey, visiting.id)),
@@ -158,9 +158,9 @@ fn reached(turn: &Turn<'_>, visiting: Visiting<'_>, step: StepIndex, statuses: &
         return false;
     };
     let ledger = &turn.state.ledger;
-    let counts = |send: &Send| !ledger.is_requested(send.id) || send.counted_at().is_some();
+    let counts = |send: &OutboundMessage| !ledger.is_requested(send.id) || send.counted_at().is_some();
     let mut sends = ledger.visit_and_resends(visiting.id, &step.id, *visit).filter(counts);
-    sends.any(|send| statuses.iter().any(|status| send.reached(*status).is_some()))
+    sends.any(|send| statuses.iter().any(|status| send.reached_at(*status).is_some()))
 }
 
 fn index(place: usize) -> u32 {

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use baton_model::ids::{ClusterId, SendId};
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use jiff::Timestamp;
 
 use crate::message::{Message, Strategy};
@@ -14,7 +14,7 @@ use crate::message::{Message, Strategy};
 #[derive(Debug)]
 pub(super) struct Queue {
     cluster: ClusterId,
-    waiting: BTreeMap<Turn, Send>,
+    waiting: BTreeMap<Turn, OutboundMessage>,
 }
 
 /// A place in the order.
@@ -35,12 +35,12 @@ impl Queue {
     }
 
     /// Adds a send; one that waits already keeps its turn.
-    pub fn push(&mut self, send: Send, message: Option<&Message<'_>>) {
+    pub fn push(&mut self, send: OutboundMessage, message: Option<&Message<'_>>) {
         self.waiting.insert(self.turn(&send, message), send);
     }
 
     /// Takes whose turn it is.
-    pub fn pop(&mut self) -> Option<Send> {
+    pub fn pop(&mut self) -> Option<OutboundMessage> {
         self.waiting.pop_first().map(|(_, send)| send)
     }
 
@@ -50,7 +50,7 @@ impl Queue {
     }
 
     /// The place of a send. The sends of a visit to all channels share the id of the first of them.
-    fn turn(&self, send: &Send, message: Option<&Message<'_>>) -> Turn {
+    fn turn(&self, send: &OutboundMessage, message: Option<&Message<'_>>) -> Turn {
         let channels = message.filter(|message| message.strategy == Strategy::All).map_or(&[][..], |all| all.channels);
         let id_on = |channel| SendId::derive(self.cluster, send.enrolment, &send.kind.step, send.visit, channel);
         let visit = channels.first().map_or(send.id, id_on);

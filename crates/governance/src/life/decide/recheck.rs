@@ -1,7 +1,7 @@
 //! Every input asks rows 1 and 3–5 again for the sends that are on their way.
 
 use baton_model::ids::SendId;
-use baton_model::send::{Hold, Send, SendState};
+use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
 
 use super::Round;
 use crate::life::attempts::{self, Attempts};
@@ -19,7 +19,7 @@ impl Round<'_, '_> {
             self.queue.push(send, None);
             return;
         };
-        if send.holds_slot() {
+        if send.has_cap_reservation() {
             self.note_trials(&send, &message);
         }
         match &send.state {
@@ -34,7 +34,7 @@ impl Round<'_, '_> {
     }
 
     /// A send whose attempt has not begun: what refuses it takes its place away, and its turn says what becomes of it.
-    fn recheck_released(&mut self, send: Send, message: &Message<'_>) {
+    fn recheck_released(&mut self, send: OutboundMessage, message: &Message<'_>) {
         let mut unrecorded = Vec::new();
         let subject = Subject { send: &send, message, ledger: self.ledger, world: self.world };
         if let Some((_, refusal)) = first_refusal(Row::RECHECK, &subject, self.budget, &mut unrecorded) {
@@ -44,7 +44,7 @@ impl Round<'_, '_> {
     }
 
     /// A send whose attempt has begun keeps its place: it is held, goes on, or ends.
-    fn recheck_attempting(&mut self, send: &Send, message: &Message<'_>, attempts: &Attempts) {
+    fn recheck_attempting(&mut self, send: &OutboundMessage, message: &Message<'_>, attempts: &Attempts) {
         let at = self.world.at;
         let mut checks = Vec::new();
         let held = attempts.hold.is_some();
@@ -67,7 +67,7 @@ impl Round<'_, '_> {
                 return;
             }
             Some((_, Refusal { reason, wake, .. })) => {
-                next.state = attempts.state_with(Some(Hold { reason, wake }));
+                next.state = attempts.state_with(Some(AttemptDeferral { reason, wake }));
             }
             None if held => next.state = attempts.state_with(None),
             None => return,
@@ -76,7 +76,7 @@ impl Round<'_, '_> {
     }
 
     /// A send whose retries are exhausted waits for an operator, but not for ever, and not against the customer's will.
-    fn recheck_dead(&mut self, send: Send, message: &Message<'_>) {
+    fn recheck_dead(&mut self, send: OutboundMessage, message: &Message<'_>) {
         let mut checks = Vec::new();
         let subject = Subject { send: &send, message, ledger: self.ledger, world: self.world };
         let refusal = first_refusal(&[Row::Permission], &subject, self.budget, &mut checks);
@@ -88,7 +88,7 @@ impl Round<'_, '_> {
     }
 
     /// Takes a send's place under the caps away; it waits, as `state` says, for its turn in this round.
-    pub(super) fn take_place(&mut self, mut send: Send, message: &Message<'_>, state: SendState) {
+    pub(super) fn take_place(&mut self, mut send: OutboundMessage, message: &Message<'_>, state: SendState) {
         let before = std::mem::replace(&mut send.state, state);
         self.before.entry(send.id).or_insert(before);
         std::sync::Arc::make_mut(self.ledger).put(send.clone());

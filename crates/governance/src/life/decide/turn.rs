@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::Check;
+use baton_model::decision::CheckRecord;
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 
 use super::Round;
 use crate::decided::Decided;
@@ -21,7 +21,7 @@ use crate::pipeline::{Refusal, Row, Subject, affinity, first_refusal};
 
 impl Round<'_, '_> {
     /// Runs the pipeline for one send that waits.
-    pub(super) fn take_turn(&mut self, mut send: Send) {
+    pub(super) fn take_turn(&mut self, mut send: OutboundMessage) {
         let Some(message) = self.world.message(&send) else {
             let reason = Reason::new(ReasonCode::Internal, "its step is not in any version in use");
             send.state = end(&send, SendState::Dropped { at: self.world.at, reason }, self.world);
@@ -51,16 +51,16 @@ impl Round<'_, '_> {
     fn ask(
         &mut self,
         rows: &[Row],
-        send: &Send,
+        send: &OutboundMessage,
         message: &Message<'_>,
-        checks: &mut Vec<Check>,
+        checks: &mut Vec<CheckRecord>,
     ) -> Option<(Row, Refusal)> {
         let subject = Subject { send, message, ledger: self.ledger, world: self.world };
         first_refusal(rows, &subject, self.budget, checks)
     }
 
     /// Rows 9 to 11.
-    fn ask_caps(&mut self, mut send: Send, message: &Message<'_>, mut checks: Vec<Check>) {
+    fn ask_caps(&mut self, mut send: OutboundMessage, message: &Message<'_>, mut checks: Vec<CheckRecord>) {
         let subject = Subject { send: &send, message, ledger: self.ledger, world: self.world };
         match reserve(&subject, &mut checks) {
             Place::Reserved { displaced } => {
@@ -86,14 +86,15 @@ impl Round<'_, '_> {
     }
 
     /// Takes the place of a message of lower priority; its turn comes later in this round.
-    fn displace(&mut self, other: SendId, winner: &Send) {
+    fn displace(&mut self, other: SendId, winner: &OutboundMessage) {
         let Some(other) = self.ledger.get(other) else {
             return;
         };
         let detail = format!("by {} (priority {})", winner.id, winner.kind.priority);
         let state = SendState::Deferred { wake: None, reason: Reason::new(ReasonCode::Outranked, detail) };
         if let Some(message) = self.world.message(&other) {
-            let to_other_devices: Vec<_> = self.ledger.to_other_devices(&other).filter(Send::holds_slot).collect();
+            let to_other_devices: Vec<_> =
+                self.ledger.to_other_devices(&other).filter(OutboundMessage::has_cap_reservation).collect();
             for send in to_other_devices.into_iter().chain([other]) {
                 self.take_place(send, &message, state.clone());
             }
@@ -102,7 +103,14 @@ impl Round<'_, '_> {
     }
 
     /// A row before the caps refuses.
-    fn refuse(&mut self, send: Send, message: &Message<'_>, row: Row, refusal: Refusal, checks: Vec<Check>) {
+    fn refuse(
+        &mut self,
+        send: OutboundMessage,
+        message: &Message<'_>,
+        row: Row,
+        refusal: Refusal,
+        checks: Vec<CheckRecord>,
+    ) {
         match row {
             Row::Permission if !self.is_new(&send) => self.withdraw(send, message, &refusal.reason, checks),
             Row::Reachability if message.strategy != Strategy::All => {
@@ -120,7 +128,13 @@ impl Round<'_, '_> {
     }
 
     /// Ends a send that has lost its permission. If it was certainly not delivered, the step's next channel is tried.
-    pub(super) fn withdraw(&mut self, mut send: Send, message: &Message<'_>, reason: &Reason, checks: Vec<Check>) {
+    pub(super) fn withdraw(
+        &mut self,
+        mut send: OutboundMessage,
+        message: &Message<'_>,
+        reason: &Reason,
+        checks: Vec<CheckRecord>,
+    ) {
         send.state = end(&send, SendState::Cancelled { at: self.world.at, reason: reason.clone() }, self.world);
         self.conclude(send.clone(), checks);
         if !send.may_arrive() && alternate::is_forbidden(reason) {
@@ -129,7 +143,7 @@ impl Round<'_, '_> {
     }
 
     /// Does what a refusal says.
-    fn act(&mut self, send: Send, message: &Message<'_>, refusal: Refusal, checks: Vec<Check>) {
+    fn act(&mut self, send: OutboundMessage, message: &Message<'_>, refusal: Refusal, checks: Vec<CheckRecord>) {
         match refusal.action {
             OnRefusal::Defer => self.wait(send, message, refusal, checks),
             OnRefusal::Drop => self.drop_for(send, refusal.reason, checks),
@@ -140,40 +154,40 @@ impl Round<'_, '_> {
         }
     }
 
-    fn drop_for(&mut self, send: Send, reason: Reason, checks: Vec<Check>) {
+    fn drop_for(&mut self, send: OutboundMessage, reason: Reason, checks: Vec<CheckRecord>) {
         let state = SendState::Dropped { at: self.world.at, reason };
-        self.conclude(Send { state, ..send }, checks);
+        self.conclude(OutboundMessage { state, ..send }, checks);
     }
 
     /// The message waits, unless it has waited long enough; a pause does not count.
-    fn wait(&mut self, send: Send, message: &Message<'_>, refusal: Refusal, checks: Vec<Check>) {
+    fn wait(&mut self, send: OutboundMessage, message: &Message<'_>, refusal: Refusal, checks: Vec<CheckRecord>) {
         let overdue = expiry::deadline(&send, message, self.world) <= self.world.at;
         if overdue && !refusal.is_pause() {
             self.expire(&send, message, checks);
             return;
         }
         let state = SendState::Deferred { wake: refusal.wake, reason: refusal.reason };
-        self.conclude(Send { state, ..send }, checks);
+        self.conclude(OutboundMessage { state, ..send }, checks);
     }
 
     /// The message has waited longer than `max_defer`.
-    pub(super) fn expire(&mut self, send: &Send, message: &Message<'_>, mut checks: Vec<Check>) {
+    pub(super) fn expire(&mut self, send: &OutboundMessage, message: &Message<'_>, mut checks: Vec<CheckRecord>) {
         let detail = message.max_defer.to_string();
-        checks.push(Check { name: "max_defer".to_owned(), passed: false, detail, explain: None });
+        checks.push(CheckRecord { name: "max_defer".to_owned(), passed: false, detail, explain: None });
         let state = end(send, SendState::Expired { at: self.world.at }, self.world);
         let expired = matches!(state, SendState::Expired { .. });
-        self.conclude(Send { state, ..send.clone() }, checks);
+        self.conclude(OutboundMessage { state, ..send.clone() }, checks);
         if expired && message.on_failed == OnRefusal::Alternate {
             self.try_next_channel(send, message, &Reason::new(ReasonCode::MaxDefer, ""));
         }
     }
 
     /// Whether nothing was decided about the send before.
-    fn is_new(&self, send: &Send) -> bool {
+    fn is_new(&self, send: &OutboundMessage) -> bool {
         self.ledger.get(send.id).is_none()
     }
 
-    fn try_next_channel(&mut self, send: &Send, message: &Message<'_>, reason: &Reason) {
+    fn try_next_channel(&mut self, send: &OutboundMessage, message: &Message<'_>, reason: &Reason) {
         if let Some(next) = alternate::next(send, message, reason, self.ledger, self.world) {
             self.queue.push(next, Some(message));
         }
@@ -181,7 +195,7 @@ impl Round<'_, '_> {
 
     /// Puts the send as it is now. A send that waits for the same reason as before is not recorded again, and one that got
     /// back the place it lost in this round never lost it.
-    pub(super) fn conclude(&mut self, mut send: Send, checks: Vec<Check>) {
+    pub(super) fn conclude(&mut self, mut send: OutboundMessage, checks: Vec<CheckRecord>) {
         let known = || self.ledger.get(send.id).map(|send| send.state.clone());
         let before = self.before.remove(&send.id).or_else(known);
         let unchanged = match (&before, &send.state) {

@@ -320,5 +320,5 @@ fn a_status_was_reached_when_it_was_first_whichever_report_comes_first() {
     let earlier = "2024-03-01T11:00Z".parse().unwrap();
     let reported = stage.with_world(|ledger, world, _| report(id, MessageStatus::Opened, earlier, ledger, world));
     assert!(!reported.changed, "it was known");
-    assert_eq!(stage.ledger.get(id).unwrap().reached(MessageStatus::Opened), Some(earlier));
+    assert_eq!(stage.ledger.get(id).unwrap().reached_at(MessageStatus::Opened), Some(earlier));
 }

@@ -1,6 +1,6 @@
 //! Each refusal has the name that its policy has for it, and says what it saw: how many, of how many, in which time.
 
-use baton_model::decision::{SendFate, Verdict};
+use baton_model::decision::{DecisionOutcome, SendStatusChange};
 
 use crate::life::decide;
 use crate::testing::{Stage, intent};
@@ -19,8 +19,10 @@ fn check(policy: &str, expected: &str) {
     stage.play("2024-03-01T11:00Z ticket resolved");
     let decided = stage.with_world(|ledger, world, budget| decide(&[intent("a#2")], ledger, world, budget).decided);
     let reason = match &decided[0].verdict {
-        Verdict::NoSend { reason, .. }
-        | Verdict::Send { fate: SendFate::Deferred(reason) | SendFate::Dropped(reason), .. } => reason,
+        DecisionOutcome::NoSend { reason, .. }
+        | DecisionOutcome::Send {
+            fate: SendStatusChange::Deferred(reason) | SendStatusChange::Dropped(reason), ..
+        } => reason,
         other => panic!("{policy}: {other:?}"),
     };
     let refused = decided[0].checks.iter().find(|check| !check.passed).unwrap();

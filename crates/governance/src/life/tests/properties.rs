@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_model::send::{Send, SendState};
+use baton_model::send::{OutboundMessage, SendState};
 use baton_model::time::saturating_add;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
@@ -30,7 +30,7 @@ impl Caps {
     }
 
     /// Measures by hand how far apart the messages of different visits went out.
-    fn assert_apart(&self, sends: &[Send]) {
+    fn assert_apart(&self, sends: &[OutboundMessage]) {
         let gap = SignedDuration::from_mins(i64::from(self.gap_minutes));
         for (index, one) in sends.iter().enumerate() {
             for other in &sends[index + 1..] {
@@ -42,12 +42,12 @@ impl Caps {
     }
 
     /// Counts by hand what holds a place or went out.
-    fn assert_kept(&self, sends: &[Send], at: Timestamp, zone: &TimeZone) {
+    fn assert_kept(&self, sends: &[OutboundMessage], at: Timestamp, zone: &TimeZone) {
         let day = |instant| zone.to_datetime(instant).date();
-        let holds = |send: &&Send| send.holds_slot();
+        let holds = |send: &&OutboundMessage| send.has_cap_reservation();
         let since = saturating_add(at, -SignedDuration::from_hours(24));
-        let recent = |send: &&Send| send.counted_at().is_some_and(|counted| counted > since);
-        let today = |send: &&Send| send.counted_at().is_some_and(|counted| day(counted) == day(at));
+        let recent = |send: &&OutboundMessage| send.counted_at().is_some_and(|counted| counted > since);
+        let today = |send: &&OutboundMessage| send.counted_at().is_some_and(|counted| day(counted) == day(at));
         let used = sends.iter().filter(|send| holds(send) || recent(send)).count();
         assert!(used <= self.global_rolling, "{used} of {} in 24 hours", self.global_rolling);
         for channel in CHANNELS {
@@ -105,16 +105,16 @@ fn play(caps: &Caps, happenings: &[Happening]) {
             *in_doubt.entry(about(&input)).or_default() -= 1;
         }
         assert_sound(caps, &stage, &zone, outbox.len(), &script);
-        let may_be_out = |send: &Send| in_doubt.get(&name(send)).is_some_and(|attempts| *attempts > 0);
+        let may_be_out = |send: &OutboundMessage| in_doubt.get(&name(send)).is_some_and(|attempts| *attempts > 0);
         for send in stage.ledger.sends().iter().filter(may_be_out) {
-            let counts = send.holds_slot() || send.counted_at().is_some();
+            let counts = send.has_cap_reservation() || send.counted_at().is_some();
             assert!(counts, "{} may be out and does not count\n{}", name(&send), script.join("\n"));
         }
     }
 }
 
 /// How scenarios name a send.
-fn name(send: &Send) -> String {
+fn name(send: &OutboundMessage) -> String {
     format!("{}#{}/{}", send.kind.journey, send.visit, send.kind.channel)
 }
 
@@ -135,7 +135,7 @@ fn choose(stage: &Stage, what: u8, whom: u8, visits: &mut u32) -> Option<String>
         }
         4..=7 => one().map(|send| format!("permit {}", name(send))),
         8..=11 => {
-            let attempting = |send: &&&Send| matches!(send.state, SendState::Attempting { .. });
+            let attempting = |send: &&&OutboundMessage| matches!(send.state, SendState::Attempting { .. });
             let send = one().filter(attempting)?;
             let outcomes = ["accepted", "accepted", "refused", "failed", "in_doubt", "exhausted", "exhausted_in_doubt"];
             Some(format!("settle {} {}", name(send), outcomes[usize::from(whom) % outcomes.len()]))
@@ -152,8 +152,9 @@ fn assert_sound(caps: &Caps, stage: &Stage, zone: &TimeZone, outbox_len: usize, 
     let sound = std::panic::AssertUnwindSafe(|| {
         caps.assert_kept(&marketing, stage.at, zone);
         caps.assert_apart(&marketing);
-        let released =
-            |send: &&Send| matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. });
+        let released = |send: &&OutboundMessage| {
+            matches!(send.state, SendState::Released { .. } | SendState::Attempting { hold: None, .. })
+        };
         assert_eq!(stage.ledger.pending().filter(released).count(), outbox_len, "sends in the outbox");
         for send in stage.ledger.pending() {
             if let SendState::Deferred { wake, .. } = &send.state {

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use baton_model::ids::{SendId, Visit};
-use baton_model::send::{Category, Send, SendState};
+use baton_model::send::{Category, OutboundMessage, SendState};
 
 use crate::ledger::Ledger;
 use crate::life::{decide, forget_surplus};
@@ -153,11 +153,11 @@ fn what_nobody_counts_leaves_before_what_a_cap_counts() {
     {
         send(&mut stage, at, message);
     }
-    let is_awaited = |send: &Send| send.kind.category == Category::Transactional && send.visit == Visit(1);
+    let is_awaited = |send: &OutboundMessage| send.kind.category == Category::Transactional && send.visit == Visit(1);
     let receipt = stage.ledger.sends().iter().find(is_awaited).unwrap();
     let state = SendState::Accepted { at: "2024-03-01T10:00Z".parse().unwrap(), after_exit: false };
     let later = (2..).take(Ledger::ENDED_MAX);
-    let later = later.map(|visit| Send {
+    let later = later.map(|visit| OutboundMessage {
         id: SendId(visit.into()),
         visit: Visit(visit),
         state: state.clone(),

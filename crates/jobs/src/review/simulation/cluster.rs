@@ -12,7 +12,7 @@ use baton_journey::library::Library;
 use baton_journey::text::Source;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
-use baton_model::value::{Fields, Packed};
+use baton_model::value::{EncodedFields, Fields};
 use baton_stats::{Calendar, Depth, JournalEntry, Measure, Period, Query, pages};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -51,7 +51,7 @@ impl Cluster {
     }
 
     /// Returns whether the customer got a message.
-    pub fn track(&mut self, customer: &str, name: &str, at: Timestamp, properties: Packed) -> bool {
+    pub fn track(&mut self, customer: &str, name: &str, at: Timestamp, properties: EncodedFields) -> bool {
         self.events += 1;
         let event = Event {
             message_id: self.events.to_string().parse().unwrap(),
@@ -63,7 +63,7 @@ impl Cluster {
             sent_at: None,
             historical: false,
             properties,
-            context: Packed::default(),
+            context: EncodedFields::default(),
             traits: Fields::new(),
         };
         let [OutboxChange::Release(send)] = self.apply(customer, Command::Ingest(Box::new(event)))[..] else {

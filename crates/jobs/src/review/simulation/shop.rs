@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use baton_testkit::seeded::Seeded;
 use baton_wire::pb::v1 as pb;
 use jiff::{SignedDuration, Timestamp};
@@ -79,7 +79,7 @@ struct Arrival {
     customer: String,
     name: &'static str,
     occurred: i64,
-    properties: Packed,
+    properties: EncodedFields,
 }
 
 impl Shop {
@@ -179,7 +179,7 @@ impl Shop {
             return;
         }
         let id = if is_guest { format!("anonymous:v{number}") } else { format!("c{number}") };
-        let is_treated = self.cluster.track(&id, "Mailing", self.cluster.now, Packed::default());
+        let is_treated = self.cluster.track(&id, "Mailing", self.cluster.now, EncodedFields::default());
         let luck = between(&mut self.random, 0.0, 1.0);
         let total = ORDER_MIN * between(&mut self.random, 0.0, 1.0).powf(-self.tail);
         let refund = self.random.once_in(REFUNDED_ONE_IN).then_some(total / 2.0);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::StepId;
 
 use crate::document::WORD_BYTES_MAX;
@@ -25,7 +25,7 @@ pub struct ApprovalDocument {
     pub show: BTreeMap<String, BindingDocument>,
     /// The longest time to wait for a decision. By default the step waits indefinitely.
     #[serde(default)]
-    pub timeout: Option<Span>,
+    pub timeout: Option<CalendarSpan>,
     /// The step to continue at after an approval. Defaults to the next step.
     #[serde(default)]
     pub on_approve: Option<StepId>,

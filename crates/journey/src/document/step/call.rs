@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::StepId;
 
 use crate::document::WORD_BYTES_MAX;
@@ -35,7 +35,7 @@ pub struct CallDocument {
     #[schemars(extend("maxProperties" = FIELDS_MAX))]
     pub body: BTreeMap<String, BindingDocument>,
     /// The longest time to wait for a response, including all retries.
-    pub timeout: Span,
+    pub timeout: CalendarSpan,
     /// The name under which the response is stored. With `output: crm`, later steps can read `context.crm.status` and
     /// `context.crm.body`.
     #[serde(default)]

@@ -1,6 +1,6 @@
 //! `delay`.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::StepId;
 use baton_model::weekdays::Weekdays;
 
@@ -14,7 +14,7 @@ use crate::schema::allow_shorthand;
 pub struct DelayDocument {
     /// Waits for this duration.
     #[serde(rename = "for", default)]
-    pub length: Option<Span>,
+    pub length: Option<CalendarSpan>,
     /// The time from which `for` counts. Defaults to the arrival at this step.
     #[serde(default)]
     pub from: Option<FromDocument>,
@@ -61,7 +61,7 @@ pub struct UntilDocument {
     pub every: Option<Every>,
     /// A duration that is added to the date, such as `-7d` for a week earlier. Requires `at`.
     #[serde(default)]
-    pub offset: Option<Span>,
+    pub offset: Option<CalendarSpan>,
     /// The time of day in the customer's time zone. Without `at`, the delay ends at its next occurrence.
     #[serde(default)]
     pub local_time: Option<ClockTime>,
@@ -76,9 +76,9 @@ pub struct UntilDocument {
 #[schemars(rename = "RandomDelay")]
 pub struct RandomDocument {
     /// The shortest delay.
-    pub min: Span,
+    pub min: CalendarSpan,
     /// The longest delay.
-    pub max: Span,
+    pub max: CalendarSpan,
 }
 
 /// What happens if the end of a delay has already passed.

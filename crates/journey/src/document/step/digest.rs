@@ -1,6 +1,6 @@
 //! `digest`.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::weekdays::Weekdays;
 
 use crate::document::clock_time::ClockTime;
@@ -37,13 +37,13 @@ pub struct DigestDocument {
 pub struct WindowDocument {
     /// Closes this long after the first item.
     #[serde(default)]
-    pub fixed: Option<Span>,
+    pub fixed: Option<CalendarSpan>,
     /// Closes when no item has arrived for this long.
     #[serde(default)]
-    pub sliding: Option<Span>,
+    pub sliding: Option<CalendarSpan>,
     /// The longest time that a sliding window stays open. Requires `sliding`.
     #[serde(default)]
-    pub longest: Option<Span>,
+    pub longest: Option<CalendarSpan>,
     /// Closes at the next occurrence of this time of day, in the customer's time zone.
     #[serde(default)]
     pub local_time: Option<ClockTime>,

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
@@ -46,7 +46,7 @@ pub enum UntilDocument {
     #[default]
     Resolved,
     /// After that time at the latest.
-    For(Span),
+    For(CalendarSpan),
 }
 
 impl<'de> Deserialize<'de> for UntilDocument {

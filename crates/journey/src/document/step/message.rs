@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use baton_governance::Devices;
 use baton_model::confirmation::Confirmation;
 use baton_model::money::Money;
-use baton_model::span::Span;
-use baton_model::survey::Question;
+use baton_model::span::CalendarSpan;
+use baton_model::survey::SurveyQuestion;
 use baton_model::text_id::{ChannelId, StepId, TemplateId, TopicId};
 use baton_rules::RuleDocument;
 
@@ -47,7 +47,7 @@ pub struct MessageDocument {
     pub to: Option<BindingDocument>,
     /// How long the message stays in an inbox.
     #[serde(default)]
-    pub expires_after: Option<Span>,
+    pub expires_after: Option<CalendarSpan>,
     /// The template to render.
     pub template: TemplateId,
     /// The values of the template's variables, by name. Every variable without a default needs one.
@@ -77,7 +77,7 @@ pub struct MessageDocument {
     pub cost: Option<Money>,
     /// A survey question that the message asks.
     #[serde(default)]
-    pub ask: Option<Question>,
+    pub ask: Option<SurveyQuestion>,
     /// A consent that the message asks the customer to confirm (double opt-in).
     #[serde(default)]
     pub confirm: Option<Confirmation>,
@@ -132,7 +132,7 @@ pub enum SendTimeDocument {
     /// journeys.
     Optimise {
         /// The longest time to wait for that hour.
-        within: Span,
+        within: CalendarSpan,
     },
 }
 
@@ -149,7 +149,7 @@ pub enum AdvanceDocument {
     /// When the provider reports the delivery, or at the latest `timeout` after it accepted the message.
     OnDelivered {
         /// The longest time to wait for the delivery report.
-        timeout: Span,
+        timeout: CalendarSpan,
     },
 }
 

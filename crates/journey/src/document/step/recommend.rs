@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 
 use crate::document::WORD_BYTES_MAX;
 use crate::document::binding::BindingDocument;
@@ -42,5 +42,5 @@ pub struct RecommendDocument {
     #[schemars(length(min = 1, max = WORD_BYTES_MAX))]
     pub requires_approval: Option<String>,
     /// The longest time to wait for both the choice and its approval.
-    pub timeout: Span,
+    pub timeout: CalendarSpan,
 }

@@ -1,6 +1,6 @@
 //! `split`.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{SegmentId, StepId};
 use serde::{Deserialize, Deserializer};
 
@@ -80,7 +80,7 @@ pub struct LearnDocument {
     /// How often the weights are learned again: at least `1d`.
     #[serde(default)]
     #[schemars(extend("default" = "1d"))]
-    pub every: Option<Span>,
+    pub every: Option<CalendarSpan>,
     /// The least weight of each variant, so that it can still prove itself. With more than ten variants, the default is
     /// 0.5 divided by their number.
     #[serde(default)]

@@ -1,6 +1,6 @@
 //! `throttle`.
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 
 /// The most that pass within a window, because each is kept.
 pub(crate) const LIMIT_MAX: u32 = 100;
@@ -18,7 +18,7 @@ pub struct ThrottleDocument {
     #[schemars(range(min = 1, max = LIMIT_MAX))]
     pub limit: u32,
     /// The length of the rolling window.
-    pub window: Span,
+    pub window: CalendarSpan,
     /// What happens to an enrolment that exceeds the limit.
     #[serde(default)]
     pub over: OverDocument,

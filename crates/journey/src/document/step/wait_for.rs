@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::send::MessageStatus;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, SegmentId, StepId};
 use baton_rules::{OneOrMany, RuleDocument};
 
@@ -28,14 +28,14 @@ pub struct WaitForDocument {
     pub branches: Option<Vec<WaitBranchDocument>>,
     /// The longest time to wait. By default the step waits indefinitely. Can be set here or on the step.
     #[serde(default)]
-    pub timeout: Option<Span>,
+    pub timeout: Option<CalendarSpan>,
     /// The step to continue at after the timeout. Defaults to the next step. Can be set here or on the step.
     #[serde(default)]
     pub on_timeout: Option<StepId>,
     /// How long the step stays open after its timeout, for events that occurred in time but arrive late. Can be set
     /// here or on the step.
     #[serde(default)]
-    pub grace: Option<Span>,
+    pub grace: Option<CalendarSpan>,
     /// Waits for an event with this name. Events from before the arrival at this step do not count.
     #[serde(default)]
     pub event: Option<EventName>,

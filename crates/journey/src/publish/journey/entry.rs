@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::SegmentId;
 use baton_rules::{Reads, Rule, RuleDocument, RulePlace};
 
@@ -118,7 +118,7 @@ fn required_segments(rule: &RuleDocument) -> Option<BTreeSet<SegmentId>> {
 
 fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Calendar> {
     let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, spread, audience: _ } = document;
-    cx.reporter.require(Format::BROADCASTS, path, &["spread"]);
+    cx.reporter.require(DataFormat::BROADCASTS, path, &["spread"]);
     if let Some(at) = at {
         if cron.is_some() || rrule.is_some() || from.is_some() {
             cx.fault(
@@ -128,7 +128,7 @@ fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileCo
             );
         }
         if at == NOW {
-            cx.reporter.require(Format::BROADCASTS, path, &["at"]);
+            cx.reporter.require(DataFormat::BROADCASTS, path, &["at"]);
             if every.is_some() || offset.is_some() || local_time.is_some() {
                 cx.fault(path, "`at: now` cannot be combined with `every`, `offset` or `local_time`: use a fixed date");
             }

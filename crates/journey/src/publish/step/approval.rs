@@ -1,6 +1,6 @@
 //! `approval`.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::text_id::StepId;
 
 use crate::document::step::approval::{ApprovalDocument, SHOWN_MAX};
@@ -19,7 +19,7 @@ pub(crate) fn compile_escalation(
     cx: &mut CompileContext<'_>,
 ) -> Option<Approval> {
     let EscalateDocument { to, payload, pause, pause_customer, until } = document;
-    cx.reporter.require(Format::CONVERSATIONS, path, &["pause"]);
+    cx.reporter.require(DataFormat::CONVERSATIONS, path, &["pause"]);
     if pause.is_some() && *pause_customer {
         cx.fault(&path.field("pause_customer"), "this also holds transactional messages: remove either it or `pause`");
     }

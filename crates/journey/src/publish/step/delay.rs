@@ -80,7 +80,11 @@ fn random_deadline(random: &RandomDocument, path: &Path, cx: &mut CompileContext
     if random.max.nominal_seconds() < random.min.nominal_seconds() {
         cx.fault(
             &path.field("max"),
-            format!("`{}` is shorter than `min`: expected at least `{}`", random.max.short(), random.min.short()),
+            format!(
+                "`{}` is shorter than `min`: expected at least `{}`",
+                random.max.short_form(),
+                random.min.short_form()
+            ),
         );
     }
     Deadline::Random { min: random.min, max: random.max }

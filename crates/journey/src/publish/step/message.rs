@@ -1,16 +1,16 @@
 //! `message`.
 
 use baton_model::confirmation::{Confirmation, proven_trait};
-use baton_model::format::Format;
-use baton_model::send::{Category, SendKind};
-use baton_model::span::Span;
-use baton_model::survey::Question;
+use baton_model::format::DataFormat;
+use baton_model::send::{Category, SendAttributes};
+use baton_model::span::CalendarSpan;
+use baton_model::survey::SurveyQuestion;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{ChannelId, PurposeId, TemplateId, TopicId};
 use baton_rules::{Referent, Referrer, Rule, RulePlace};
 
 use crate::binding::Binding;
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::document::binding::BindingDocument;
 use crate::document::step::message::{
     AdvanceDocument, CHANNELS_MAX, MessageDocument, ON_BLOCKED_DEFAULT, ON_UNDELIVERABLE_DEFAULT, OnRefusalDocument,
@@ -24,16 +24,16 @@ use crate::text::path::Path;
 
 /// A message without a fault.
 pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Message> {
-    cx.reporter.require(Format::SURVEYS, path, &["ask"]);
-    cx.reporter.require(Format::RECIPIENT_PAGES, path, &["confirm"]);
-    cx.reporter.require(Format::ANALYTICS, path, &["cost"]);
-    cx.reporter.require(Format::DEVICES, path, &["devices"]);
-    cx.reporter.require(Format::MESSAGE_OPTIONS, path, &["expires_after", "to"]);
+    cx.reporter.require(DataFormat::SURVEYS, path, &["ask"]);
+    cx.reporter.require(DataFormat::RECIPIENT_PAGES, path, &["confirm"]);
+    cx.reporter.require(DataFormat::ANALYTICS, path, &["cost"]);
+    cx.reporter.require(DataFormat::DEVICES, path, &["devices"]);
+    cx.reporter.require(DataFormat::MESSAGE_OPTIONS, path, &["expires_after", "to"]);
     let channels = channels(document, path, cx);
     check_channels(document, &channels, path, cx);
     if let Some(role) = &document.role {
         cx.check_word(&path.field("role"), role);
-        if role == SendKind::OTHER_RECIPIENT {
+        if role == SendAttributes::OTHER_RECIPIENT {
             cx.fault(&path.field("role"), format!("the role `{role}` is reserved: set `to`, or use another role"));
         }
     }
@@ -97,7 +97,7 @@ fn has_own_recipient(document: &MessageDocument) -> bool {
 }
 
 fn role(document: &MessageDocument) -> Option<&str> {
-    if has_own_recipient(document) { Some(SendKind::OTHER_RECIPIENT) } else { document.role.as_deref() }
+    if has_own_recipient(document) { Some(SendAttributes::OTHER_RECIPIENT) } else { document.role.as_deref() }
 }
 
 /// `to`, which rules out the fields that are about the customer as a recipient.
@@ -125,7 +125,7 @@ fn recipient(
         cx.fault(&path.field(field), format!("`{field}` cannot be combined with `to`: remove one of them"));
     }
     let mut known = channels.iter().filter_map(|(_, id)| cx.shared.names.taxonomy.channels.get(id));
-    if known.any(|channel| !baton_model::suppression::KINDS.contains(&channel.kind)) {
+    if known.any(|channel| !baton_model::suppression::SUPPRESSIBLE_KINDS.contains(&channel.kind)) {
         cx.fault(&at, "`to` needs a channel of type `email`, `sms`, `whatsapp` or `chat`");
     }
     if let BindingDocument::Expression(text) = to
@@ -138,10 +138,10 @@ fn recipient(
     cx.binding(to, &at)
 }
 
-fn question(ask: &Question, path: &Path, cx: &mut CompileContext<'_>) -> Question {
+fn question(ask: &SurveyQuestion, path: &Path, cx: &mut CompileContext<'_>) -> SurveyQuestion {
     cx.check_word(&path.field("question"), &ask.question);
-    if !matches!(ask.scale[..], [lowest, highest] if lowest < highest && highest <= Question::ANSWER_MAX) {
-        let highest = Question::ANSWER_MAX;
+    if !matches!(ask.scale[..], [lowest, highest] if lowest < highest && highest <= SurveyQuestion::ANSWER_MAX) {
+        let highest = SurveyQuestion::ANSWER_MAX;
         let message =
             format!("invalid scale: expected the lowest and the highest answer, from 0 to {highest}, such as `[1, 7]`");
         cx.fault(&path.field("scale"), message);
@@ -157,7 +157,7 @@ fn check_confirmation(
 ) {
     let taxonomy = cx.shared.names.taxonomy;
     let Confirmation { purpose, topic, form } = confirm;
-    cx.reporter.require(Format::BLOCKS, path, &["form"]);
+    cx.reporter.require(DataFormat::BLOCKS, path, &["form"]);
     let is_email = matches!(channels, [(_, id)] if taxonomy.channels.get(id).is_none_or(|channel| channel.kind == ChannelKind::Email));
     if *form && (topic.is_none() || !is_email || !cx.shared.started.contains(&cx.journey.id)) {
         cx.fault(
@@ -168,7 +168,7 @@ fn check_confirmation(
 
     cx.reporter.document(
         &path.field("purpose"),
-        Kind::Purpose,
+        DocumentKind::Purpose,
         purpose.as_str(),
         taxonomy.purposes.keys().map(PurposeId::as_str),
     );
@@ -176,7 +176,7 @@ fn check_confirmation(
     if let Some(topic) = topic {
         cx.reporter.document(
             &path.field("topic"),
-            Kind::Topic,
+            DocumentKind::Topic,
             topic.as_str(),
             taxonomy.topics.keys().map(TopicId::as_str),
         );
@@ -233,7 +233,7 @@ fn check_channels(
 ) {
     let known = &cx.shared.names.taxonomy.channels;
     for (index, (at, id)) in channels.iter().enumerate() {
-        cx.reporter.document(at, Kind::Channel, id.as_str(), known.keys().map(ChannelId::as_str));
+        cx.reporter.document(at, DocumentKind::Channel, id.as_str(), known.keys().map(ChannelId::as_str));
         let Some(channel) = known.get(id) else {
             continue;
         };
@@ -261,7 +261,7 @@ fn check_channels(
 fn role_fault(channel: &Channel, role: Option<&str>) -> Option<String> {
     let carried = channel.roles.is_empty() || role.is_some_and(|role| channel.roles.iter().any(|known| known == role));
     (!carried).then(|| {
-        if let Some(role @ SendKind::OTHER_RECIPIENT) = role {
+        if let Some(role @ SendAttributes::OTHER_RECIPIENT) = role {
             return format!(
                 "channel `{}` only carries certain roles: add `{role}` to its `roles` to allow `to`",
                 channel.id
@@ -288,7 +288,12 @@ fn check_template(
 ) {
     let templates = cx.shared.templates;
     let at = path.field("template");
-    cx.reporter.document(&at, Kind::Template, document.template.as_str(), templates.keys().map(TemplateId::as_str));
+    cx.reporter.document(
+        &at,
+        DocumentKind::Template,
+        document.template.as_str(),
+        templates.keys().map(TemplateId::as_str),
+    );
     let Some(template) = templates.get(&document.template) else {
         return;
     };
@@ -334,7 +339,7 @@ fn topic(
     if let Some(own) = &document.topic {
         cx.reporter.document(
             &path.field("topic"),
-            Kind::Topic,
+            DocumentKind::Topic,
             own.as_str(),
             taxonomy.topics.keys().map(TopicId::as_str),
         );
@@ -364,7 +369,7 @@ fn topic(
 }
 
 /// `send_time`. Only marketing can wait for a better hour.
-fn send_within(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Span> {
+fn send_within(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<CalendarSpan> {
     let SendTimeDocument::Optimise { within } = document.send_time.unwrap_or_default() else { return None };
     check_positive(Some(within), &path.join("send_time.optimise.within"), cx);
     if cx.journey.category != Category::Marketing {

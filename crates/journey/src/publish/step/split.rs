@@ -2,7 +2,7 @@
 
 mod adaptation;
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_rules::RulePlace;
 
 use crate::document::step::split::{
@@ -17,8 +17,8 @@ const WEIGHT_SLACK: f64 = 0.000_5;
 
 /// A split without a fault.
 pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Split> {
-    cx.reporter.require(Format::LEARNING, path, &["guardrails", "learn"]);
-    cx.reporter.require(Format::TRIALS, path, &["winner"]);
+    cx.reporter.require(DataFormat::LEARNING, path, &["guardrails", "learn"]);
+    cx.reporter.require(DataFormat::TRIALS, path, &["winner"]);
     check_weights(document, path, cx);
     let control = control(document, path, cx);
     let coverage = document.coverage.unwrap_or(COVERAGE_DEFAULT);

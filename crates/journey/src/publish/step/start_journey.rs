@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{JourneyId, StepId};
 use baton_model::value::Value;
 use baton_rules::{RuleDocument, RulePlace};
 
 use crate::binding::Binding;
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::document::step::start_journey::{StartJourneyDocument, WaitDocument};
 use crate::journey::{EventPattern, JOURNEY_STARTED, STARTED_JOURNEY};
 use crate::publish::compile_context::CompileContext;
@@ -27,7 +27,7 @@ const HEARD_WITHIN: &str = "1m";
 pub(crate) fn compile(document: &StartJourneyDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Emit> {
     let journey = &document.journey;
     let known = cx.shared.names.journeys.keys().map(JourneyId::as_str);
-    if cx.reporter.document(&path.field("journey"), Kind::Journey, journey.as_str(), known)
+    if cx.reporter.document(&path.field("journey"), DocumentKind::Journey, journey.as_str(), known)
         && !cx.shared.started.contains(journey)
     {
         let message = format!("`{journey}` cannot be started by a step: set `entry: {{api: true}}` in that journey");
@@ -92,7 +92,7 @@ pub(crate) fn wait(
 }
 
 /// A wait that goes on in the same way when its time is up.
-fn waits_for(id: StepId, condition: Condition, then: Target, timeout: Option<Span>) -> Step {
+fn waits_for(id: StepId, condition: Condition, then: Target, timeout: Option<CalendarSpan>) -> Step {
     let branch =
         WaitBranch { condition, then, capture: BTreeMap::new(), on_repeat: OnRepeat::Advance, edge: Edge::Level };
     let wait = WaitFor { branches: vec![branch], timeout, on_timeout: then, grace: None };

@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 use crate::document::step::statement::StatementDocument;
 use crate::publish::compile_context::CompileContext;
 use crate::step::statement::{ListChange, Statement};
@@ -32,7 +32,7 @@ pub(crate) fn compile_list(
 /// A statement without a fault, about a document that is one of the `known` ones.
 pub(crate) fn compile<T: Clone + Display>(
     document: &StatementDocument<T>,
-    kind: Kind,
+    kind: DocumentKind,
     known: &[&str],
     path: &Path,
     cx: &mut CompileContext<'_>,

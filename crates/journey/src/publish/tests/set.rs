@@ -7,7 +7,7 @@ use baton_model::ids::DefinitionsVersion;
 use super::{examples, history, publish_texts};
 use crate::definitions::Definitions;
 use crate::digest::Digest;
-use crate::document::{Document, Kind, overlay};
+use crate::document::{Document, DocumentKind, overlay};
 use crate::parse::{parse, parse_all};
 use crate::publish::{publish, revise};
 use crate::step::{StepKind, Target};
@@ -69,7 +69,7 @@ fn a_revised_set_equals_one_that_is_compiled_whole_and_shares_the_rest() {
             let revised = revise(&whole, whole.version, &[(kind, id.clone())], &[document]).unwrap();
             assert!(format!("{revised:?}") == expected, "{kind}/{id}");
             for (name, journey) in &whole.journeys {
-                let is_revised = kind == Kind::Journey && name.as_str() == id;
+                let is_revised = kind == DocumentKind::Journey && name.as_str() == id;
                 assert_ne!(Arc::ptr_eq(journey, &revised.journeys[name]), is_revised, "{name} after {kind}/{id}");
             }
         }

@@ -1,6 +1,6 @@
 //! Mistakes in syncs, and the fields of their members.
 
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::profile::Profile;
 
 use super::{Source, parse_all, publish_texts};
@@ -39,9 +39,12 @@ fn syncs_and_voice_channels_wait_for_their_format() {
     for text in [DOCUMENTS, "{kind: Channel, id: calls, type: voice}"] {
         let documents = parse_all(&[Source::new("a.yaml", text)]).unwrap();
         assert_eq!(
-            [7, 8]
-                .map(|format| check_format(&documents, &publish_texts(&[("a.yaml", text)]).unwrap(), Format(format))
-                    .is_ok()),
+            [7, 8].map(|format| check_format(
+                &documents,
+                &publish_texts(&[("a.yaml", text)]).unwrap(),
+                DataFormat(format)
+            )
+            .is_ok()),
             [false, true]
         );
     }

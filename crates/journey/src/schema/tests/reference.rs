@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::document::Kind;
+use crate::document::DocumentKind;
 
 const INTRODUCTION: &str = "\
 # Field reference
@@ -26,12 +26,13 @@ const SHARED: &str = "Shared types";
 /// The whole page: each kind with the types that only it uses, and then the shared types.
 pub(super) fn page(schema: &Value) -> String {
     let reference = Reference { definitions: &schema["definitions"], text: schema.to_string() };
-    let used = Kind::ALL.map(|kind| {
+    let used = DocumentKind::ALL.map(|kind| {
         let mut names = Vec::new();
         reference.collect(kind.name(), &mut names);
         names
     });
-    let contents = Kind::ALL.map(Kind::name).into_iter().chain([SHARED]).map(|name| format!("- {}", link(name)));
+    let contents =
+        DocumentKind::ALL.map(DocumentKind::name).into_iter().chain([SHARED]).map(|name| format!("- {}", link(name)));
     let mut blocks = vec![INTRODUCTION.to_owned(), contents.collect::<Vec<_>>().join("\n")];
     let mut shared = Vec::new();
     for name in used.iter().flatten().filter(|name| !reference.is_inline(name)) {
@@ -75,7 +76,7 @@ impl<'s> Reference<'s> {
 
     fn section(&self, name: &str) -> Vec<String> {
         let definition = &self.definitions[name];
-        let level = if Kind::named(name).is_some() { "##" } else { "###" };
+        let level = if DocumentKind::from_name(name).is_some() { "##" } else { "###" };
         let mut blocks = vec![format!("{level} {name}"), wrap(description(definition))];
         let is_map = |form: &&Value| form.get("properties").is_some();
         let (maps, values): (Vec<_>, Vec<_>) = forms(definition).into_iter().partition(is_map);

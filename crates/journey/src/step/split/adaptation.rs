@@ -3,7 +3,7 @@
 use baton_learning::guardrail::{Guardrail, Stop};
 use baton_learning::split::Weight;
 use baton_learning::{Fit, to_share};
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::{FitId, SegmentId};
 
 use super::{Assignment, Split};
@@ -24,7 +24,7 @@ pub struct Adaptation {
 #[derive(Debug, Clone)]
 pub struct Learn {
     /// The time between fits.
-    pub every: Span,
+    pub every: CalendarSpan,
     /// The least weight of a variant.
     pub floor: f64,
     /// The segments that have weights of their own.

@@ -8,7 +8,7 @@ use crate::step::split::{Assignment, Namespace, Split};
 impl Namespace {
     /// Whether a unit is in this part.
     pub fn contains(&self, unit: &str) -> bool {
-        let place = HashVersion::V1.place(&format!("__{}", self.id), unit);
+        let place = HashVersion::V1.bucket(&format!("__{}", self.id), unit);
         self.from <= place && place < self.to
     }
 }
@@ -25,7 +25,7 @@ impl Split {
         if self.namespace.as_ref().is_some_and(|namespace| !namespace.contains(unit)) {
             return outside;
         }
-        let place = self.hash_version.place(&self.seed, unit);
+        let place = self.hash_version.bucket(&self.seed, unit);
         let mut start = 0.0;
         for (variant, weight) in weights.into_iter().enumerate() {
             if start <= place && place < start + weight * self.coverage {

@@ -1,4 +1,5 @@
-//! Whatever order statements come in, the newest of each trait is known.
+//! Tests that the newest update of each profile trait wins, in any order of arrival. In `TraitTimes`, `most` is the
+//! timestamp that most traits share, and `others` has the exceptions.
 
 use super::*;
 
@@ -10,12 +11,12 @@ fn fields(json: &str) -> Fields {
     serde_json::from_str(json).unwrap()
 }
 
-fn state(profile: &mut Profile, second: i64, said: &str) {
-    profile.state_traits(&fields(said), at(second));
+/// Applies a JSON object of traits with the timestamp `second`. Null removes a trait.
+fn update(profile: &mut Profile, second: i64, json: &str) {
+    profile.update_traits(&fields(json), at(second));
 }
 
-/// Every order of those.
-fn orders<T: Copy>(items: &[T]) -> Vec<Vec<T>> {
+fn permutations<T: Copy>(items: &[T]) -> Vec<Vec<T>> {
     let Some((first, rest)) = items.split_first() else { return vec![Vec::new()] };
     let place = |order: Vec<T>| {
         (0..=order.len()).map(move |place| {
@@ -24,12 +25,12 @@ fn orders<T: Copy>(items: &[T]) -> Vec<Vec<T>> {
             order
         })
     };
-    orders(rest).into_iter().flat_map(place).collect()
+    permutations(rest).into_iter().flat_map(place).collect()
 }
 
 #[test]
 fn the_order_of_arrival_does_not_matter() {
-    let statements = [
+    let updates = [
         (1, r#"{"a": 1, "b": 1, "c": 1}"#),
         (2, r#"{"a": null, "d": 2}"#),
         (3, r#"{"a": 3, "b": null}"#),
@@ -37,10 +38,10 @@ fn the_order_of_arrival_does_not_matter() {
         (5, r#"{"b": 5, "d": null}"#),
         (6, r#"{"d": null}"#),
     ];
-    for order in orders(&statements) {
+    for order in permutations(&updates) {
         let mut profile = Profile::default();
-        for (second, said) in &order {
-            state(&mut profile, *second, said);
+        for (second, json) in &order {
+            update(&mut profile, *second, json);
         }
         assert_eq!(profile.traits, fields(r#"{"a": 3, "b": 5, "c": 1}"#), "{order:?}");
         let TraitTimes { most, others } = &profile.trait_times;
@@ -50,43 +51,43 @@ fn the_order_of_arrival_does_not_matter() {
 }
 
 #[test]
-fn what_is_stated_at_once_takes_one_instant() {
+fn traits_set_together_share_one_timestamp() {
     let mut profile = Profile::default();
-    state(&mut profile, 1, r#"{"a": 1, "b": 1, "c": 1}"#);
-    assert_eq!((profile.trait_times.most, profile.trait_times.others.packed().weight()), (Some(at(1)), 0));
-    state(&mut profile, 2, r#"{"a": 2}"#);
+    update(&mut profile, 1, r#"{"a": 1, "b": 1, "c": 1}"#);
+    assert_eq!((profile.trait_times.most, profile.trait_times.others.encoded().weight()), (Some(at(1)), 0));
+    update(&mut profile, 2, r#"{"a": 2}"#);
     assert_eq!((profile.trait_times.most, profile.trait_times.others.get("a")), (Some(at(1)), Some(at(2))));
-    state(&mut profile, 3, r#"{"a": 3, "b": 3}"#);
+    update(&mut profile, 3, r#"{"a": 3, "b": 3}"#);
     assert_eq!((profile.trait_times.most, profile.trait_times.others.get("c")), (Some(at(3)), Some(at(1))));
 }
 
 #[test]
-fn of_the_same_instant_the_later_to_come_counts() {
+fn later_arrival_wins_a_timestamp_tie() {
     let mut profile = Profile::default();
-    state(&mut profile, 1, r#"{"a": 1}"#);
-    state(&mut profile, 1, r#"{"a": 2}"#);
+    update(&mut profile, 1, r#"{"a": 1}"#);
+    update(&mut profile, 1, r#"{"a": 2}"#);
     assert_eq!(profile.traits, fields(r#"{"a": 2}"#));
 }
 
 #[test]
 fn traits_that_were_stored_without_a_time_get_one() {
     let mut profile = Profile { traits: fields(r#"{"a": 1, "b": 1}"#), ..Profile::default() };
-    assert!(profile.is_undated());
-    profile.date(at(5));
-    assert!(!profile.is_undated());
-    state(&mut profile, 4, r#"{"a": 2, "c": 2}"#);
-    state(&mut profile, 6, r#"{"b": 2}"#);
+    assert!(profile.lacks_trait_times());
+    profile.backfill_trait_times(at(5));
+    assert!(!profile.lacks_trait_times());
+    update(&mut profile, 4, r#"{"a": 2, "c": 2}"#);
+    update(&mut profile, 6, r#"{"b": 2}"#);
     assert_eq!(profile.traits, fields(r#"{"a": 1, "b": 2, "c": 2}"#));
 }
 
 #[test]
-fn of_what_was_removed_only_the_newest_are_remembered() {
+fn only_the_newest_removals_are_remembered() {
     let mut profile = Profile::default();
-    state(&mut profile, 0, r#"{"kept": 1}"#);
+    update(&mut profile, 0, r#"{"kept": 1}"#);
     for second in 1..1_000 {
-        state(&mut profile, second, &format!(r#"{{"removed-{second}": null}}"#));
+        update(&mut profile, second, &format!(r#"{{"removed-{second}": null}}"#));
     }
-    assert!(profile.trait_times.others.packed().weight() <= ENDED_BYTES_MAX + 200);
-    state(&mut profile, 998, r#"{"removed-999": 1, "removed-1": 1}"#);
+    assert!(profile.trait_times.others.encoded().weight() <= REMOVED_BYTES_MAX + 200);
+    update(&mut profile, 998, r#"{"removed-999": 1, "removed-1": 1}"#);
     assert_eq!(profile.traits, fields(r#"{"kept": 1, "removed-1": 1}"#));
 }

@@ -1,8 +1,8 @@
-//! What each way to write a zone means.
+//! Tests the parsing of time zones from IANA names, offsets, Windows names and the labels of drop-down lists.
 
 use crate::time::{zone, zone_name};
 
-/// Checks rows of texts and the name of the zone that each means; `-` if nobody can tell.
+/// Checks pairs of an input and the expected zone name. `-` means that the input is not recognised.
 #[track_caller]
 fn check(rows: &[(&str, &str)]) {
     for (text, expected) in rows {
@@ -12,7 +12,7 @@ fn check(rows: &[(&str, &str)]) {
 }
 
 #[test]
-fn names_of_iana_in_any_case_and_with_spaces() {
+fn iana_names_ignore_case_and_whitespace() {
     check(&[
         ("Europe/Berlin", "Europe/Berlin"),
         ("europe/BERLIN", "Europe/Berlin"),
@@ -31,7 +31,7 @@ fn names_of_iana_in_any_case_and_with_spaces() {
 }
 
 #[test]
-fn offsets_are_ahead_of_utc_where_people_write_plus() {
+fn positive_offsets_are_ahead_of_utc() {
     check(&[
         ("+02:00", "+02"),
         ("-0330", "-03:30"),
@@ -46,7 +46,7 @@ fn offsets_are_ahead_of_utc_where_people_write_plus() {
         ("Z", "UTC"),
         ("z", "UTC"),
         ("GMT", "GMT"),
-        // The only ones that count the other way round.
+        // Only the `Etc/GMT` names invert the sign.
         ("Etc/GMT+2", "Etc/GMT+2"),
         ("UTC+25", "-"),
         ("UTC+2:70", "-"),
@@ -61,7 +61,7 @@ fn offsets_are_ahead_of_utc_where_people_write_plus() {
 }
 
 #[test]
-fn names_of_windows_in_winter_and_in_summer() {
+fn windows_standard_and_daylight_names_are_parsed() {
     check(&[
         ("W. Europe Standard Time", "Europe/Berlin"),
         ("w. europe standard time", "Europe/Berlin"),
@@ -75,7 +75,7 @@ fn names_of_windows_in_winter_and_in_summer() {
 }
 
 #[test]
-fn a_label_means_its_place_and_else_its_offset() {
+fn labels_prefer_the_place_to_the_offset() {
     check(&[
         ("(GMT+01:00) Berlin", "Europe/Berlin"),
         ("(UTC+01:00) Amsterdam, Berlin, Bern, Rome, Stockholm, Vienna", "Europe/Amsterdam"),
@@ -89,9 +89,9 @@ fn a_label_means_its_place_and_else_its_offset() {
         ("New York, USA", "America/New_York"),
         ("(GMT+10:00) Melbourne", "Australia/Sydney"),
         ("Berlin", "Europe/Berlin"),
-        // The label is older than the clock.
+        // The label is outdated: Istanbul is now at +03:00.
         ("(GMT+02:00) Istanbul", "Europe/Istanbul"),
-        // Two places of one name, and one that no table knows.
+        // The offset distinguishes two places with the same name, and is the fallback for an unknown place.
         ("(UTC-07:00) La Paz", "America/Mazatlan"),
         ("(UTC-04:00) La Paz", "America/La_Paz"),
         ("(GMT+01:00) Entenhausen", "+01"),
@@ -101,7 +101,7 @@ fn a_label_means_its_place_and_else_its_offset() {
 }
 
 #[test]
-fn every_zone_of_windows_is_known() {
+fn every_windows_zone_resolves() {
     let rows = super::WINDOWS.lines().filter(|line| !line.starts_with('#'));
     for (windows, iana) in rows.map(|line| line.split_once('\t').unwrap()) {
         let iana = iana.split('\t').next().unwrap();

@@ -12,7 +12,7 @@ use baton_control::settings::{keep_snapshots, tell_what_is_ignored};
 use baton_control::system::SystemGroup;
 use baton_delivery::reputation;
 use baton_ingress::holders;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_worker::adoption::adopt_documents;
 use baton_worker::health::sickness::Watch;
 use baton_worker::job_runner::Job;
@@ -156,7 +156,7 @@ fn controller(api: &Arc<Api>) -> Vec<Job> {
             })
         }),
         Job::continuous("format-upgrade", api, |api| {
-            upgrade::raise(api.system.clone(), api.peers.clone(), Format(api.config.cluster.format_max))
+            upgrade::raise(api.system.clone(), api.peers.clone(), DataFormat(api.config.cluster.format_max))
         }),
     ];
     jobs.into_iter().map(|job| job.on_controller(&api.system)).collect()

@@ -9,7 +9,7 @@ use baton_control::controller::upgrade;
 use baton_control::system::SystemGroup;
 use baton_control::system::observing::LocalNode;
 use baton_control::system::reconcile::member_of;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 
 use super::Context;
 use super::disk::Disk;
@@ -41,7 +41,7 @@ pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<
     };
     let system = SystemGroup::new(group, context.clock(), context.node(), local);
     system.refresh().await?;
-    upgrade::check(&system, Format(context.config.cluster.format_max))?;
+    upgrade::check(&system, DataFormat(context.config.cluster.format_max))?;
     context.guard.read_from(&system);
     Ok(system)
 }

@@ -20,7 +20,7 @@ fn request(token: &str) -> JoinRequest {
         zone: "eu-1".to_owned(),
         capacity: 2,
         shard_count: Some(8),
-        format: baton_model::format::Format::NEWEST,
+        format: baton_model::format::DataFormat::NEWEST,
     }
 }
 

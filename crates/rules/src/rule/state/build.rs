@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_model::history::{History, InputNumber, StoredEvent};
+use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use jiff::Timestamp;
 
 use super::{RuleState, Tracked, Tracks, WEIGHT_MAX};
@@ -138,7 +138,13 @@ impl Tracks {
     }
 
     /// Lowers the floor of a track until it has everything in `reach`.
-    fn build(&mut self, selector: &Selector, reach: Reach, facts: &Facts<'_>, history: &History) -> Result<(), Lack> {
+    fn build(
+        &mut self,
+        selector: &Selector,
+        reach: Reach,
+        facts: &Facts<'_>,
+        history: &EventHistory,
+    ) -> Result<(), Lack> {
         let Some(mut missing) = self.by_key.get(&selector.key).map(|it| it.missing(reach)).filter(|it| *it > 0) else {
             return Ok(());
         };
@@ -179,7 +185,7 @@ impl Tracks {
 
 /// The events up to `until` that concern a selector.
 fn newest_first<'h>(
-    history: &'h History,
+    history: &'h EventHistory,
     selector: &'h Selector,
     until: Timestamp,
 ) -> Box<dyn Iterator<Item = &'h Arc<StoredEvent>> + 'h> {

@@ -2,8 +2,8 @@
 //! before the flip they name; where nobody waits they have the same value and name none.
 
 use baton_model::ids::SendId;
-use baton_model::send::{Send, SendState};
-use baton_model::span::Span;
+use baton_model::send::{OutboundMessage, SendState};
+use baton_model::span::CalendarSpan;
 use baton_model::time::zone;
 use baton_model::value::Value;
 use jiff::tz::TimeZone;
@@ -106,7 +106,7 @@ impl Window {
         happened <= at
             && match self {
                 Self::Ever => true,
-                Self::Within(span) => happened > span.parse::<Span>().unwrap().before(at, zone),
+                Self::Within(span) => happened > span.parse::<CalendarSpan>().unwrap().before(at, zone),
                 Self::Since(first) => time >= first,
                 Self::Between(first, length) => time >= first && time < first + length,
             }
@@ -273,7 +273,7 @@ fn customer(events: &[Seen], zone: &TimeZone) -> Customer {
         let at = instant(START) + quarters(*time);
         if *name == MESSAGE {
             let state = SendState::Accepted { at, after_exit: false };
-            customer.sends.insert(Send { id: SendId(number), state, ..send() });
+            customer.sends.insert(OutboundMessage { id: SendId(number), state, ..send() });
             continue;
         }
         let properties = value.map_or("{}".to_owned(), |value| format!(r#"{{"v": {value}}}"#));

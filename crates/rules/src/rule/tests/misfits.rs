@@ -1,6 +1,6 @@
 //! Rules in; out come the operands with which they can do nothing, as people read them.
 
-use baton_model::explain::Explain;
+use baton_model::explain::RuleExplanation;
 
 use super::{NOON, compile};
 use crate::budget::Budget;
@@ -19,8 +19,8 @@ fn customer() -> Customer {
 }
 
 /// All operands that do not fit, and those that were found beside a missing one.
-fn told(explain: &Explain) -> Vec<String> {
-    let own = explain.operands.iter().filter_map(|operand| match operand.misfit_text() {
+fn told(explain: &RuleExplanation) -> Vec<String> {
+    let own = explain.operands.iter().filter_map(|operand| match operand.describe_mismatch() {
         Some(text) => Some(format!("{} {text}", operand.name)),
         None if operand.name.ends_with(']') => Some(format!("{} = {}", operand.name, operand.value)),
         None => None,

@@ -48,9 +48,10 @@ fn attempts_are_told_in_order_and_those_for_which_nobody_was_asked_together() {
     };
     rows.write(&(0..).zip(inputs).map(write).collect::<Vec<_>>()).unwrap();
 
-    let send = |id| Send { id, decided_at: from_millis(1), ..Send::make_up(&mut Choices::new(&[])) };
+    let send =
+        |id| OutboundMessage { id, decided_at: from_millis(1), ..OutboundMessage::make_up(&mut Choices::new(&[])) };
     let told = attempts(rows.as_ref(), &customer, &[send(ONE), send(SendId(3))]).unwrap();
-    let lines = told[&ONE].iter().map(|Attempted { at, provider, outcome, answer, times }| {
+    let lines = told[&ONE].iter().map(|AttemptSummary { at, provider, outcome, response: answer, count: times }| {
         format!("{} {provider} {outcome} {answer} {times}", at.as_millisecond())
     });
     let expected = [

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use crate::records::ReadError;
 use crate::records::cluster::{VERSION, list, one, write};
 use crate::records::key::{self, Kind};
-use crate::records::layout::{Input, Layout, Malformed, layout_struct, read_row, row};
+use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row, row};
 
 /// A registered consumer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -52,7 +52,7 @@ impl Layout for Range<Slot> {
         (self.start, Slot(self.end.0.saturating_sub(1))).put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let (first, last) = <(Slot, Slot)>::take(input)?;
         Ok(first..Slot(last.0 + 1))
     }
@@ -92,7 +92,7 @@ pub fn encode_cursor(cursor: &FeedCursor) -> Bytes {
 }
 
 /// Reads what [`encode_cursor`] wrote.
-pub fn decode_cursor(bytes: &[u8]) -> Result<FeedCursor, Malformed> {
+pub fn decode_cursor(bytes: &[u8]) -> Result<FeedCursor, MalformedDataError> {
     read_row(VERSION, bytes)
 }
 
@@ -102,6 +102,6 @@ pub fn encode_partition(cursor: &PartitionCursor) -> Bytes {
 }
 
 /// Reads what [`encode_partition`] wrote.
-pub fn decode_partition(bytes: &[u8]) -> Result<PartitionCursor, Malformed> {
+pub fn decode_partition(bytes: &[u8]) -> Result<PartitionCursor, MalformedDataError> {
     read_row(VERSION, bytes)
 }

@@ -8,9 +8,9 @@ use std::ops::Range;
 use baton_customer::{FeedItem, MessageState, PermissionState};
 use baton_model::erasure::ErasureId;
 use baton_model::feed::FeedPosition;
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{Slot, WorkspaceId};
-use baton_model::send::{Engagement, Send};
+use baton_model::send::{MessageEngagement, OutboundMessage};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -20,7 +20,7 @@ use jiff::Timestamp;
 use super::FeedBatch;
 use crate::records::cluster::{VERSION, get, write};
 use crate::records::key::{self, Kind};
-use crate::records::layout::{Input, Layout, Malformed, layout_enum, layout_struct, read_row};
+use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row};
 use crate::records::{ReadError, profile};
 
 /// About how many entries one step of a scrub reads, which limits the size of its batch.
@@ -69,7 +69,7 @@ impl FeedSubject {
     /// The customer's slot.
     pub fn slot(&self) -> Slot {
         match self {
-            Self::Customer(id) => Slot::of(WorkspaceId(0), id),
+            Self::Customer(id) => Slot::for_customer(WorkspaceId(0), id),
             Self::Redacted(id) => id.slot,
         }
     }
@@ -157,15 +157,15 @@ fn marker_key(id: &CustomerId) -> Bytes {
 /// The layout of a send, and the two reports that it lacks.
 impl Layout for MessageState {
     fn put(&self, out: &mut Vec<u8>) {
-        let Engagement { undelivered, unsubscribed, .. } = self.0.engagement.get();
+        let MessageEngagement { undelivered, unsubscribed, .. } = self.0.engagement.get();
         self.0.put(out);
         (undelivered, unsubscribed).put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        let mut send = Send::take(input)?;
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        let mut send = OutboundMessage::take(input)?;
         let (undelivered, unsubscribed) = Layout::take(input)?;
-        send.engagement = Engagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
+        send.engagement = MessageEngagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
         Ok(Self(Box::new(send)))
     }
 }
@@ -174,10 +174,10 @@ impl Layout for MessageState {
 impl Layout for PermissionState {
     fn put(&self, out: &mut Vec<u8>) {
         self.changed.put(out);
-        Vec::from(profile::write(&self.profile, Format::FEED)).put(out);
+        Vec::from(profile::write(&self.profile, DataFormat::FEED)).put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok(Self { changed: Layout::take(input)?, profile: Box::new(profile::read(&Vec::take(input)?)?) })
     }
 }

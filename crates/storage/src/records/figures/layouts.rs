@@ -3,7 +3,7 @@
 use baton_stats::{Amount, Attribution, Bound, Figure, Measure, Scope, Subject, Variant, Weighting};
 use baton_stats::{Cohort, Evidence, Horizon, Statistic, Unvalued};
 
-use crate::records::layout::{Input, Layout, Malformed, layout_enum, layout_struct, layout_words};
+use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, layout_words};
 
 /// What a figure with a segment or a channel begins with. Any other begins with 0 or 1, for whether it has a variant.
 const SLICED: u8 = 2;
@@ -53,7 +53,7 @@ impl Layout for Figure {
         measure.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let (_, weighting): (u8, _) =
             if input.rest().first() == Some(&WEIGHTED) { Layout::take(input)? } else { Default::default() };
         let (_, (segment, channel)): (u8, _) =

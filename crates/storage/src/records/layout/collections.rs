@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_model::encoding::put_u64;
 use baton_model::small_map::SmallMap;
 
-use super::{Input, Layout, Malformed};
+use super::{ByteReader, Layout, MalformedDataError};
 
 /// What a list is made for at once: a number that lies must not make it allocate much more than was read.
 const CAPACITY_MAX: usize = 64;
@@ -32,7 +32,7 @@ impl<T: Layout> Layout for Option<T> {
         }
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         if bool::take(input)? { T::take(input).map(Some) } else { Ok(None) }
     }
 }
@@ -45,7 +45,7 @@ impl<T: Layout> Layout for Vec<T> {
         }
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let len = input.count()?;
         let mut items = Self::with_capacity(len.min(CAPACITY_MAX));
         for _ in 0..len {
@@ -63,7 +63,7 @@ impl<T: Layout> Layout for VecDeque<T> {
         }
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Vec::take(input).map(Self::from)
     }
 }
@@ -73,7 +73,7 @@ impl<K: Layout + Ord, V: Layout> Layout for BTreeMap<K, V> {
         put_entries(self.len(), self.iter(), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let len = input.count()?;
         let mut items = Self::new();
         for _ in 0..len {
@@ -88,7 +88,7 @@ impl<K: Layout + Ord, V: Layout> Layout for SmallMap<K, V> {
         put_entries(self.len(), self.iter(), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Vec::take(input).map(Self::from_iter)
     }
 }
@@ -99,7 +99,7 @@ impl<A: Layout, B: Layout> Layout for (A, B) {
         self.1.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok((A::take(input)?, B::take(input)?))
     }
 }
@@ -109,7 +109,7 @@ impl<T: Layout> Layout for Arc<T> {
         T::put(self, out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         T::take(input).map(Self::new)
     }
 }

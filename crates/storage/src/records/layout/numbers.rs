@@ -1,16 +1,16 @@
 //! Numbers as [`baton_model::encoding`] writes them; instants as milliseconds from 1970.
 
-use baton_model::encoding::{instant, put_i64, put_u64};
+use baton_model::encoding::{put_i64, put_u64, timestamp_from_millis};
 use jiff::Timestamp;
 
-use super::{Input, Layout, Malformed};
+use super::{ByteReader, Layout, MalformedDataError};
 
 impl Layout for u64 {
     fn put(&self, out: &mut Vec<u8>) {
         put_u64(*self, out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         input.u64()
     }
 }
@@ -20,8 +20,8 @@ impl Layout for u32 {
         put_u64(u64::from(*self), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        Self::try_from(input.u64()?).map_err(|_| Malformed::NumberTooLong)
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        Self::try_from(input.u64()?).map_err(|_| MalformedDataError::NumberTooLong)
     }
 }
 
@@ -30,7 +30,7 @@ impl Layout for i64 {
         put_i64(*self, out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         input.i64()
     }
 }
@@ -40,7 +40,7 @@ impl Layout for u128 {
         out.extend_from_slice(&self.to_be_bytes());
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         input.array().map(Self::from_be_bytes)
     }
 }
@@ -50,7 +50,7 @@ impl Layout for u8 {
         out.push(*self);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         input.byte()
     }
 }
@@ -60,7 +60,7 @@ impl Layout for bool {
         out.push(u8::from(*self));
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         input.bool()
     }
 }
@@ -70,8 +70,8 @@ impl Layout for Timestamp {
         put_i64(self.as_millisecond(), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
-        instant(input.i64()?)
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
+        timestamp_from_millis(input.i64()?)
     }
 }
 
@@ -81,7 +81,7 @@ impl Layout for f64 {
         put_u64(self.to_bits().swap_bytes(), out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok(Self::from_bits(input.u64()?.swap_bytes()))
     }
 }

@@ -12,8 +12,8 @@ macro_rules! layout_struct {
             }
 
             fn take(
-                input: &mut $crate::records::layout::Input<'_>,
-            ) -> Result<Self, $crate::records::layout::Malformed> {
+                input: &mut $crate::records::layout::ByteReader<'_>,
+            ) -> Result<Self, $crate::records::layout::MalformedDataError> {
                 Ok(Self {
                     $($field: $crate::records::layout::Layout::take(input)?,)*
                     $($($omitted: Default::default(),)*)?
@@ -48,8 +48,8 @@ macro_rules! layout_enum {
             }
 
             fn take(
-                input: &mut $crate::records::layout::Input<'_>,
-            ) -> Result<Self, $crate::records::layout::Malformed> {
+                input: &mut $crate::records::layout::ByteReader<'_>,
+            ) -> Result<Self, $crate::records::layout::MalformedDataError> {
                 let tag: u8 = $crate::records::layout::Layout::take(input)?;
                 match tag {
                     $($tag => {
@@ -57,7 +57,7 @@ macro_rules! layout_enum {
                         $($(let $item = $crate::records::layout::Layout::take(input)?;)*)?
                         Ok(Self::$variant $({ $($field),* })? $(( $($item),* ))?)
                     })*
-                    tag => Err($crate::records::layout::Malformed::UnknownTag { kind: stringify!($name), tag }),
+                    tag => Err($crate::records::layout::MalformedDataError::UnknownTag { kind: stringify!($name), tag }),
                 }
             }
         }
@@ -87,8 +87,8 @@ macro_rules! layout_words {
             }
 
             fn take(
-                input: &mut $crate::records::layout::Input<'_>,
-            ) -> Result<Self, $crate::records::layout::Malformed> {
+                input: &mut $crate::records::layout::ByteReader<'_>,
+            ) -> Result<Self, $crate::records::layout::MalformedDataError> {
                 $crate::records::layout::Layout::take(input).map(Self)
             }
         }

@@ -7,14 +7,14 @@ use baton_model::text_id::{
 };
 use smol_str::SmolStr;
 
-use super::{Input, Layout, Malformed};
+use super::{ByteReader, Layout, MalformedDataError};
 
 impl Layout for String {
     fn put(&self, out: &mut Vec<u8>) {
         put_text(self, out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         input.text().map(str::to_owned)
     }
 }
@@ -24,7 +24,7 @@ impl Layout for SmolStr {
         put_text(self, out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         input.text().map(Self::new)
     }
 }
@@ -37,7 +37,7 @@ macro_rules! text_ids {
                 put_text(self.as_str(), out);
             }
 
-            fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+            fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
                 Self::new(input.text()?).map_err(|error| invalid(&error))
             }
         }
@@ -54,6 +54,6 @@ macro_rules! text_ids {
 text_ids!(CorrelationKey, CustomerId, KeyName, MessageId, Owner, SourceId, SyncId, TicketId);
 text_ids!(ChannelId, EventName, JourneyId, MeasureId, PolicyId, PurposeId, SegmentId, StepId, TemplateId, TopicId);
 
-fn invalid(error: &TextIdError) -> Malformed {
-    Malformed::InvalidText { reason: error.to_string() }
+fn invalid(error: &TextIdError) -> MalformedDataError {
+    MalformedDataError::InvalidText { reason: error.to_string() }
 }

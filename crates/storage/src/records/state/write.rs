@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 
 use baton_customer::{Customer, Decision, SectionSet, StateRows};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
@@ -35,7 +35,7 @@ type Parts<'a> = [Option<Cow<'a, [u8]>>; SECTION_COUNT];
 pub(in crate::records) fn write(
     customer: &mut Customer,
     decision: &Decision,
-    format: Format,
+    format: DataFormat,
     writes: &mut Vec<RowWrite>,
 ) {
     let mut sections = decision.sections.with(SectionSet::HEAD);

@@ -1,7 +1,7 @@
 //! The entries of the suppression list's [change feed](crate::records::feed). They hold no address, so an erasure need not rewrite them.
 
 use baton_model::feed::FeedPosition;
-use baton_model::suppression::{Entry, Record};
+use baton_model::suppression::{SuppressionEntry, SuppressionRecord};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
@@ -21,7 +21,7 @@ pub enum ListEntry {
         /// When, in customer time.
         at: Timestamp,
         /// Its new entries, without their readable parts.
-        entries: Vec<Entry>,
+        entries: Vec<SuppressionEntry>,
     },
     /// A further number is listed under these national digits.
     NationalDigits(ListKey),
@@ -36,8 +36,9 @@ pub fn entries_of(records: &dyn Records, writes: &[RowWrite], at: Timestamp) -> 
         return Ok(found);
     }
     for RowWrite { key, value } in writes {
-        let parse =
-            |value: Option<&[u8]>| value.map_or_else(|| Ok(Record::default()), |value| record::read(key, value));
+        let parse = |value: Option<&[u8]>| {
+            value.map_or_else(|| Ok(SuppressionRecord::default()), |value| record::read(key, value))
+        };
         match Kind::of(key) {
             Some(Kind::Suppression) => {
                 let old = parse(records.get(key)?.as_deref())?;

@@ -1,16 +1,16 @@
 //! The row of one address. Layout version 2 adds since when each entry was active, and version 3 adds what imports have
 //! stated. A row has the lowest version that can hold it.
 
-use baton_model::encoding::Input;
-use baton_model::format::Format;
-use baton_model::suppression::{Entry, Imported, Record};
+use baton_model::encoding::ByteReader;
+use baton_model::format::DataFormat;
+use baton_model::suppression::{ImportedEntry, SuppressionEntry, SuppressionRecord};
 use bytes::Bytes;
 
 use crate::records::ReadError;
-use crate::records::layout::{Layout, Malformed, layout_struct, read_row, read_row_by, row, row_by};
+use crate::records::layout::{Layout, MalformedDataError, layout_struct, read_row, read_row_by, row, row_by};
 
-pub(super) fn write(record: &Record, format: Format) -> Bytes {
-    if format < Format::PERSONAL_OPT_OUTS
+pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
+    if format < DataFormat::PERSONAL_OPT_OUTS
         || (record.imports.is_empty() && record.entries.iter().all(|entry| entry.active_since.is_none()))
     {
         return row(1, record);
@@ -26,10 +26,10 @@ pub(super) fn write(record: &Record, format: Format) -> Bytes {
     })
 }
 
-pub(super) fn read(key: &[u8], value: &[u8]) -> Result<Record, ReadError> {
+pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadError> {
     let version = if value.first() == Some(&3) { 3 } else { 2 };
-    let take = |input: &mut Input<'_>| {
-        let mut record = Record::take(input)?;
+    let take = |input: &mut ByteReader<'_>| {
+        let mut record = SuppressionRecord::take(input)?;
         for entry in &mut record.entries {
             entry.active_since = Layout::take(input)?;
         }
@@ -42,9 +42,9 @@ pub(super) fn read(key: &[u8], value: &[u8]) -> Result<Record, ReadError> {
     record.map_err(|cause| ReadError::row("suppression list", key, cause))
 }
 
-layout_struct!(Imported { cause, scope, import, statement, is_touched });
+layout_struct!(ImportedEntry { cause, scope, import, statement, is_touched });
 
-impl Layout for Record {
+impl Layout for SuppressionRecord {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { address, entries, seen, imports: _ } = self;
         address.put(out);
@@ -52,7 +52,7 @@ impl Layout for Record {
         seen.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok(Self {
             address: Layout::take(input)?,
             entries: Layout::take(input)?,
@@ -62,7 +62,7 @@ impl Layout for Record {
     }
 }
 
-impl Layout for Entry {
+impl Layout for SuppressionEntry {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { cause, scope, is_active, at, id, by, detail, active_since: _ } = self;
         cause.put(out);
@@ -74,7 +74,7 @@ impl Layout for Entry {
         detail.put(out);
     }
 
-    fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         Ok(Self {
             cause: Layout::take(input)?,
             scope: Layout::take(input)?,
@@ -89,7 +89,7 @@ impl Layout for Entry {
 }
 
 #[cfg(test)]
-impl crate::records::tests::made_up::MadeUp for Entry {
+impl crate::records::tests::made_up::MadeUp for SuppressionEntry {
     fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
         use crate::records::tests::made_up::MadeUp;
         Self {
@@ -106,7 +106,7 @@ impl crate::records::tests::made_up::MadeUp for Entry {
 }
 
 #[cfg(test)]
-impl crate::records::tests::made_up::MadeUp for Record {
+impl crate::records::tests::made_up::MadeUp for SuppressionRecord {
     fn make_up(choices: &mut crate::records::tests::made_up::Choices<'_>) -> Self {
         use crate::records::tests::made_up::MadeUp;
         Self {

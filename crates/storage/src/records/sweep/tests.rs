@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use baton_customer::HistoryRow;
-use baton_model::address::Address;
-use baton_model::erasure::{ErasureId, Kept, Tombstone};
+use baton_model::address::LookupAddress;
+use baton_model::erasure::{ErasureId, RetainedState, Tombstone};
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, Slot};
 use baton_model::profile::Profile;
@@ -73,14 +73,15 @@ fn rows_and_cursors_that_name_a_missing_customer_are_found_and_no_others() {
         let traits = [("email".into(), email.into())].into_iter().collect();
         Profile { traits, ..Profile::default() }
     };
-    let address =
-        |customer, email| stored_address_write(customer, &Address::all_in(&with_email(email).traits).next().unwrap());
+    let address = |customer, email| {
+        stored_address_write(customer, &LookupAddress::all_from_traits(&with_email(email).traits).next().unwrap())
+    };
     let id = |customer: &CustomerId| {
         provider_id_write("sms", customer.as_str(), Timestamp::UNIX_EPOCH, &(customer.clone(), SendId(1)))
     };
     let set_email = |customer, email| RowWrite {
         key: crate::records::legacy::section_key(customer, profile::SECTION),
-        value: Some(profile::write(&with_email(email), baton_model::format::Format::NEWEST)),
+        value: Some(profile::write(&with_email(email), baton_model::format::DataFormat::NEWEST)),
     };
     let head = RowWrite { key: crate::records::legacy::section_key(&gwen, head::SECTION), value: Some(Bytes::new()) };
     let kept = [head, set_email(&gwen, "new@example.org"), address(&gwen, "new@example.org"), id(&gwen)];
@@ -116,7 +117,7 @@ fn a_provider_id_from_before_an_erasure_is_deleted_although_the_customer_has_ret
         number: InputNumber(1),
         at,
         version: DefinitionsVersion(1),
-        input: Input::Returned(Kept::default()),
+        input: Input::Returned(RetainedState::default()),
     };
     let id = provider_id_write("sms", "SM1", at, &(finn.clone(), SendId(1)));
     rows.write(&[write(key::input(&finn, 1), &first), id.clone()]).unwrap();

@@ -5,7 +5,7 @@
 
 use baton_model::erasure::ErasureId;
 use baton_model::ids::Slot;
-use baton_model::sync::{Eligibility, ExternalList, FormerKey, KeyHolder};
+use baton_model::sync::{ExternalList, FormerKey, KeyHolder, SyncEligibility};
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -18,7 +18,7 @@ use crate::records::layout::{layout_enum, layout_struct, read_row, row};
 
 layout_struct!(KeyHolder { customer, since, eligibility, keys, digest, former_keys, tags, filled_fields, merged_into });
 layout_struct!(FormerKey { key, is_urgent });
-layout_enum!(Eligibility { 1 => Member, 2 => Invalid, 3 => Suppressed, 4 => Outside });
+layout_enum!(SyncEligibility { 1 => Member, 2 => Invalid, 3 => Suppressed, 4 => Outside });
 
 /// One holder.
 pub fn holder(records: &dyn Records, target: &ExternalList, id: ErasureId) -> Result<Option<KeyHolder>, ReadError> {

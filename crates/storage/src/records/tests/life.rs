@@ -15,14 +15,14 @@ use baton_customer::{
 use baton_journey::library::Library;
 use baton_journey::text::Source;
 use baton_model::event::{Event, EventKind};
-use baton_model::format::Format;
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
-use baton_model::profile::Pause;
+use baton_model::profile::SendingPause;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CustomerId, EventName, MessageId, Owner};
 use baton_model::time::{from_millis, saturating_add};
-use baton_model::value::{Fields, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -101,7 +101,7 @@ impl Life {
 
     fn of_format_8() -> Self {
         let mut life = Self::new();
-        life.settings.format = Format(8);
+        life.settings.format = DataFormat(8);
         life
     }
 
@@ -214,7 +214,7 @@ impl Life {
             sent_at: None,
             historical: false,
             properties: properties.into(),
-            context: Packed::default(),
+            context: EncodedFields::default(),
             traits,
         }))
     }
@@ -245,7 +245,7 @@ impl Life {
                 detail: String::new(),
                 attempted: true,
             },
-            10 => Command::Pause(Pause { by, reason: "asked".to_owned(), since: self.at, until: None }),
+            10 => Command::Pause(SendingPause { by, reason: "asked".to_owned(), since: self.at, until: None }),
             _ => Command::Resume { by, reason: "back".to_owned() },
         }
     }
@@ -270,7 +270,7 @@ proptest! {
         let mut choices = Choices::new(&bytes);
         for step in 0..80 {
             if step == bytes.len() % 50 {
-                life.settings.format = Format::BASE_ROWS;
+                life.settings.format = DataFormat::BASE_ROWS;
             }
             let command = life.some_command(&mut choices);
             life.command(command);

@@ -5,14 +5,14 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
 use baton_governance::{Cooldown, Ledger};
-use baton_model::explain::{Explain, Misfit, Operand};
-use baton_model::profile::{Profile, Stated, Times, Unsigned};
+use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
+use baton_model::profile::{Profile, StatedFact, TimestampMap, UnsignedValues};
 use baton_model::reason::ReasonCode;
-use baton_model::send::Send;
+use baton_model::send::OutboundMessage;
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::PolicyId;
 use baton_model::time::from_millis;
-use baton_model::value::{Fields, Kind, Packed, Value};
+use baton_model::value::{EncodedFields, Fields, Value, ValueKind};
 use jiff::Timestamp;
 
 /// A value that can be made up.
@@ -185,7 +185,7 @@ impl MadeUp for ReasonCode {
     }
 }
 
-impl<T: MadeUp> MadeUp for Stated<T> {
+impl<T: MadeUp> MadeUp for StatedFact<T> {
     fn make_up(choices: &mut Choices<'_>) -> Self {
         Self::new(T::make_up(choices), MadeUp::make_up(choices), String::make_up(choices))
     }
@@ -205,13 +205,13 @@ impl MadeUp for Value {
     }
 }
 
-impl MadeUp for Packed {
+impl MadeUp for EncodedFields {
     fn make_up(choices: &mut Choices<'_>) -> Self {
         Fields::make_up(choices).into()
     }
 }
 
-impl MadeUp for Explain {
+impl MadeUp for RuleExplanation {
     fn make_up(choices: &mut Choices<'_>) -> Self {
         Self {
             rule: MadeUp::make_up(choices),
@@ -224,20 +224,20 @@ impl MadeUp for Explain {
     }
 }
 
-impl MadeUp for Operand {
+impl MadeUp for RuleOperand {
     fn make_up(choices: &mut Choices<'_>) -> Self {
-        let kind = Misfit::Kind { is: Kind::Bool, meant: Kind::Map };
+        let kind = OperandMismatch::Kind { is: ValueKind::Bool, meant: ValueKind::Map };
         Self {
             name: MadeUp::make_up(choices),
             value: MadeUp::make_up(choices),
-            misfit: choices.one_of(&[None, Some(Misfit::Missing), Some(kind)]),
+            misfit: choices.one_of(&[None, Some(OperandMismatch::Missing), Some(kind)]),
         }
     }
 }
 
-impl MadeUp for Times {
+impl MadeUp for TimestampMap {
     fn make_up(choices: &mut Choices<'_>) -> Self {
-        Packed::make_up(choices).into()
+        EncodedFields::make_up(choices).into()
     }
 }
 
@@ -249,7 +249,7 @@ impl MadeUp for Profile {
             restated_addresses: SmallMap::new(),
             former_addresses: Vec::new(),
             guest: None,
-            unsigned: Unsigned::default(),
+            unsigned: UnsignedValues::default(),
             devices: MadeUp::make_up(choices),
             last_seen: MadeUp::make_up(choices),
             consents: MadeUp::make_up(choices),
@@ -266,7 +266,7 @@ impl MadeUp for Profile {
 
 impl MadeUp for Ledger {
     fn make_up(choices: &mut Choices<'_>) -> Self {
-        let sends: Vec<Send> = MadeUp::make_up(choices);
+        let sends: Vec<OutboundMessage> = MadeUp::make_up(choices);
         let cooldowns: BTreeMap<PolicyId, Cooldown> = MadeUp::make_up(choices);
         Self::restore(sends.into_iter().collect(), cooldowns).with_resends(MadeUp::make_up(choices))
     }

@@ -1,13 +1,13 @@
 //! Bytes that follow no layout, each with what is said of it.
 
-use baton_model::explain::Explain;
+use baton_model::explain::RuleExplanation;
 use baton_model::ids::Slot;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
 use jiff::Timestamp;
 
-use crate::records::layout::{Input, Layout, Malformed, read_row, row};
+use crate::records::layout::{ByteReader, Layout, MalformedDataError, read_row, row};
 
 #[track_caller]
 fn check<T: Layout + std::fmt::Debug>(bytes: &[u8], expected: &str) {
@@ -55,20 +55,26 @@ fn the_ends_of_numbers_come_back() {
 fn nesting_is_bounded() {
     let value = |levels: usize| (0..levels).fold(Value::Null, |inner, _| Value::List(vec![inner]));
     let explain = |levels: usize| {
-        let leaf = Explain::leaf("leaf", true);
-        (0..levels).fold(leaf, |inner, _| Explain { parts: vec![inner], ..Explain::leaf("all", true) })
+        let leaf = RuleExplanation::leaf("leaf", true);
+        (0..levels).fold(leaf, |inner, _| RuleExplanation { parts: vec![inner], ..RuleExplanation::leaf("all", true) })
     };
-    let deepest = value(Input::NESTING_MAX);
+    let deepest = value(ByteReader::NESTING_MAX);
     assert_eq!(read_row(1, &row(1, &deepest)), Ok(deepest));
-    assert_eq!(read_row::<Value>(1, &row(1, &value(Input::NESTING_MAX + 1))), Err(Malformed::NestedTooDeep));
-    let deepest = explain(Input::NESTING_MAX - 1);
+    assert_eq!(
+        read_row::<Value>(1, &row(1, &value(ByteReader::NESTING_MAX + 1))),
+        Err(MalformedDataError::NestedTooDeep)
+    );
+    let deepest = explain(ByteReader::NESTING_MAX - 1);
     assert_eq!(read_row(1, &row(1, &deepest)), Ok(deepest));
-    assert_eq!(read_row::<Explain>(1, &row(1, &explain(Input::NESTING_MAX))), Err(Malformed::NestedTooDeep));
+    assert_eq!(
+        read_row::<RuleExplanation>(1, &row(1, &explain(ByteReader::NESTING_MAX))),
+        Err(MalformedDataError::NestedTooDeep)
+    );
 }
 
 /// A million levels take no stack.
 #[test]
 fn endless_nesting_is_refused_where_the_bound_is() {
     let bytes: Vec<u8> = std::iter::once(1).chain([5, 1].repeat(1_000_000)).collect();
-    assert_eq!(read_row::<Value>(1, &bytes), Err(Malformed::NestedTooDeep));
+    assert_eq!(read_row::<Value>(1, &bytes), Err(MalformedDataError::NestedTooDeep));
 }

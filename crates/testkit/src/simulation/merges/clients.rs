@@ -2,10 +2,10 @@
 
 use baton_customer::{Answer, Command, IngestAnswer, MergeCause, MergeStep};
 use baton_model::event::{Event, EventKind};
-use baton_model::identity::{ANONYMOUS_ID, with_origin};
+use baton_model::identity::{ANONYMOUS_ID, with_merged_from};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, EventName, Owner};
-use baton_model::value::{Packed, Value};
+use baton_model::value::{EncodedFields, Value};
 use baton_storage::records::merged_into;
 
 use super::jobs::RETRY;
@@ -97,7 +97,7 @@ impl Node {
         named: CustomerId,
         id: CustomerId,
     ) -> Result<Option<CustomerId>, Failed> {
-        let field = |name: &str, value: &str| Packed::default().with(name, Value::from(value));
+        let field = |name: &str, value: &str| EncodedFields::default().with(name, Value::from(value));
         let name = |name| EventName::new(name).unwrap();
         let event = sign_up(&message(0, number));
         let event = match act {
@@ -129,7 +129,7 @@ impl Node {
         id: &CustomerId,
     ) -> Result<Option<CustomerId>, Failed> {
         if id != named {
-            event.context = with_origin(&event.context, named);
+            event.context = with_merged_from(&event.context, named);
         }
         match self.command(id, Command::Ingest(Box::new(event.clone()))).await? {
             Answer::Ingest(IngestAnswer::Rejected(rejection)) if rejection.reason == ReasonCode::Merged => {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use baton_customer::{Answer, Claim, Command, Customer, Handover, MergeStep, Piece, Request, Task};
-use baton_model::erasure::{Kept, Tombstone};
+use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, Owner};
 use baton_storage::records::merges::{self, Call, Cursor, Reply};
@@ -42,7 +42,7 @@ impl Node {
         if let Some((into, is_confirmed)) = seal.clone().filter(|_| !self.breaks(Fault::ErasesOnlyNamedId)) {
             return if is_confirmed { Ok(Some(into)) } else { Err(Failed) };
         }
-        self.erase_id(&id, seal.map(|(into, _)| into).as_ref(), &Kept::default()).await?;
+        self.erase_id(&id, seal.map(|(into, _)| into).as_ref(), &RetainedState::default()).await?;
         self.sleep(RETRY).await;
         if self.read(&id, |rows| merges::has_request(rows, &id, None)).await { Err(Failed) } else { Ok(None) }
     }
@@ -142,7 +142,12 @@ impl Node {
         self.read(id, |rows| merged_into(rows, id)).await.map(|(primary, _)| primary)
     }
 
-    async fn erase_id(&self, id: &CustomerId, into: Option<&CustomerId>, inherited: &Kept) -> Result<(), Failed> {
+    async fn erase_id(
+        &self,
+        id: &CustomerId,
+        into: Option<&CustomerId>,
+        inherited: &RetainedState,
+    ) -> Result<(), Failed> {
         let found =
             self.read(id, |rows| Ok((erasures::tombstone(rows, erasure_id(id))?, erasures::is_pending(rows, id)?)));
         let (known, is_pending) = found.await;
@@ -153,7 +158,7 @@ impl Node {
             reason: String::new(),
             allowed: None,
             suppressed_at: None,
-            kept: Kept::default(),
+            kept: RetainedState::default(),
             addresses: Vec::new(),
             tokens: Vec::new(),
             expiry: None,

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
 use baton_customer::{Answer, Customer, Decision, HistoryRow, Identity, Input, PermitAnswer, Permitted};
-use baton_model::decision::Verdict;
+use baton_model::decision::DecisionOutcome;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::text_id::{CustomerId, EventName, MessageId, StepId};
 use baton_ports::record_store::{KeyRange, Records};
@@ -121,8 +121,8 @@ impl Judge {
         }
         for record in &decision.records {
             match &record.verdict {
-                Verdict::Entered(enrolled) => self.enrolments.insert(enrolled.enrolment, id.clone()),
-                Verdict::Exited { enrolled, .. } => self.enrolments.remove(&enrolled.enrolment),
+                DecisionOutcome::Entered(enrolled) => self.enrolments.insert(enrolled.enrolment, id.clone()),
+                DecisionOutcome::Exited { enrolled, .. } => self.enrolments.remove(&enrolled.enrolment),
                 _ => None,
             };
         }

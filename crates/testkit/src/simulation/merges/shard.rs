@@ -131,5 +131,5 @@ pub(super) fn shard_of(id: &CustomerId) -> usize {
 /// Stands in for the keyed hash of an id.
 pub(super) fn erasure_id(id: &CustomerId) -> ErasureId {
     let hash = id.as_str().bytes().fold(0, |hash: u128, byte| hash.wrapping_mul(31).wrapping_add(byte.into()));
-    ErasureId { slot: Slot::of(WorkspaceId(0), id), hash }
+    ErasureId { slot: Slot::for_customer(WorkspaceId(0), id), hash }
 }

@@ -126,7 +126,7 @@ impl Run<'_> {
     /// A batch that is refused is decided again later.
     fn commit(&mut self, count: usize) {
         for (_, Batch { customer, writes, .. }) in self.batches.iter().take(count) {
-            let half = usize::from(self.copiers[1].slots.contains(&Slot::of(WorkspaceId(0), customer)));
+            let half = usize::from(self.copiers[1].slots.contains(&Slot::for_customer(WorkspaceId(0), customer)));
             let group = &mut self.groups[if self.state == SplitState::Done { half } else { PARENT }];
             let Gate { epoch, seq, at, .. } = group.gate;
             let batch = entry::Batch {

@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use baton_model::decision::{Cause, Enrolled};
-use baton_model::explain::{Explain, Operand};
+use baton_model::decision::{DecisionCause, EnrolmentRef};
+use baton_model::explain::{RuleExplanation, RuleOperand};
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId, Visit};
-use baton_model::send::{Category, Engagement, Rare, SendKind};
+use baton_model::send::{Category, MessageEngagement, SendAttributes, SparseBox};
 use baton_model::text_id::JourneyId;
 use baton_model::value::Value;
 
@@ -16,16 +16,16 @@ fn instant(text: &str) -> Timestamp {
     text.parse().unwrap()
 }
 
-fn enrolled() -> Enrolled {
-    Enrolled { enrolment: EnrolmentId(1), journey: JourneyId::new("tips").unwrap(), version: DefinitionsVersion(1) }
+fn enrolled() -> EnrolmentRef {
+    EnrolmentRef { enrolment: EnrolmentId(1), journey: JourneyId::new("tips").unwrap(), version: DefinitionsVersion(1) }
 }
 
-fn record(verdict: Verdict, checks: Vec<Check>, next: Option<&str>) -> DecisionRecord {
+fn record(verdict: DecisionOutcome, checks: Vec<CheckRecord>, next: Option<&str>) -> DecisionRecord {
     DecisionRecord {
         number: 1,
         at: instant("2026-03-03T09:00:00Z"),
         input: InputNumber(1),
-        cause: Cause::Operator("jo".to_owned()),
+        cause: DecisionCause::Operator("jo".to_owned()),
         definitions_version: DefinitionsVersion(1),
         tzdb_version: String::new(),
         verdict,
@@ -34,18 +34,18 @@ fn record(verdict: Verdict, checks: Vec<Check>, next: Option<&str>) -> DecisionR
     }
 }
 
-fn decided(fate: SendFate, checks: Vec<Check>, next: Option<&str>) -> DecisionRecord {
+fn decided(fate: SendStatusChange, checks: Vec<CheckRecord>, next: Option<&str>) -> DecisionRecord {
     let step = StepId::new("nudge").unwrap();
     let channel = ChannelId::new("email").unwrap();
-    record(Verdict::Send { send: SendId(2), enrolled: enrolled(), step, channel, fate }, checks, next)
+    record(DecisionOutcome::Send { send: SendId(2), enrolled: enrolled(), step, channel, fate }, checks, next)
 }
 
-fn refused(name: &str, detail: &str, explain: Option<Explain>) -> Check {
-    Check { name: name.to_owned(), passed: false, detail: detail.to_owned(), explain }
+fn refused(name: &str, detail: &str, explain: Option<RuleExplanation>) -> CheckRecord {
+    CheckRecord { name: name.to_owned(), passed: false, detail: detail.to_owned(), explain }
 }
 
-fn send(state: SendState, bounced: Option<&str>) -> Send {
-    let kind = SendKind {
+fn send(state: SendState, bounced: Option<&str>) -> OutboundMessage {
+    let kind = SendAttributes {
         journey: JourneyId::new("tips").unwrap(),
         version: DefinitionsVersion(1),
         step: StepId::new("nudge").unwrap(),
@@ -57,7 +57,7 @@ fn send(state: SendState, bounced: Option<&str>) -> Send {
         purpose: None,
         role: None,
     };
-    Send {
+    OutboundMessage {
         id: SendId(2),
         enrolment: EnrolmentId(1),
         visit: Visit(1),
@@ -65,7 +65,10 @@ fn send(state: SendState, bounced: Option<&str>) -> Send {
         decided_at: instant("2026-03-03T09:00:00Z"),
         defer_base: instant("2026-03-03T09:00:00Z"),
         state,
-        engagement: Rare::from(Engagement { bounced: bounced.map(instant), ..Engagement::default() }),
+        engagement: SparseBox::from(MessageEngagement {
+            bounced: bounced.map(instant),
+            ..MessageEngagement::default()
+        }),
         went_to: None,
     }
 }
@@ -79,7 +82,7 @@ fn with_clock<T>(ask: impl FnOnce(Clock<'_>) -> T) -> T {
 fn a_refusal_is_told_with_its_numbers() {
     use ReasonCode as Code;
     let check = |reason: Reason, name: &str, seen: &str, expected: &str| {
-        let records = [decided(SendFate::Dropped(reason), vec![refused(name, seen, None)], None)];
+        let records = [decided(SendStatusChange::Dropped(reason), vec![refused(name, seen, None)], None)];
         let sentence = with_clock(|clock| of_send(None, &records, None, clock));
         assert_eq!(sentence, format!("Not sent: {expected}"));
     };
@@ -90,7 +93,7 @@ fn a_refusal_is_told_with_its_numbers() {
         "2 of 2 messages in March: a/b, c/d",
         "frequency cap of policy caps reached (2 of 2 messages in March)",
     );
-    let charter = Reason::of_check(Code::FrequencyCap, "charter", "`promise`: 3 in rolling P7D");
+    let charter = Reason::for_check(Code::FrequencyCap, "charter", "`promise`: 3 in rolling P7D");
     check(
         charter,
         "charter promise",
@@ -126,17 +129,17 @@ fn a_refusal_is_told_with_its_numbers() {
 
 #[test]
 fn a_rule_that_refuses_is_told_with_what_it_saw() {
-    let bought = Explain::leaf("did: Order Completed", false);
-    let not = Explain { parts: vec![bought], ..Explain::leaf("not", true) };
-    let ticket = Explain {
-        operands: vec![Operand::new("open", Value::List(Vec::new()))],
-        ..Explain::leaf("ticket: open", true)
+    let bought = RuleExplanation::leaf("did: Order Completed", false);
+    let not = RuleExplanation { parts: vec![bought], ..RuleExplanation::leaf("not", true) };
+    let ticket = RuleExplanation {
+        operands: vec![RuleOperand::new("open", Value::List(Vec::new()))],
+        ..RuleExplanation::leaf("ticket: open", true)
     };
-    let check = |name: &str, seen: &str, explain: Explain, expected: &str| {
+    let check = |name: &str, seen: &str, explain: RuleExplanation, expected: &str| {
         let kind = name.split(' ').next().unwrap();
-        let reason = Reason::of_check(ReasonCode::SuppressWhile, kind, "`p`");
+        let reason = Reason::for_check(ReasonCode::SuppressWhile, kind, "`p`");
         let records = [decided(
-            SendFate::Deferred(reason),
+            SendStatusChange::Deferred(reason),
             vec![refused(name, seen, Some(explain))],
             Some("2026-03-05T09:00:00Z"),
         )];
@@ -144,7 +147,7 @@ fn a_rule_that_refuses_is_told_with_what_it_saw() {
     };
     check("require_before p", "`p`", not, "policy p has an unmet prerequisite (no Order Completed)");
     check("suppress_while p", "`p`", ticket, "policy p suppresses messages (ticket open)");
-    let over = || Explain::leaf("ticket: open", false);
+    let over = || RuleExplanation::leaf("ticket: open", false);
     let cooling = "policy p suppresses messages during its cool-down";
     let detail = "silent until 24 hours after its rule was last true";
     check("suppress_while p", detail, over(), &format!("{cooling} ({detail})"));
@@ -183,12 +186,12 @@ fn a_message_is_told_as_it_stands() {
     };
     let bounced = sentence(SendState::Accepted { at, after_exit: false }, Some("2026-03-03T10:00:00Z"), &[]);
     assert_eq!(bounced, "Sent on 3 March 10:00 in Berlin by email, and bounced on 3 March 11:00 in Berlin");
-    let busy = decided(SendFate::Dead(Reason::new(ReasonCode::Provider, "421 busy")), Vec::new(), None);
+    let busy = decided(SendStatusChange::Dead(Reason::new(ReasonCode::Provider, "421 busy")), Vec::new(), None);
     assert_eq!(
         sentence(dead, None, &[busy]),
         "Not sent: every attempt failed (421 busy), so an operator must retry or drop the message"
     );
-    let held = decided(SendFate::Deferred(quiet()), vec![refused("quiet_hours night", "", None)], None);
+    let held = decided(SendStatusChange::Deferred(quiet()), vec![refused("quiet_hours night", "", None)], None);
     assert_eq!(sentence(SendState::Expired { at }, None, &[held]), "Not sent in time: quiet hours");
 }
 
@@ -196,8 +199,10 @@ fn a_message_is_told_as_it_stands() {
 fn a_segment_is_told_with_what_keeps_the_customer_out() {
     let check = |member: bool, rule: Option<bool>, expected: &str| {
         let since = member.then(|| instant("2026-03-03T09:00:00Z"));
-        let rule =
-            rule.map(|value| Check { passed: value, ..refused("segment", "", Some(Explain::leaf("expr: a", value))) });
+        let rule = rule.map(|value| CheckRecord {
+            passed: value,
+            ..refused("segment", "", Some(RuleExplanation::leaf("expr: a", value)))
+        });
         assert_eq!(with_clock(|clock| of_segment(since, member, rule.as_ref(), clock)), expected);
     };
     check(true, Some(true), "In the segment since 3 March 10:00 in Berlin");
@@ -213,27 +218,28 @@ fn a_segment_is_told_with_what_keeps_the_customer_out() {
 
 #[test]
 fn a_journey_is_told_with_where_the_customer_is_or_why_not() {
-    let check = |stay: bool, records: &[DecisionRecord], outlook: &[Check], expected: &str| {
+    let check = |stay: bool, records: &[DecisionRecord], outlook: &[CheckRecord], expected: &str| {
         let step = StepId::new("wait").unwrap();
         let stay = stay.then_some((instant("2026-03-03T09:00:00Z"), Some(&step)));
         assert_eq!(with_clock(|clock| of_journey(stay, records, outlook, clock)), expected);
     };
     check(true, &[], &[], "In the journey since 3 March 10:00 in Berlin, at step wait");
-    let exited = |goal| Verdict::Exited { enrolled: enrolled(), step: None, reason: "max_age".to_owned(), goal };
+    let exited =
+        |goal| DecisionOutcome::Exited { enrolled: enrolled(), step: None, reason: "max_age".to_owned(), goal };
     let left = [record(exited(false), Vec::new(), None)];
     check(false, &left, &[], "Not in the journey: left on 3 March 10:00 in Berlin: max age");
     let not_entered = |code, detail: &str, checks| {
         let reason = Reason::new(code, detail);
-        [record(Verdict::EntryRefused { journey: JourneyId::new("tips").unwrap(), reason }, checks, None)]
+        [record(DecisionOutcome::EntryRefused { journey: JourneyId::new("tips").unwrap(), reason }, checks, None)]
     };
-    let value = refused("entry.where", "", Some(Explain::leaf("expr: event.value > 20", false)));
+    let value = refused("entry.where", "", Some(RuleExplanation::leaf("expr: event.value > 20", false)));
     let small = not_entered(ReasonCode::EntryWhere, "entry.where", vec![value.clone()]);
     check(false, &small, &[], "Not in the journey: event.value > 20 is false");
     let once = not_entered(ReasonCode::ReentryNever, "", Vec::new());
     check(false, &once, &[], "Not in the journey: a customer can enter it only once");
     let full = not_entered(ReasonCode::JourneyConcurrency, "few: 2 of 2 are live", Vec::new());
     check(false, &full, &[], "Not in the journey: journey concurrency: few: 2 of 2 are live");
-    let passed = Check { passed: true, ..refused("entry", "the newest came", None) };
+    let passed = CheckRecord { passed: true, ..refused("entry", "the newest came", None) };
     check(false, &[], &[refused("entry", "no event `A` came", None)], "Not in the journey: no event A came");
     check(false, &[], &[passed.clone(), value], "Not in the journey: event.value > 20 is false");
     let again = refused("reentry_never", "", None);

@@ -9,12 +9,12 @@ use baton_journey::definitions::Definitions;
 use baton_model::ids::Epoch;
 use baton_model::inbox::InboxMessage;
 use baton_model::money::Money;
-use baton_model::permission::Contact;
-use baton_model::queue::Route;
+use baton_model::permission::ContactIntent;
+use baton_model::queue::DeliveryRoute;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
-use baton_model::suppression::Destination;
+use baton_model::suppression::DestinationAddress;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
@@ -79,7 +79,7 @@ impl Job {
         let Some(charge) = permitted.charge.take() else { return self.send(permitted, admission).await };
         let refusal = match self.ports.budgets.take(&charge).await {
             Ok(()) => None,
-            Err(BudgetError::UsedUp) => Some(Reason::new(ReasonCode::Budget, charge.budget.used_up())),
+            Err(BudgetError::UsedUp) => Some(Reason::new(ReasonCode::Budget, charge.budget.exhausted_message())),
             Err(error) => Some(provider(error.to_string())),
         };
         if let Some(reason) = refusal {
@@ -166,7 +166,7 @@ impl Job {
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         let destination =
             self.kind.and_then(|kind| destination::of(kind, address, traits, settings.default_country.as_deref()));
-        let mut contact = Contact { category: *category, purpose: None, topic: topic.clone() };
+        let mut contact = ContactIntent { category: *category, purpose: None, topic: topic.clone() };
         // For the customer such a message counts as transactional, but its recipient may have opted out of what the journey sends.
         if !permitted.is_to_customer()
             && let Some(journey) = self.documents(permitted).as_ref().and_then(|set| set.journeys.get(journey))
@@ -186,7 +186,7 @@ impl Job {
     fn delivery(
         &self,
         mut permitted: Permitted,
-        destination: Option<&Destination>,
+        destination: Option<&DestinationAddress>,
     ) -> Result<Delivery, AttemptOutcome> {
         let Self { ports, epoch, customer, kind, .. } = self;
         let sensitive = permitted.reveal();
@@ -284,10 +284,10 @@ impl Job {
     }
 }
 
-fn route(permitted: &Permitted) -> Route {
+fn route(permitted: &Permitted) -> DeliveryRoute {
     let Permitted { category, channel, providers, device, .. } = permitted;
     let platform = device.as_ref().map(|device| device.kind.clone());
-    Route {
+    DeliveryRoute {
         category: *category,
         channel: channel.clone(),
         providers: providers.clone(),

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use baton_model::ids::SendId;
-use baton_model::queue::Route;
+use baton_model::queue::DeliveryRoute;
 use baton_ports::clock::MachineTime;
 use jiff::Timestamp;
 
@@ -16,7 +16,7 @@ use super::WaitingSend;
 pub(super) struct Queue {
     ready: VecDeque<WaitingSend>,
     /// By release, each with the instant after which it gets no permit. No lane is empty.
-    lanes: BTreeMap<Route, BTreeMap<u64, (WaitingSend, Timestamp)>>,
+    lanes: BTreeMap<DeliveryRoute, BTreeMap<u64, (WaitingSend, Timestamp)>>,
     /// No such instant is earlier.
     first_deadline: Option<Timestamp>,
     retries: BTreeMap<(MachineTime, SendId), WaitingSend>,
@@ -47,7 +47,7 @@ impl Queue {
     }
 
     /// The send waits for admission on that route, if it is here.
-    pub(super) fn line_up(&mut self, mut waiting: WaitingSend, route: Route, deadline: Timestamp) {
+    pub(super) fn line_up(&mut self, mut waiting: WaitingSend, route: DeliveryRoute, deadline: Timestamp) {
         if let Some(release) = self.known.get(&waiting.send) {
             waiting.release = *release;
             self.first_deadline = Some(self.first_deadline.map_or(deadline, |first| first.min(deadline)));
@@ -56,17 +56,17 @@ impl Queue {
     }
 
     /// The lanes, each with its first send and its length.
-    pub(super) fn lanes(&self) -> impl Iterator<Item = (&Route, &WaitingSend, usize)> {
+    pub(super) fn lanes(&self) -> impl Iterator<Item = (&DeliveryRoute, &WaitingSend, usize)> {
         self.lanes.iter().filter_map(|(route, lane)| Some((route, &lane.first_key_value()?.1.0, lane.len())))
     }
 
     /// How many sends wait in a lane.
-    pub(super) fn lane_len(&self, route: &Route) -> usize {
+    pub(super) fn lane_len(&self, route: &DeliveryRoute) -> usize {
         self.lanes.get(route).map_or(0, BTreeMap::len)
     }
 
     /// The first send of a lane.
-    pub(super) fn next_in_lane(&mut self, route: &Route) -> Option<WaitingSend> {
+    pub(super) fn next_in_lane(&mut self, route: &DeliveryRoute) -> Option<WaitingSend> {
         let lane = self.lanes.get_mut(route)?;
         let (_, (waiting, _)) = lane.pop_first()?;
         if lane.is_empty() {

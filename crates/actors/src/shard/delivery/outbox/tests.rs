@@ -16,8 +16,8 @@ fn receipts() -> QueueId {
     QueueId::Named(Category::Transactional, "email".parse().unwrap())
 }
 
-fn only(queue: QueueId) -> Queues {
-    Queues::Only([queue].into())
+fn only(queue: QueueId) -> QueueSet {
+    QueueSet::Only([queue].into())
 }
 
 fn rows(queue: QueueId, sends: &[u128]) -> Queued {
@@ -98,7 +98,7 @@ fn what_does_not_fit_is_read_again_when_there_is_room() {
     assert_eq!(outbox.begin_reading(), Some(only(offers())));
     outbox.take_rows(rows(offers(), &[4, 5]), at(1), |_| false);
     check_next(&mut outbox, 1, &[4, 5]);
-    assert_eq!(outbox.backed_up(), Queues::default());
+    assert_eq!(outbox.backed_up(), QueueSet::default());
 }
 
 #[test]
@@ -120,11 +120,11 @@ fn a_full_queue_takes_neither_room_nor_turn_from_another() {
 fn rows_of_any_queue_are_looked_for_while_one_is_full_and_once_at_a_time() {
     let mut outbox = outbox(&[1, 2, 3, 4]);
     outbox.mark_unread();
-    assert_eq!((outbox.begin_reading(), outbox.backed_up()), (Some(Queues::All), Queues::All));
+    assert_eq!((outbox.begin_reading(), outbox.backed_up()), (Some(QueueSet::All), QueueSet::All));
     outbox.forget(SendId(9), true);
     assert_eq!(outbox.begin_reading(), None);
     outbox.take_rows(Queued::new(), at(1), |_| false);
-    assert_eq!(outbox.begin_reading(), Some(Queues::All));
+    assert_eq!(outbox.begin_reading(), Some(QueueSet::All));
 }
 
 #[test]

@@ -1,9 +1,9 @@
 //! The restore of a cluster is recorded, and its catch-up begins and is finished.
 
-use baton_model::catch_up::{CatchUp, Finish, Restoration};
-use baton_model::format::Format;
+use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
+use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion};
-use baton_model::kill_switch::{KillSwitches, Scope};
+use baton_model::kill_switch::{KillSwitchScope, KillSwitches};
 use baton_ports::errors::ClusterError;
 use baton_storage::records::archive::{RestoreSource, restore_source_write};
 use baton_storage::records::restoration_write;
@@ -22,23 +22,23 @@ impl Placing {
     }
 
     /// Finishes the catch-up. After a backup, that turns off the kill switch which began it.
-    pub fn release_restore(&mut self, finish: Finish) -> Result<(), ClusterError> {
+    pub fn release_restore(&mut self, finish: CatchUpFinish) -> Result<(), ClusterError> {
         let is_waiting = self.topology.catch_up().is_some();
         self.finish_catch_up(true, finish)?;
         if is_waiting && self.topology.restore_source.archive.is_none() {
-            self.set_kill_switch(&Scope::Everything, None, finish.at);
+            self.set_kill_switch(&KillSwitchScope::Everything, None, finish.at);
         }
         Ok(())
     }
 
     /// Continues the lineage of a backup whose cluster was itself restored. A catch-up that was not finished continues too, because the
     /// backup holds its stored events.
-    pub fn inherit_restoration(&mut self, backed_up: Restoration, version: DefinitionsVersion) {
-        if backed_up.unfinished().is_some() && self.topology.format() >= Some(Format::ARCHIVES) {
+    pub fn inherit_restoration(&mut self, backed_up: RestoreState, version: DefinitionsVersion) {
+        if backed_up.unfinished_catch_up().is_some() && self.topology.format() >= Some(DataFormat::ARCHIVES) {
             // A broadcast may still be on its way to customers.
             self.begin_restore(RestoreSource { unadopted_version: version, ..self.topology.restore_source.clone() });
         }
-        self.put_restoration(Restoration { catch_up: backed_up.unfinished(), ..backed_up });
+        self.put_restoration(RestoreState { catch_up: backed_up.unfinished_catch_up(), ..backed_up });
     }
 
     /// Records the restore with its last piece, before the backup's kill switches are added. A catch-up begins after an archive,
@@ -59,15 +59,15 @@ impl Placing {
             || kill_switches
                 .on
                 .iter()
-                .any(|switch| switch.scope == Scope::Everything && !backed_up.on.contains(switch));
+                .any(|switch| switch.scope == KillSwitchScope::Everything && !backed_up.on.contains(switch));
         let known =
-            restoration.unwrap_or(Restoration { lineage: of_cluster.unwrap_or(cluster.cluster), catch_up: None });
-        let catch_up = known.catch_up.or(is_held.then_some(CatchUp { backup_at, since: now, finish: None }));
-        self.put_restoration(Restoration { catch_up, ..known });
+            restoration.unwrap_or(RestoreState { lineage: of_cluster.unwrap_or(cluster.cluster), catch_up: None });
+        let catch_up = known.catch_up.or(is_held.then_some(CatchUpPhase { backup_at, since: now, finish: None }));
+        self.put_restoration(RestoreState { catch_up, ..known });
     }
 
     /// Finishes the catch-up if there is one and `is_finishing`. Otherwise there is nothing that `finish` could drop.
-    pub fn finish_catch_up(&mut self, is_finishing: bool, finish: Finish) -> Result<(), ClusterError> {
+    pub fn finish_catch_up(&mut self, is_finishing: bool, finish: CatchUpFinish) -> Result<(), ClusterError> {
         let refused = |reason: &str| Err(ClusterError::Refused { reason: reason.to_owned() });
         let known = self.topology.restoration.filter(|_| is_finishing).and_then(|known| Some((known, known.catch_up?)));
         match known {
@@ -79,15 +79,15 @@ impl Placing {
             }
             // No kill switch began this catch-up, so turning one off must not repeat messages.
             Some(_) if self.topology.restore_source.archive.is_some() && finish.drop_before.is_none() => Ok(()),
-            Some((known, catch_up @ CatchUp { finish: None, .. })) => {
-                self.put_restoration(Restoration {
-                    catch_up: Some(CatchUp { finish: Some(finish), ..catch_up }),
+            Some((known, catch_up @ CatchUpPhase { finish: None, .. })) => {
+                self.put_restoration(RestoreState {
+                    catch_up: Some(CatchUpPhase { finish: Some(finish), ..catch_up }),
                     ..known
                 });
                 Ok(())
             }
             // A retry of the call that finished it.
-            Some((_, CatchUp { finish: Some(before), .. })) if before.drop_before == finish.drop_before => Ok(()),
+            Some((_, CatchUpPhase { finish: Some(before), .. })) if before.drop_before == finish.drop_before => Ok(()),
             _ if finish.drop_before.is_none() => Ok(()),
             _ => refused(
                 "drop_before applies only when the kill switch for everything is turned off during the catch-up after \
@@ -96,8 +96,8 @@ impl Placing {
         }
     }
 
-    fn put_restoration(&mut self, restoration: Restoration) {
-        if self.topology.format() >= Some(Format::CATCH_UP) && self.topology.restoration != Some(restoration) {
+    fn put_restoration(&mut self, restoration: RestoreState) {
+        if self.topology.format() >= Some(DataFormat::CATCH_UP) && self.topology.restoration != Some(restoration) {
             self.writes.push(restoration_write(&restoration));
             self.topology.restoration = Some(restoration);
         }

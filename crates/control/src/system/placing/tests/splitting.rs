@@ -8,7 +8,7 @@ use super::*;
 
 fn upgraded() -> Placing {
     let mut placing = cluster();
-    placing.topology.cluster.as_mut().unwrap().format = Format::SPLITS.0;
+    placing.topology.cluster.as_mut().unwrap().format = DataFormat::SPLITS.0;
     placing.topology.slots = SlotTable::initial(2);
     placing
 }

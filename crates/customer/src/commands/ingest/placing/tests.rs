@@ -20,8 +20,8 @@ fn placed(timestamp: &str, sent_at: &str) -> Result<Placed, Rejection> {
         timestamp: timestamp.parse().ok(),
         sent_at: sent_at.parse().ok(),
         historical: false,
-        properties: baton_model::value::Packed::default(),
-        context: baton_model::value::Packed::default(),
+        properties: baton_model::value::EncodedFields::default(),
+        context: baton_model::value::EncodedFields::default(),
         traits: baton_model::value::Fields::new(),
     };
     place(&event, RECEIVED.parse().unwrap(), &Settings::default())

@@ -3,7 +3,7 @@
 use baton_learning::guardrail::Guardrail;
 use baton_learning::real;
 use baton_model::send::MessageStatus;
-use baton_model::span::Span;
+use baton_model::span::CalendarSpan;
 use baton_model::text_id::FitId;
 
 use crate::document::step::split::{
@@ -42,7 +42,7 @@ fn learn(document: &LearnDocument, split: &SplitDocument, step: &Path, cx: &mut 
     if cx.journey.goal.as_ref().is_none_or(|goal| goal.within.or(cx.journey.limits.max_age).is_none()) {
         cx.fault(&path, "a split learns from the journey's goal: add a `goal` with `within`, such as `within: 14d`");
     }
-    let day = Span::from(jiff::Span::new().days(1));
+    let day = CalendarSpan::from(jiff::Span::new().days(1));
     let every = document.every.unwrap_or(day);
     if every.nominal_seconds() < day.nominal_seconds() {
         cx.fault(&path.field("every"), "observation windows end by the day: expected at least `1d`");

@@ -23,7 +23,7 @@ const PLACES: &[(&str, &str, HashVersion, f64)] = &[
 #[test]
 fn units_are_placed_as_other_clients_place_them() {
     for &(seed, unit, version, expected) in PLACES {
-        let place = version.place(seed, unit);
+        let place = version.bucket(seed, unit);
         assert!((place - expected).abs() < 1e-9, "{seed:?} {unit:?} {version:?}: {place}, expected {expected}");
     }
 }

@@ -4,7 +4,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
-use baton_model::history::{History, InputNumber, Past, StoredEvent};
+use baton_model::history::{EventHistory, HistorySource, InputNumber, StoredEvent};
 
 use super::*;
 use crate::testing::stored;
@@ -29,13 +29,13 @@ enum Change {
 /// The events with the state of rules.
 #[derive(Debug, Default)]
 struct Log {
-    history: History,
+    history: EventHistory,
     state: RuleState,
     reads: Cell<usize>,
 }
 
-impl Past for Log {
-    fn events(&self) -> &History {
+impl HistorySource for Log {
+    fn events(&self) -> &EventHistory {
         panic!("a rule scans the history")
     }
 }
@@ -61,7 +61,7 @@ impl Tracked for Log {
         Some(events)
     }
 
-    fn all(&self) -> Option<&History> {
+    fn all(&self) -> Option<&EventHistory> {
         self.reads.set(self.reads.get() + 1);
         Some(&self.history)
     }
@@ -185,7 +185,7 @@ impl Life {
 }
 
 /// Removes the example of a refused event, which a track may have lost.
-fn without_examples(explain: &mut baton_model::explain::Explain) {
+fn without_examples(explain: &mut baton_model::explain::RuleExplanation) {
     explain.parts.retain(|part| !part.rule.starts_with("where"));
     explain.parts.iter_mut().for_each(without_examples);
 }

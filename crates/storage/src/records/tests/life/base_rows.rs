@@ -100,13 +100,13 @@ fn a_converted_customer_keeps_no_legacy_row_even_under_a_leader_whose_format_lag
     life.reachable();
     life.view_pages(70);
     assert_eq!(unconverted(&*life.rows, None, 10).unwrap().0, [life.customer.id().clone()]);
-    life.settings.format = Format::BASE_ROWS;
+    life.settings.format = DataFormat::BASE_ROWS;
     life.command(Command::Load);
     assert_eq!(life.parts(), [CustomerPart::IndexPage(0), CustomerPart::Base]);
     assert_eq!(unconverted(&*life.rows, None, 10).unwrap(), (Vec::new(), None));
 
     life.rows.write(&[converted_write()]).unwrap();
-    life.settings.format = Format(8);
+    life.settings.format = DataFormat(8);
     life.set_trait("plan", "gold");
     life.view_pages(40);
     let scanned = CustomerScan::new(&*life.rows, None, Detail::State).next().unwrap().unwrap();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_model::address::{Address, AddressKind};
+use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::Tombstone;
 use baton_ports::record_store::{KeyRange, Records};
 
@@ -34,7 +34,7 @@ fn half_removed() -> Life {
     };
     let writes = [
         deferred_write(&id, 0, Some(&Deferred { received_at: life.at, event: *event })),
-        stored_address_write(&id, &Address::new(AddressKind::Email, email).unwrap()),
+        stored_address_write(&id, &LookupAddress::new(AddressKind::Email, email).unwrap()),
         erasures::pending_write(&id, &tombstone()),
     ];
     life.rows.write(&writes).unwrap();
@@ -54,7 +54,7 @@ fn add_neighbour(life: &mut Life, id: &str) -> Bytes {
         at: life.at,
     };
     let decision = customer.apply(page, &environment);
-    let mut writes = decision_writes(&mut customer, &decision, Format::NEWEST);
+    let mut writes = decision_writes(&mut customer, &decision, DataFormat::NEWEST);
     let first_input = key::input(customer.id(), 1);
     writes.retain(|row| row.key == first_input);
     life.rows.write(&writes).unwrap();

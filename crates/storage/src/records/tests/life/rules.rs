@@ -102,12 +102,12 @@ fn tracks_are_written_at_checkpoints_if_they_changed_and_leave_with_their_events
 #[test]
 fn nothing_is_stored_for_nodes_of_earlier_formats() {
     let mut life = Life::new();
-    life.settings.format = Format(Format::RULE_STATE.0 - 1);
+    life.settings.format = DataFormat(DataFormat::RULE_STATE.0 - 1);
     life.publish(1);
     for number in 0..70 {
         if number == 40 {
             assert_eq!(life.stored_matches(), None);
-            life.settings.format = Format::RULE_STATE;
+            life.settings.format = DataFormat::RULE_STATE;
         }
         let command = life.track("Paid", 0);
         life.command(command);

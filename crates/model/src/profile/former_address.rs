@@ -1,18 +1,19 @@
-//! The addresses that a customer has given up. Their marketing opt-outs follow the customer, and an erasure conceals them.
+//! The addresses that a customer has given up. Their marketing opt-outs follow the customer, and an erasure conceals
+//! them.
 
 use std::fmt;
 
 use jiff::Timestamp;
 
 use super::Profile;
-use crate::address::{Address, AddressKind};
+use crate::address::{AddressKind, LookupAddress};
 use crate::redaction::Masked;
 use crate::taxonomy::ChannelKind;
 
-/// Each costs a marketing message one lookup. Beyond this, the oldest is forgotten.
+/// Each former address costs one lookup per marketing message. Beyond this limit, the oldest is dropped.
 const FORMER_ADDRESSES_MAX: usize = 32;
 
-/// No longer address can be delivered to, or be on the suppression list.
+/// A longer address can neither be delivered to nor be on the suppression list.
 const ADDRESS_BYTES_MAX: usize = 512;
 
 /// An address that was replaced or removed, or that a merged customer had.
@@ -20,22 +21,22 @@ const ADDRESS_BYTES_MAX: usize = 512;
 pub struct FormerAddress {
     /// Email, chat, or SMS for any phone number.
     pub kind: ChannelKind,
-    /// As the profile had it.
+    /// The address as it was written in the profile.
     pub address: String,
     /// The country that completes a national phone number, as the profile had it.
     pub country: String,
-    /// Until when an entry of the suppression list was about this customer.
+    /// When the customer gave up the address. Later entries of the suppression list do not apply to them.
     pub until: Timestamp,
 }
 
 impl FormerAddress {
-    /// Whether channels of that type would have used it.
+    /// Returns whether channels of type `kind` use this kind of address.
     pub fn serves(&self, kind: ChannelKind) -> bool {
         self.kind == kind
             || (self.kind == ChannelKind::Sms && matches!(kind, ChannelKind::Whatsapp | ChannelKind::Voice))
     }
 
-    /// Whether both are the same address, written in the same way.
+    /// Returns whether both are the same address, written in the same way.
     pub fn is_same(&self, other: &Self) -> bool {
         (self.kind, &self.address, &self.country) == (other.kind, &other.address, &other.country)
     }
@@ -48,16 +49,16 @@ impl fmt::Debug for FormerAddress {
 }
 
 impl Profile {
-    /// The former email addresses, in the spelling of the index.
-    pub fn former_emails(&self) -> impl Iterator<Item = Address> {
+    /// Returns the former email addresses, normalised for the address index.
+    pub fn former_emails(&self) -> impl Iterator<Item = LookupAddress> {
         self.former_addresses
             .iter()
             .filter(|former| former.kind == ChannelKind::Email)
-            .filter_map(|former| Address::new(AddressKind::Email, &former.address))
+            .filter_map(|former| LookupAddress::new(AddressKind::Email, &former.address))
     }
 
     /// Adds a former address, or extends the time for which it was the customer's.
-    pub fn remember(&mut self, former: FormerAddress) {
+    pub fn add_former_address(&mut self, former: FormerAddress) {
         let all = &mut self.former_addresses;
         match all.iter_mut().find(|known| known.is_same(&former)) {
             Some(known) => known.until = known.until.max(former.until),

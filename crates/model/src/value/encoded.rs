@@ -1,14 +1,14 @@
-//! Fields as bytes, for what is kept in great numbers and seldom read: a fifth of the memory, and nothing is decoded but the
-//! value that somebody asks for.
+//! A binary encoding of JSON objects, for data that is plentiful and rarely read. It takes a fifth of the memory, and a
+//! lookup decodes only the requested value.
 //!
-//! An object is the number of its fields, then each name and its value, in the order of the names. A value is a tag, then what
-//! the tag says. Rows of the record store hold the same bytes.
+//! An object is its field count, followed by each name and value, sorted by name. A value is a type tag followed by its
+//! content. Stored rows contain the same bytes.
 
 use std::fmt;
 use std::sync::Arc;
 
-use super::{Fields, Kind, Value};
-use crate::encoding::{Input, Malformed, put_i64, put_text, put_u64};
+use super::{Fields, Value, ValueKind};
+use crate::encoding::{ByteReader, MalformedDataError, put_i64, put_text, put_u64};
 
 const NULL: u8 = 0;
 const BOOL: u8 = 1;
@@ -18,28 +18,29 @@ const STRING: u8 = 4;
 const LIST: u8 = 5;
 const MAP: u8 = 6;
 
-/// What a list is made for at once: a number that lies must not make it allocate much more than was read.
+/// Limits preallocation, so that a corrupt count cannot allocate much more memory than was read.
 const CAPACITY_MAX: usize = 64;
 
-/// The fields of an object, packed.
+/// The fields of a JSON object in encoded form.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub struct Packed(
-    /// Checked when they were taken; `None` if there are no fields. Shared, because an event is cloned on its way to the log.
+pub struct EncodedFields(
+    /// A valid encoding, or `None` if there are no fields. It is shared, because an event is cloned on its way to the
+    /// log.
     Option<Arc<[u8]>>,
 );
 
-impl Packed {
-    /// Whether there are no fields.
+impl EncodedFields {
+    /// Returns whether there are no fields.
     pub fn is_empty(&self) -> bool {
         self.0.is_none()
     }
 
-    /// What the fields take in memory and on disk, in bytes.
+    /// Returns the encoded size in bytes.
     pub fn weight(&self) -> usize {
         self.bytes().len()
     }
 
-    /// A copy in which the field has that value.
+    /// Returns a copy with the field `name` set to `value`.
     #[must_use]
     pub fn with(&self, name: &str, value: Value) -> Self {
         let mut fields = self.to_fields();
@@ -47,73 +48,77 @@ impl Packed {
         fields.into()
     }
 
-    /// Whether there is such a field.
+    /// Returns whether there is such a field.
     pub fn contains(&self, name: &str) -> bool {
         self.find([name]).is_some()
     }
 
-    /// The value of a field.
+    /// Returns the value of a field.
     pub fn get(&self, name: &str) -> Option<Value> {
         self.at([name])
     }
 
-    /// The value at a path of field names, such as `["address", "country"]`; `None` where a field is missing.
+    /// Returns the value at a path of field names, such as `["address", "country"]`; `None` where a field is missing.
     pub fn at<'p>(&self, path: impl IntoIterator<Item = &'p str>) -> Option<Value> {
         Value::take(&mut self.find(path)?).ok()
     }
 
-    /// The text of a field, where it lies; `None` if there is no such field, or it is no text.
+    /// Borrows a string field. Returns `None` if the field is missing or is not a string.
     pub fn text(&self, name: &str) -> Option<&str> {
         let mut value = self.find([name])?;
         if value.byte() == Ok(STRING) { value.text().ok() } else { None }
     }
 
-    /// The names of the fields, in their order.
+    /// Returns the names of the fields, in their order.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.kinds().map(|(name, _)| name)
     }
 
-    /// The names of the fields with the kinds of their values.
-    pub fn kinds(&self) -> impl Iterator<Item = (&str, Kind)> {
-        let mut input = Input::new(self.bytes());
+    /// Returns the names of the fields with the kinds of their values.
+    pub fn kinds(&self) -> impl Iterator<Item = (&str, ValueKind)> {
+        let mut input = ByteReader::new(self.bytes());
         let count = input.count().unwrap_or(0);
         (0..count).map_while(move |_| {
             let name = input.text().ok()?;
             let kind = match *input.rest().first()? {
-                NULL => Kind::Null,
-                BOOL => Kind::Bool,
-                INT | DOUBLE => Kind::Number,
-                STRING => Kind::Text,
-                LIST => Kind::List,
-                _ => Kind::Map,
+                NULL => ValueKind::Null,
+                BOOL => ValueKind::Bool,
+                INT | DOUBLE => ValueKind::Number,
+                STRING => ValueKind::Text,
+                LIST => ValueKind::List,
+                _ => ValueKind::Map,
             };
-            pass(&mut input).ok()?;
+            skip_validated(&mut input).ok()?;
             Some((name, kind))
         })
     }
 
-    /// All fields.
+    /// Decodes all fields.
     pub fn to_fields(&self) -> Fields {
-        if self.is_empty() { Fields::new() } else { take_fields(&mut Input::new(self.bytes())).unwrap_or_default() }
+        if self.is_empty() {
+            Fields::new()
+        } else {
+            take_fields(&mut ByteReader::new(self.bytes())).unwrap_or_default()
+        }
     }
 
-    /// Appends the fields.
+    /// Appends the encoded object to `out`.
     pub fn put(&self, out: &mut Vec<u8>) {
         out.extend_from_slice(self.0.as_deref().unwrap_or(&[0]));
     }
 
-    /// Takes fields as they are, and checks that they can be read.
-    pub fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    /// Validates an encoded object and copies it from `input`.
+    pub fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let bytes = input.rest();
         let weight = Self::skip(input)?;
         Ok(Self::of_bytes(&bytes[..weight]))
     }
 
-    /// Passes over fields, and checks that they can be read. Returns what they would [weigh](Self::weight).
-    pub fn skip(input: &mut Input<'_>) -> Result<usize, Malformed> {
+    /// Validates and skips an encoded object. Returns its [size](Self::weight).
+    pub fn skip(input: &mut ByteReader<'_>) -> Result<usize, MalformedDataError> {
         let len = input.rest().len();
         let count = input.count()?;
-        skip_fields(count, input)?;
+        validate_fields(count, input)?;
         Ok(if count == 0 { 0 } else { len - input.rest().len() })
     }
 
@@ -125,10 +130,10 @@ impl Packed {
         self.0.as_deref().unwrap_or_default()
     }
 
-    /// Where the value at a path begins.
-    fn find<'p>(&self, path: impl IntoIterator<Item = &'p str>) -> Option<Input<'_>> {
+    /// Returns a reader that is positioned at the value at `path`.
+    fn find<'p>(&self, path: impl IntoIterator<Item = &'p str>) -> Option<ByteReader<'_>> {
         let mut path = path.into_iter();
-        let mut input = Input::new(self.bytes());
+        let mut input = ByteReader::new(self.bytes());
         seek(path.next()?, &mut input)?;
         for name in path {
             if input.byte() != Ok(MAP) {
@@ -140,62 +145,63 @@ impl Packed {
     }
 }
 
-/// Goes to the value of a field of the object that begins here; `None` if it has no such field.
-fn seek(name: &str, input: &mut Input<'_>) -> Option<()> {
+/// Advances `input` from the start of an object to the value of the field `name`. Returns `None` if there is no such
+/// field.
+fn seek(name: &str, input: &mut ByteReader<'_>) -> Option<()> {
     for _ in 0..input.count().ok()? {
         let len = input.count().ok()?;
         if input.bytes(len).ok()? == name.as_bytes() {
             return Some(());
         }
-        pass(input).ok()?;
+        skip_validated(input).ok()?;
     }
     None
 }
 
-/// Passes over a value that was checked before.
-fn pass(input: &mut Input<'_>) -> Result<(), Malformed> {
+/// Skips a value that has already been validated.
+fn skip_validated(input: &mut ByteReader<'_>) -> Result<(), MalformedDataError> {
     match input.byte()? {
         NULL => Ok(()),
         BOOL => input.byte().map(drop),
         INT => input.u64().map(drop),
         DOUBLE => input.bytes(size_of::<f64>()).map(drop),
-        STRING => pass_text(input),
-        LIST => (0..input.count()?).try_for_each(|_| pass(input)),
+        STRING => skip_string(input),
+        LIST => (0..input.count()?).try_for_each(|_| skip_validated(input)),
         _ => (0..input.count()?).try_for_each(|_| {
-            pass_text(input)?;
-            pass(input)
+            skip_string(input)?;
+            skip_validated(input)
         }),
     }
 }
 
-fn pass_text(input: &mut Input<'_>) -> Result<(), Malformed> {
+fn skip_string(input: &mut ByteReader<'_>) -> Result<(), MalformedDataError> {
     let len = input.count()?;
     input.bytes(len).map(drop)
 }
 
-/// Checks that many fields, and passes over them.
-fn skip_fields(count: usize, input: &mut Input<'_>) -> Result<(), Malformed> {
+/// Validates and skips `count` fields.
+fn validate_fields(count: usize, input: &mut ByteReader<'_>) -> Result<(), MalformedDataError> {
     for _ in 0..count {
         input.text()?;
-        skip(input)?;
+        validate_value(input)?;
     }
     Ok(())
 }
 
-/// Checks a value, and passes over it.
-fn skip(input: &mut Input<'_>) -> Result<(), Malformed> {
+/// Validates and skips one value.
+fn validate_value(input: &mut ByteReader<'_>) -> Result<(), MalformedDataError> {
     match input.byte()? {
         NULL => Ok(()),
         BOOL => input.bool().map(drop),
         INT => input.u64().map(drop),
         DOUBLE => input.f64().map(drop),
         STRING => input.text().map(drop),
-        LIST => input.nested(|input| (0..input.count()?).try_for_each(|_| skip(input))),
+        LIST => input.nested(|input| (0..input.count()?).try_for_each(|_| validate_value(input))),
         MAP => input.nested(|input| {
             let count = input.count()?;
-            skip_fields(count, input)
+            validate_fields(count, input)
         }),
-        tag => Err(Malformed::UnknownTag { kind: "Value", tag }),
+        tag => Err(MalformedDataError::UnknownTag { kind: "Value", tag }),
     }
 }
 
@@ -207,7 +213,7 @@ fn put_fields(fields: &Fields, out: &mut Vec<u8>) {
     }
 }
 
-fn take_fields(input: &mut Input<'_>) -> Result<Fields, Malformed> {
+fn take_fields(input: &mut ByteReader<'_>) -> Result<Fields, MalformedDataError> {
     let count = input.count()?;
     let mut fields = Vec::with_capacity(count.min(CAPACITY_MAX));
     for _ in 0..count {
@@ -220,7 +226,7 @@ fn take_fields(input: &mut Input<'_>) -> Result<Fields, Malformed> {
 }
 
 impl Value {
-    /// Appends the value.
+    /// Appends the encoded value to `out`.
     pub fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Null => out.push(NULL),
@@ -251,8 +257,8 @@ impl Value {
         }
     }
 
-    /// Takes a value.
-    pub fn take(input: &mut Input<'_>) -> Result<Self, Malformed> {
+    /// Decodes a value from `input`.
+    pub fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         match input.byte()? {
             NULL => Ok(Self::Null),
             BOOL => input.bool().map(Self::Bool),
@@ -269,29 +275,30 @@ impl Value {
                 Ok(Self::List(items))
             }),
             MAP => input.nested(take_fields).map(Self::Map),
-            tag => Err(Malformed::UnknownTag { kind: "Value", tag }),
+            tag => Err(MalformedDataError::UnknownTag { kind: "Value", tag }),
         }
     }
 }
 
-/// Packs an object part by part, without a [`Value`] for each: how many fields there are, then each name and its value.
+/// Encodes an object incrementally, without building a [`Value`] for each field. Write each name, followed by its
+/// value.
 #[derive(Debug)]
-pub struct Packer(Vec<u8>);
+pub struct FieldsEncoder(Vec<u8>);
 
-/// What most objects fit in, so that the buffer does not have to grow.
-const BYTES_GUESS: usize = 512;
+/// The initial capacity of the buffer, which is enough for most objects.
+const TYPICAL_OBJECT_BYTES: usize = 512;
 
-impl Packer {
-    /// An object with so many fields. They are to come in the order of their names.
+impl FieldsEncoder {
+    /// Starts an object with this number of fields. The caller must write them sorted by name.
     pub fn new(fields: usize) -> Self {
-        let mut bytes = Vec::with_capacity(if fields == 0 { 0 } else { BYTES_GUESS });
+        let mut bytes = Vec::with_capacity(if fields == 0 { 0 } else { TYPICAL_OBJECT_BYTES });
         if fields > 0 {
             put_u64(fields as u64, &mut bytes);
         }
         Self(bytes)
     }
 
-    /// Begins another object with so many fields, in the same buffer.
+    /// Clears the buffer and starts a new object with this number of fields.
     pub fn restart(&mut self, fields: usize) {
         self.0.clear();
         if fields > 0 {
@@ -299,64 +306,64 @@ impl Packer {
         }
     }
 
-    /// The name of the next field, before its value.
+    /// Writes the name of the next field.
     pub fn name(&mut self, name: &str) {
         put_text(name, &mut self.0);
     }
 
-    /// A value.
+    /// Writes a value.
     pub fn value(&mut self, value: &Value) {
         value.put(&mut self.0);
     }
 
-    /// A text.
+    /// Writes a string value.
     pub fn text(&mut self, text: &str) {
         self.0.push(STRING);
         put_text(text, &mut self.0);
     }
 
-    /// A list; its items follow.
+    /// Starts a list, whose items must follow.
     pub fn list(&mut self, items: usize) {
         self.0.push(LIST);
         put_u64(items as u64, &mut self.0);
     }
 
-    /// An object; its fields follow.
+    /// Starts a nested object, whose fields must follow.
     pub fn map(&mut self, fields: usize) {
         self.0.push(MAP);
         put_u64(fields as u64, &mut self.0);
     }
 
-    /// The object, once everything was said.
-    pub fn finish(&self) -> Packed {
-        Packed::of_bytes(&self.0)
+    /// Returns the encoded object. All fields must have been written.
+    pub fn finish(&self) -> EncodedFields {
+        EncodedFields::of_bytes(&self.0)
     }
 }
 
-impl From<&Fields> for Packed {
+impl From<&Fields> for EncodedFields {
     fn from(fields: &Fields) -> Self {
-        let mut packer = Packer::new(fields.len());
+        let mut encoder = FieldsEncoder::new(fields.len());
         for (name, value) in fields {
-            packer.name(name);
-            packer.value(value);
+            encoder.name(name);
+            encoder.value(value);
         }
-        packer.finish()
+        encoder.finish()
     }
 }
 
-impl From<Fields> for Packed {
+impl From<Fields> for EncodedFields {
     fn from(fields: Fields) -> Self {
         Self::from(&fields)
     }
 }
 
-impl FromIterator<(String, Value)> for Packed {
+impl FromIterator<(String, Value)> for EncodedFields {
     fn from_iter<I: IntoIterator<Item = (String, Value)>>(fields: I) -> Self {
         Fields::from_iter(fields).into()
     }
 }
 
-impl fmt::Debug for Packed {
+impl fmt::Debug for EncodedFields {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.to_fields().fmt(f)
     }
