@@ -3,7 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use baton_customer::{Answer, Command, Customer, Decision, Environment, IngestAnswer, Settings, TimerChange};
+use baton_customer::{
+    CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings, IngestVerdict,
+    TimerChange,
+};
 use baton_journey::document::overlay;
 use baton_journey::library::Library;
 use baton_journey::text::Source;
@@ -39,7 +42,7 @@ vars: {order: {}}
 #[derive(Debug)]
 pub struct Shop {
     library: Library,
-    settings: Settings,
+    settings: DecisionSettings,
 }
 
 impl Shop {
@@ -66,7 +69,7 @@ impl Shop {
             baton_journey::publish(&documents, DefinitionsVersion(1), history).expect("they fit together");
         let mut library = Library::new();
         library.insert(Arc::new(definitions));
-        Self { library, settings: Settings::default() }
+        Self { library, settings: DecisionSettings::default() }
     }
 
     /// A Monday at ten, outside of quiet hours.
@@ -75,8 +78,14 @@ impl Shop {
     }
 
     /// Everything a decision at that instant needs.
-    pub fn environment(&self, at: Timestamp) -> Environment<'_> {
-        Environment { library: &self.library, cluster: ClusterId(1), epoch: Epoch(1), settings: &self.settings, at }
+    pub fn environment(&self, at: Timestamp) -> DecisionEnvironment<'_> {
+        DecisionEnvironment {
+            library: &self.library,
+            cluster: ClusterId(1),
+            epoch: Epoch(1),
+            settings: &self.settings,
+            at,
+        }
     }
 
     /// A customer with an address and consent, who has looked at products an hour apart until yesterday.
@@ -101,7 +110,7 @@ impl Shop {
         }));
         for command in commands {
             let decision = customer.apply(command, &self.environment(at));
-            assert_eq!(decision.answer, Answer::Ingest(IngestAnswer::Accepted));
+            assert_eq!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted));
             each(&mut customer, &decision);
             at += SignedDuration::from_hours(1);
         }
@@ -109,9 +118,9 @@ impl Shop {
     }
 
     /// What is timed must be what its name says: a decision that sends has something to release, others have not.
-    pub fn expect(&self, name: &str, customer: &Customer, command: &Command, at: Timestamp) {
+    pub fn expect(&self, name: &str, customer: &Customer, command: &CustomerCommand, at: Timestamp) {
         let decision = customer.clone().apply(command.clone(), &self.environment(at));
-        assert!(!decision.sections.is_empty(), "{name} changes nothing: {:?}", decision.answer);
+        assert!(!decision.sections.is_empty(), "{name} changes nothing: {:?}", decision.response);
         assert_eq!(!decision.outbox.is_empty(), name.ends_with("sends"), "{name}: {decision:#?}");
     }
 }
@@ -126,13 +135,13 @@ pub fn first_timer(decision: &Decision, from: Timestamp) -> Timestamp {
 }
 
 /// An event with properties, or for `Identify` with traits.
-pub fn event(id: &str, kind: EventKind, name: &str, object: &serde_json::Value) -> Command {
+pub fn event(id: &str, kind: EventKind, name: &str, object: &serde_json::Value) -> CustomerCommand {
     let Value::Map(fields) = serde_json::from_value(object.clone()).expect("every JSON value is a value") else {
         panic!("{object} is no object");
     };
     let identify = kind == EventKind::Identify;
     let (traits, properties) = if identify { (fields, Fields::new()) } else { (Fields::new(), fields) };
-    Command::Ingest(Box::new(Event {
+    CustomerCommand::Ingest(Box::new(Event {
         message_id: MessageId::new(id).expect("it is short"),
         former_message_id: None,
         kind,

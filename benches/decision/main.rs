@@ -6,7 +6,7 @@
 
 use std::hint::black_box;
 
-use baton_customer::{Command, Customer, Decision};
+use baton_customer::{Customer, CustomerCommand, Decision};
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
 use baton_storage::records::{CustomerRows, decision_writes, load_customer, load_customer_at_rest};
@@ -25,12 +25,12 @@ fn applies(criterion: &mut Criterion) {
     let known = shop.known_customer(10);
     let (ordered, ordering) = decided(&shop, order());
     let hello_due = shop::first_timer(&ordering, now + SignedDuration::from_hours(1));
-    let cases: [(&str, &Customer, Command, Timestamp); 5] = [
+    let cases: [(&str, &Customer, CustomerCommand, Timestamp); 5] = [
         ("updates_profile", &known, event("e", EventKind::Identify, "identify", &json!({"plan": "pro"})), now),
         ("triggers_nothing", &known, event("e", EventKind::Track, "Page Opened", &json!({"path": "/"})), now),
         ("enters_and_sends", &known, event("e", EventKind::Track, "Receipt Asked", &json!({"order": "o1"})), now),
         ("enters_three_journeys", &known, order(), now),
-        ("wake_sends", &ordered, Command::Wake, hello_due),
+        ("wake_sends", &ordered, CustomerCommand::Wake, hello_due),
     ];
     let mut group = criterion.benchmark_group("decision");
     for (name, customer, command, at) in &cases {
@@ -86,13 +86,13 @@ fn storage(criterion: &mut Criterion) {
     }
 }
 
-fn decided(shop: &Shop, command: Command) -> (Customer, Decision) {
+fn decided(shop: &Shop, command: CustomerCommand) -> (Customer, Decision) {
     let mut customer = shop.known_customer(10);
     let decision = customer.apply(command, &shop.environment(Shop::morning()));
     (customer, decision)
 }
 
-fn order() -> Command {
+fn order() -> CustomerCommand {
     event("order", EventKind::Track, "Order Completed", &json!({"order_id": "o1", "quantity": 2, "total": 19.9}))
 }
 

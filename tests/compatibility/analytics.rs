@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_customer::{Analytics, Side, Stopwatch, Stratum};
+use baton_customer::{AnalyticsState, HoldoutSide, Stopwatch, TrialStratum};
 use baton_model::budget::BudgetAccount;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::money::Money;
@@ -31,11 +31,12 @@ fn trials_and_stopwatches_are_written_and_read_as_ever() {
     trial.value = 2.5;
     trial.segments = segments.clone();
     let weighting = Arc::new(Weighting::Fit { number: 2, group: segments.first().cloned() });
-    trial.stratum = Some(Stratum { version: DefinitionsVersion(4), weighting, until: Some(Timestamp::UNIX_EPOCH) });
-    let side = Side { held_out: true, trial: trial.clone() };
+    trial.stratum =
+        Some(TrialStratum { version: DefinitionsVersion(4), weighting, until: Some(Timestamp::UNIX_EPOCH) });
+    let side = HoldoutSide { held_out: true, trial: trial.clone() };
     enrolments.experiments.policies.insert(("few".parse().unwrap(), "trial few".to_owned()), side);
     let stopwatch = Stopwatch { started_at: Timestamp::UNIX_EPOCH, is_completed: true };
-    enrolments.analytics = Analytics {
+    enrolments.analytics = AnalyticsState {
         cohorts: vec![(EnrolmentId(7), segments)],
         stopwatches: [(("reopened".parse().unwrap(), "t-1".parse().ok()), stopwatch)].into(),
         clicks: vec![(SendId(9), "https://shop.example/new".to_owned())],

@@ -1,6 +1,6 @@
 //! The rows of a restore and its catch-up, of format 8, and those of archives, of format 9.
 
-use baton_customer::{HistoryRow, Input};
+use baton_customer::{HistoryInput, HistoryRow};
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion};
@@ -18,7 +18,7 @@ fn a_restore_and_its_catch_up_are_written_and_read_as_ever() {
     let finish = Some(CatchUpFinish { at: at(4), drop_before: Some(at(2)) });
     let restoration =
         RestoreState { lineage: ClusterId(7), catch_up: Some(CatchUpPhase { backup_at: at(1), since: at(3), finish }) };
-    let input = HistoryRow { input: Input::Overdue { send: RELEASED, drop: true }, ..not_asked() };
+    let input = HistoryRow { input: HistoryInput::Overdue { send: RELEASED, drop: true }, ..not_asked() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
     written.extend([records::caught_up_write(at(5)), records::restoration_write(&restoration)].iter().map(text));
     assert_eq!(written, golden("catch-up-1.txt", &written));

@@ -1,6 +1,6 @@
 //! A customer with a conversation, and its row in the queue, of format 9.
 
-use baton_customer::{Customer, QueueChange, Stored};
+use baton_customer::{ConversationRowChange, Customer, StoredCustomer};
 use baton_model::conversation::{Conversation, ConversationState, Escalation, Excerpt, MessageSummary};
 use baton_model::format::DataFormat;
 use baton_storage::records::{self, conversations};
@@ -33,14 +33,14 @@ fn a_conversation_is_written_and_read_as_ever() {
         whatsapp: Some((at(5), "+49".to_owned())),
         last_reply: Some(RELEASED),
     };
-    let mut state = Stored::default();
+    let mut state = StoredCustomer::default();
     state.sections.enrolments.conversation = Some(Box::new(conversation.clone()));
     let mut customer = Customer::restore("ada".parse().unwrap(), state);
     let mut decision = everything(DataFormat::CONVERSATIONS).1;
     decision.history.clear();
     decision.records.clear();
     decision.outbox.clear();
-    decision.queue = Some(Box::new(QueueChange { before: None, after: Some(conversation.queue_entry()) }));
+    decision.queue = Some(Box::new(ConversationRowChange { before: None, after: Some(conversation.queue_entry()) }));
     let written: Vec<_> =
         records::decision_writes(&mut customer, &decision, DataFormat::CONVERSATIONS).iter().map(text).collect();
     assert_eq!(written, golden("conversations-1.txt", &written));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{Customer, Head, HistoryRow, Input, SectionSet, Stored, StoredSections};
+use baton_customer::{Customer, CustomerHead, HistoryInput, HistoryRow, SectionSet, StoredCustomer, StoredSections};
 use baton_model::access::{ApiKey, KeyHash, Keyring, Role};
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, RetainedState, RetentionExpiry, Tombstone};
 use baton_model::format::DataFormat;
@@ -61,7 +61,7 @@ fn tombstones_and_returns_are_written_and_read_as_ever() {
     let addresses = Vec::new();
     let tokens = Vec::new();
     let bare = Tombstone { allowed: None, suppressed_at: None, kept, addresses, tokens, expiry: None, ..full.clone() };
-    let input = HistoryRow { input: Input::Returned(full.kept.clone()), ..not_asked() };
+    let input = HistoryRow { input: HistoryInput::Returned(full.kept.clone()), ..not_asked() };
     let mut written = added(|decision| decision.history = vec![input.clone()]);
     written.extend([erasures::tombstone_write(&full), erasures::pending_write(&ben, &bare)].iter().map(text));
     assert_eq!(written, golden("erasures-1.txt", &written));
@@ -151,9 +151,9 @@ fn scrubs_and_receipts_are_written_and_read_as_ever() {
 #[test]
 fn the_time_of_the_last_activity_is_written_and_read_as_ever() {
     let (known, mut decision) = everything(DataFormat::NEWEST);
-    let head = Head { silent_since: Some(at(7)), ..*known.sections().head };
+    let head = CustomerHead { silent_since: Some(at(7)), ..*known.sections().head };
     let sections = StoredSections { head, ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::HEAD;
     decision.history = Vec::new();
     let written = decision_writes(&customer, &decision, FORMAT_8);

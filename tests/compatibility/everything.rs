@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_customer::{
-    Answer, ApprovalChange, AttemptOutcome, Choice, Customer, Decision, Departure, Enrolment, Enrolments, EventAtRest,
-    Exposure, Failure, Failures, Head, HistoryRow, Input, Mark, Marks, Membership, OpenGoal, OutboxChange, Parked,
-    Position, RunKey, Runs, SectionSet, Segments, Stored, StoredSections, TimerChange, TimerKey, Timers, Waiting,
+    ApprovalChange, ArmedTimers, AttemptOutcome, CommandResponse, Customer, CustomerHead, Decision, DecisionFailure,
+    DecisionFailures, Enrolment, Enrolments, EventEntry, ExposureKey, HistoryInput, HistoryRow, LastRun, ModelChoice,
+    OpenGoal, OutboxChange, ParkedState, RetentionMark, RetentionMarks, RunKey, SectionSet, SegmentMemberChange,
+    SegmentMemberships, StepDeparture, StepPosition, StoredCustomer, StoredSections, TimerChange, TimerKey, WaitState,
 };
 use baton_governance::{Cooldown, Ledger};
 use baton_model::address::AddressHash;
@@ -121,7 +122,7 @@ fn profile(format: DataFormat) -> Profile {
     }
 }
 
-fn enrolment(number: u128, waiting: Waiting) -> (EnrolmentId, Enrolment) {
+fn enrolment(number: u128, waiting: WaitState) -> (EnrolmentId, Enrolment) {
     let id_ = EnrolmentId(number);
     let enrolment = Enrolment {
         id: id_,
@@ -133,30 +134,37 @@ fn enrolment(number: u128, waiting: Waiting) -> (EnrolmentId, Enrolment) {
         expires_at: Some(at(9)),
         event: event(1, EventKind::Track),
         context: Some(fields().into()),
-        position: Position { step: id("wait"), visit: Visit(3), entered_at: at(10), base: at(11), tries: 4, waiting },
+        position: StepPosition {
+            step: id("wait"),
+            visit: Visit(3),
+            entered_at: at(10),
+            base: at(11),
+            tries: 4,
+            waiting,
+        },
         visits: [(id("wait"), Visit(3))].into_iter().collect(),
         exit_flip: Some(at(12)),
         goal_reached: true,
-        held: Some(Departure { to: Some(id("next")), by: "elapsed".to_owned(), base: at(13) }),
+        paused_departure: Some(StepDeparture { to: Some(id("next")), edge: "elapsed".to_owned(), base: at(13) }),
     };
     (id_, enrolment)
 }
 
 fn enrolments() -> Enrolments {
     let waits = [
-        Waiting::Arriving,
-        Waiting::Until { deadline: at(14) },
-        Waiting::Conditions {
+        WaitState::Arriving,
+        WaitState::Until { deadline: at(14) },
+        WaitState::Conditions {
             deadline: Some(at(15)),
             grace_until: Some(at(16)),
             flip: Some(at(17)),
             edges: BTreeMap::from([(0, false), (1, true)]),
         },
-        Waiting::Sends { deadline: Some(at(18)) },
-        Waiting::Retry { deadline: at(19) },
-        Waiting::Faulted { dead_letter: "d-1".to_owned() },
-        Waiting::Approval { who: "care".to_owned(), shown: fields().into(), deadline: Some(at(61)) },
-        Waiting::Finishing { reason: "done".to_owned(), goal: true },
+        WaitState::Sends { deadline: Some(at(18)) },
+        WaitState::Retry { deadline: at(19) },
+        WaitState::Faulted { dead_letter: "d-1".to_owned() },
+        WaitState::Approval { who: "care".to_owned(), shown: fields().into(), deadline: Some(at(61)) },
+        WaitState::Finishing { reason: "done".to_owned(), goal: true },
     ];
     let key = RunKey { journey: id("cart"), key: Some(id("cart-1")) };
     let goal = OpenGoal {
@@ -172,16 +180,16 @@ fn enrolments() -> Enrolments {
     Enrolments {
         conversation: None,
         live: (1..).zip(waits).map(|(number, waiting)| enrolment(number, waiting)).collect(),
-        runs: SmallMap::from_iter([(key, Runs { last: Run(2), last_entry: at(20) })]).into(),
+        runs: SmallMap::from_iter([(key, LastRun { last: Run(2), last_entry: at(20) })]).into(),
         runs_floor: Run(1),
-        exposures: BTreeMap::from([(Exposure { experiment: "e".to_owned(), unit: "u".to_owned() }, "a".to_owned())]),
+        exposures: BTreeMap::from([(ExposureKey { experiment: "e".to_owned(), unit: "u".to_owned() }, "a".to_owned())]),
         open_goals: vec![goal],
         throttles: BTreeMap::from([("cart/once".to_owned(), vec![at(59), at(60)])]),
-        invitations: BTreeMap::from([(id("cart"), at(62))]),
+        scheduled_entries: BTreeMap::from([(id("cart"), at(62))]),
         served: BTreeMap::new(),
-        is_behind: false,
-        experiments: baton_customer::Experiments::default(),
-        analytics: baton_customer::Analytics::default(),
+        has_stale_rules: false,
+        experiments: baton_customer::ExperimentState::default(),
+        analytics: baton_customer::AnalyticsState::default(),
     }
 }
 
@@ -265,24 +273,28 @@ fn inputs() -> Vec<HistoryRow> {
     let send = RELEASED;
     let by: Owner = id("ops");
     let kinds = EventKind::ALL.into_iter().zip(1..);
-    let mut inputs: Vec<Input> = kinds
-        .map(|(kind, number)| Input::Event { event: event(number, kind), traits: fields(), from_the_future: true })
+    let mut inputs: Vec<HistoryInput> = kinds
+        .map(|(kind, number)| HistoryInput::Event {
+            event: event(number, kind),
+            traits: fields(),
+            from_the_future: true,
+        })
         .collect();
     inputs.extend([
-        Input::Timer { timer: TimerKey::Step(ENROLMENT), due: at(45) },
-        Input::Permit { send, epoch: Epoch(70_000) },
-        Input::Redelivered { send, retry: true, by: by.clone() },
-        Input::Approved {
+        HistoryInput::Timer { timer: TimerKey::Step(ENROLMENT), due: at(45) },
+        HistoryInput::Permit { send, epoch: Epoch(70_000) },
+        HistoryInput::Redelivered { send, retry: true, by: by.clone() },
+        HistoryInput::Approved {
             enrolment: ENROLMENT,
             approved: true,
             by: by.clone(),
             reason: "kind".to_owned(),
-            choice: Some(Choice { value: "a".to_owned(), confidence: 500 }),
+            choice: Some(ModelChoice { value: "a".to_owned(), confidence: 500 }),
         },
-        Input::Paused(pause()),
-        Input::Resumed { by, reason: "back".to_owned() },
-        Input::Adopted(VERSION),
-        Input::SetAside { event: Some(event(13, EventKind::Track)), dead_letter: "d-1".to_owned() },
+        HistoryInput::Paused(pause()),
+        HistoryInput::Resumed { by, reason: "back".to_owned() },
+        HistoryInput::Adopted(VERSION),
+        HistoryInput::SetAside { event: Some(event(13, EventKind::Track)), dead_letter: "d-1".to_owned() },
     ]);
     let outcomes = [
         AttemptOutcome::Accepted,
@@ -293,7 +305,7 @@ fn inputs() -> Vec<HistoryRow> {
         AttemptOutcome::RenderError(reason()),
         AttemptOutcome::Answered(fields().into()),
     ];
-    inputs.extend(outcomes.map(|outcome| Input::Outcome { send, outcome }));
+    inputs.extend(outcomes.map(|outcome| HistoryInput::Outcome { send, outcome }));
     let statuses = [
         MessageStatus::Decided,
         MessageStatus::Accepted,
@@ -306,7 +318,7 @@ fn inputs() -> Vec<HistoryRow> {
         MessageStatus::Failed,
         MessageStatus::NotSent,
     ];
-    let report = |status| Input::Report { send, status, reported_at: at(46), detail: "250".to_owned() };
+    let report = |status| HistoryInput::Report { send, status, reported_at: at(46), detail: "250".to_owned() };
     inputs.extend(statuses.map(report));
     let row = |(number, input)| HistoryRow { number: InputNumber(number), at: at(47), version: VERSION, input };
     (1..).zip(inputs).map(row).collect()
@@ -392,7 +404,7 @@ fn decision_records() -> Vec<DecisionRecord> {
 /// The customer, and a decision that writes everything. What that format has no place for is not there.
 pub fn everything(format: DataFormat) -> (Customer, Decision) {
     let history = inputs();
-    let head = Head {
+    let head = CustomerHead {
         at: at(52),
         version: VERSION,
         first_input: InputNumber(1),
@@ -404,23 +416,23 @@ pub fn everything(format: DataFormat) -> (Customer, Decision) {
     let sections = StoredSections {
         head,
         profile: profile(format),
-        segments: Segments {
+        segments: SegmentMemberships {
             members: [(id("vip"), at(53))].into(),
             flips: [(id("vip"), at(54))].into(),
             undecided: Vec::new(),
         },
         enrolments: enrolments(),
         ledger: ledger(format),
-        marks: Marks { marks: [Mark { at: at(55), input: InputNumber(1), record: 2 }].into() },
-        timers: Timers { armed: timers() },
-        failures: Failures {
-            recent: vec![Failure { at: at(63), version: VERSION }],
-            parked: Some(Parked { since: at(64), version: VERSION, dead_letter: "d-2".to_owned() }),
+        marks: RetentionMarks { marks: [RetentionMark { at: at(55), input: InputNumber(1), record: 2 }].into() },
+        timers: ArmedTimers { armed: timers() },
+        failures: DecisionFailures {
+            recent: vec![DecisionFailure { at: at(63), version: VERSION }],
+            parked: Some(ParkedState { since: at(64), version: VERSION, dead_letter: "d-2".to_owned() }),
         },
-        identity: baton_customer::Identity::default(),
+        identity: baton_customer::CustomerIdentity::default(),
     };
-    let events = history.iter().filter_map(EventAtRest::of_input).collect();
-    let customer = Customer::restore(id("ana é"), Stored { sections, events, ..Stored::default() });
+    let events = history.iter().filter_map(EventEntry::from_input).collect();
+    let customer = Customer::restore(id("ana é"), StoredCustomer { sections, events, ..StoredCustomer::default() });
     let all = [
         SectionSet::PROFILE,
         SectionSet::SEGMENTS,
@@ -436,18 +448,18 @@ pub fn everything(format: DataFormat) -> (Customer, Decision) {
         with_attachments: Vec::new(),
         counted: Vec::new(),
         at: at(52),
-        answer: Answer::Done,
+        response: CommandResponse::Done,
         sections: all.into_iter().fold(SectionSet::HEAD, SectionSet::with),
         history,
         history_removed: 0..0,
-        seen: Vec::new(),
-        seen_removed: Vec::new(),
+        dedup_entries: Vec::new(),
+        dedup_entries_removed: Vec::new(),
         records: decision_records(),
         records_removed: 0..0,
         sends_expired: Vec::new(),
-        memberships: vec![Membership { segment: id("vip"), entered: true }],
+        memberships: vec![SegmentMemberChange { segment: id("vip"), entered: true }],
         addresses: Vec::new(),
-        approvals: vec![ApprovalChange { enrolment: ENROLMENT, waits: true }],
+        approvals: vec![ApprovalChange { enrolment: ENROLMENT, is_waiting: true }],
         timers: timers().into_iter().map(|(timer, due)| TimerChange::Arm { due, timer }).collect(),
         outbox: vec![OutboxChange::Release(RELEASED)],
         requests: Vec::new(),

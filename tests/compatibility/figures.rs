@@ -1,7 +1,8 @@
 //! Figures, the index of attention, and where a customer is in experiments.
 
 use baton_customer::{
-    Assignment, Customer, Enrolments, Experiments, SectionSet, Side, Stored, StoredSections, Trial, Watch,
+    ConversionWatch, Customer, EnrolmentVariant, Enrolments, ExperimentState, HoldoutSide, SectionSet, StoredCustomer,
+    StoredSections, UnitTrial,
 };
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
@@ -89,7 +90,7 @@ fn figures_are_written_and_read_as_ever() {
 pub(crate) fn check_enrolments(enrolments: &Enrolments, format: DataFormat, name: &str) {
     let (known, mut decision) = everything(DataFormat::NEWEST);
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::ENROLMENTS;
     decision.history = Vec::new();
     let known_rows = rows(FORMAT_8);
@@ -105,17 +106,21 @@ pub(crate) fn check_enrolments(enrolments: &Enrolments, format: DataFormat, name
 pub(crate) fn with_experiments() -> Enrolments {
     let version = DefinitionsVersion(300);
     let at = jiff::Timestamp::UNIX_EPOCH;
-    let trial = |converted, watch| Trial { converted, ..Trial::new(version, watch) };
+    let trial = |converted, watch| UnitTrial { converted, ..UnitTrial::new(version, watch) };
     let context = Some(baton_model::value::EncodedFields::default());
-    let watched = Watch::Goal { until: Some(at), key: "cart-1".parse().ok(), context };
-    let trials = [("a", trial(false, watched)), ("b", trial(true, Watch::Closed)), ("c", trial(false, Watch::Closed))];
+    let watched = ConversionWatch::Goal { until: Some(at), key: "cart-1".parse().ok(), context };
+    let trials = [
+        ("a", trial(false, watched)),
+        ("b", trial(true, ConversionWatch::Closed)),
+        ("c", trial(false, ConversionWatch::Closed)),
+    ];
     let side = |(journey, trial): (&str, _)| {
-        ((journey.parse().unwrap(), format!("holdout {journey}")), Side { held_out: journey == "a", trial })
+        ((journey.parse().unwrap(), format!("holdout {journey}")), HoldoutSide { held_out: journey == "a", trial })
     };
     let journey = "a".parse().unwrap();
-    let trial = Some(trial(false, Watch::Enrolment));
-    let assignments = vec![Assignment { enrolment: EnrolmentId(7), journey, variant: variant(), at, trial }];
-    let experiments = Experiments { holdouts: trials.map(side).into(), assignments, ..Experiments::default() };
+    let trial = Some(trial(false, ConversionWatch::Enrolment));
+    let assignments = vec![EnrolmentVariant { enrolment: EnrolmentId(7), journey, variant: variant(), at, trial }];
+    let experiments = ExperimentState { holdouts: trials.map(side).into(), assignments, ..ExperimentState::default() };
     Enrolments { experiments, ..everything(DataFormat::NEWEST).0.sections().enrolments.clone() }
 }
 
@@ -130,7 +135,7 @@ fn unknown_messages_are_written_and_read_as_ever() {
     let at = jiff::Timestamp::UNIX_EPOCH;
     let ledger = known.sections().ledger.clone().with_unknown([(SendId(1), at)].into());
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
     let known_rows = rows(DataFormat::STATISTICS);
     let folder = tempfile::tempdir().unwrap();

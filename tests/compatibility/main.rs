@@ -24,8 +24,8 @@ mod sources;
 mod suppression_list;
 
 use baton_customer::{
-    Asked, AttemptOutcome, Customer, Decision, Enrolments, HistoryRow, Input, SectionSet, Seen, Stored, StoredSections,
-    TimerKey,
+    Asked, AttemptOutcome, Customer, Decision, DedupEntry, Enrolments, HistoryInput, HistoryRow, SectionSet,
+    StoredCustomer, StoredSections, TimerKey,
 };
 use baton_governance::Resend;
 use baton_model::format::DataFormat;
@@ -63,7 +63,7 @@ fn rows(format: DataFormat) -> Vec<RowWrite> {
 /// The input of an attempt for which nobody was asked. It joined the format after `records-1.txt` was written.
 fn not_asked() -> HistoryRow {
     let reason = Reason::new(ReasonCode::Provider, "busy");
-    let input = Input::Outcome { send: everything::RELEASED, outcome: AttemptOutcome::NotAsked(reason) };
+    let input = HistoryInput::Outcome { send: everything::RELEASED, outcome: AttemptOutcome::NotAsked(reason) };
     HistoryRow { number: InputNumber(2_000), at: Timestamp::UNIX_EPOCH, version: DefinitionsVersion(1), input }
 }
 
@@ -128,8 +128,8 @@ fn added(add: impl FnOnce(&mut Decision)) -> Vec<String> {
 #[test]
 fn a_message_id_that_outlives_its_event_is_written_as_ever() {
     let message_id = baton_model::text_id::MessageId::new("m-1").unwrap();
-    let seen = Seen { number: InputNumber(300), message_id, received_at: Timestamp::UNIX_EPOCH };
-    let written = added(|decision| decision.seen = vec![seen]);
+    let seen = DedupEntry { number: InputNumber(300), message_id, received_at: Timestamp::UNIX_EPOCH };
+    let written = added(|decision| decision.dedup_entries = vec![seen]);
     assert_eq!(written, golden("seen-1.txt", &written));
 }
 
@@ -141,7 +141,7 @@ fn unsigned_values_are_written_and_read_as_ever() {
     let restated_addresses = [("email".to_owned(), Timestamp::UNIX_EPOCH)].into_iter().collect();
     let profile = Profile { unsigned, restated_addresses, ..known.sections().profile.clone() };
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     let known_rows = rows(FORMAT_8);
     decision.sections = SectionSet::PROFILE;
     decision.history = Vec::new();
@@ -185,7 +185,7 @@ fn authorities_and_former_addresses_are_written_and_read_as_ever() {
         });
     }
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::PROFILE;
     decision.history.clear();
     let known_rows = rows(DataFormat::BASE_ROWS);
@@ -200,9 +200,9 @@ fn authorities_and_former_addresses_are_written_and_read_as_ever() {
 fn where_schedules_and_rules_stand_is_written_and_read_as_ever() {
     let (known, mut decision) = everything(DataFormat::NEWEST);
     let served = [("cart".parse().unwrap(), jiff::civil::date(2024, 1, 8).at(9, 0, 0, 123_000_000))];
-    let enrolments = Enrolments { served: served.into(), is_behind: true, ..known.sections().enrolments.clone() };
+    let enrolments = Enrolments { served: served.into(), has_stale_rules: true, ..known.sections().enrolments.clone() };
     let sections = StoredSections { enrolments: enrolments.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     let known_rows = rows(FORMAT_8);
     decision.sections = SectionSet::ENROLMENTS;
     decision.history = Vec::new();
@@ -232,7 +232,7 @@ fn an_attempt_for_which_nobody_was_asked_is_written_and_read_as_ever() {
 #[test]
 fn an_outcome_that_only_its_message_took_is_written_and_read_as_ever() {
     let customer = everything(DataFormat::NEWEST).0;
-    let input = Input::OutcomeNoted { send: everything::RELEASED, outcome: AttemptOutcome::Accepted };
+    let input = HistoryInput::OutcomeNoted { send: everything::RELEASED, outcome: AttemptOutcome::Accepted };
     let row = HistoryRow { input, ..not_asked() };
     let written = added(|decision| decision.history = vec![row.clone()]);
     assert_eq!(written, golden("outcome-noted-1.txt", &written));
@@ -247,7 +247,7 @@ fn who_was_asked_and_what_they_said_is_written_and_read_as_ever() {
     let asked = Asked { provider: "relay".to_owned(), answer: "250 2.0.0 queued as 4F1".to_owned(), extra_parts: 0 };
     let input = |outcome, only_noted| {
         let asked = asked.clone();
-        Input::Attempted { send: everything::RELEASED, outcome, asked, only_noted }
+        HistoryInput::Attempted { send: everything::RELEASED, outcome, asked, only_noted }
     };
     let refused = AttemptOutcome::Refused(Reason::new(ReasonCode::Provider, "550 5.1.1 no such user"));
     let inputs = [input(refused, false), input(AttemptOutcome::Accepted, true)];
@@ -268,21 +268,21 @@ fn who_was_asked_and_what_they_said_is_written_and_read_as_ever() {
 fn what_support_does_is_written_and_read_as_ever() {
     let (known, mut decision) = everything(DataFormat::NEWEST);
     let sections = known.sections();
-    let carried = sections.enrolments.live.values().next().unwrap().carried();
+    let carried = sections.enrolments.live.values().next().unwrap().render_data();
     let send = SendId(4);
     let again = SendId(300);
     let resends = [(SendId(1), Some(carried.clone())), (again, None)];
     let resends = resends.map(|(id, carried)| (id, Resend { of: send, carried })).into();
     let ledger = sections.ledger.clone().with_resends(resends);
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     let by: Owner = "ops".parse().unwrap();
     let reason = "it never came".to_owned();
     let journey = "cart".parse().unwrap();
     let key = Some("cart-1".parse().unwrap());
     let inputs = [
-        Input::Resent { send, again, carried, by: by.clone(), reason: reason.clone() },
-        Input::JourneyEnded { journey, key, by, reason },
+        HistoryInput::Resent { send, again, carried, by: by.clone(), reason: reason.clone() },
+        HistoryInput::JourneyEnded { journey, key, by, reason },
     ];
     decision.history = (2_000..)
         .map(InputNumber)
@@ -319,7 +319,7 @@ fn a_base_and_its_delta_are_read_as_ever() {
     let mut profile = known.sections().profile.clone();
     profile.unsigned.locale = true;
     let sections = StoredSections { profile: profile.clone(), ..StoredSections::default() };
-    let mut changed = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let mut changed = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     changed.state_rows = known.state_rows.clone();
     decision.sections = SectionSet::PROFILE;
     rows.extend(records::decision_writes(&mut changed, &decision, DataFormat::BASE_ROWS));
@@ -342,9 +342,11 @@ fn rows_are_read(name: &str, format: DataFormat) {
     assert_eq!(format!("{:?}", loaded.sections()), format!("{:?}", customer.sections()));
     assert_eq!(loaded.history(), customer.history());
     let known = |customer: &Customer| -> Vec<_> {
-        let events = customer.events_at_rest(0..u64::MAX);
+        let events = customer.event_entries(0..u64::MAX);
         events
-            .map(|event| (event.number, event.message, event.received_at, event.fields_weight, event.counts))
+            .map(|event| {
+                (event.number, event.message_id_hash, event.received_at, event.fields_weight, event.is_visible_to_rules)
+            })
             .collect()
     };
     let at_rest = records::load_customer_at_rest(keyspace.as_ref(), id).unwrap().unwrap();

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use baton_customer::{
-    Claim, Customer, Decision, HistoryRow, Identity, Input, MergeCause, MergeStep, Piece, Refused, Request, Seal,
-    SectionSet, Stored, StoredSections, Task,
+    AliasSeal, CrossCustomerRequest, CrossCustomerTask, Customer, CustomerIdentity, Decision, HistoryInput, HistoryRow,
+    MergeBatch, MergeCause, MergeClaim, MergeStep, RefusedMerge, SectionSet, StoredCustomer, StoredSections,
 };
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
@@ -27,17 +27,23 @@ fn aliases_steps_and_requests_are_written_and_read_as_ever() {
     let other = CustomerId::new("ben").unwrap();
     let at = Timestamp::from_second(9).unwrap();
     let cause = MergeCause::Operator { by: "eve".parse().unwrap(), reason: "why".to_owned() };
-    let claim = Claim { secondary: other.clone(), number: InputNumber(4), at, cause: cause.clone() };
+    let claim = MergeClaim { secondary: other.clone(), number: InputNumber(4), at, cause: cause.clone() };
     let state = Some(Arc::new(full.handover(at)));
-    let identity = Identity {
-        seal: Some(Seal { into: other.clone(), confirmed_at: Some(at), claim: claim.clone(), state: state.clone() }),
-        aliases: vec![Claim { cause: MergeCause::Event { is_live: true }, ..claim.clone() }],
+    let identity = CustomerIdentity {
+        seal: Some(AliasSeal {
+            into: other.clone(),
+            confirmed_at: Some(at),
+            claim: claim.clone(),
+            state: state.clone(),
+        }),
+        aliases: vec![MergeClaim { cause: MergeCause::Event { is_live: true }, ..claim.clone() }],
         claims: vec![claim.clone()],
-        refused: vec![Refused { secondary: other.clone(), at, reason: ReasonCode::Busy }],
+        refused: vec![RefusedMerge { secondary: other.clone(), at, reason: ReasonCode::Busy }],
         declined: vec![7],
         claimed_by: Some((other.clone(), at)),
     };
-    let piece = Piece { secondary: other.clone(), is_first: true, events: Vec::new(), rendered: Vec::new(), state };
+    let piece =
+        MergeBatch { secondary: other.clone(), is_first: true, events: Vec::new(), rendered: Vec::new(), state };
     let steps = [
         MergeStep::Claim { secondary: other.clone(), cause },
         MergeStep::Refuse { secondary: other.clone(), claim: Some(InputNumber(4)), reason: ReasonCode::Erased },
@@ -45,19 +51,25 @@ fn aliases_steps_and_requests_are_written_and_read_as_ever() {
         MergeStep::Absorb(piece),
     ];
     let absorbed = base.history.iter().find_map(|row| match &row.input {
-        Input::Event { event, traits, .. } => Some(Input::Absorbed { event: event.clone(), traits: traits.clone() }),
+        HistoryInput::Event { event, traits, .. } => {
+            Some(HistoryInput::Absorbed { event: event.clone(), traits: traits.clone() })
+        }
         _ => None,
     });
-    let inputs = steps.into_iter().map(|step| Input::Merge(Arc::new(step))).chain(absorbed);
+    let inputs = steps.into_iter().map(|step| HistoryInput::Merge(Arc::new(step))).chain(absorbed);
     let mut history: Vec<_> =
         (1..).map(InputNumber).zip(inputs).map(|(number, input)| HistoryRow { number, input, ..not_asked() }).collect();
-    let tasks = [Task::Merge(claim.clone()), Task::Resume(claim.clone()), Task::Seal(claim)];
-    let requests = tasks.map(|task| Request { customer: id.clone(), other: other.clone(), task }).to_vec();
+    let tasks = [
+        CrossCustomerTask::Merge(claim.clone()),
+        CrossCustomerTask::Resume(claim.clone()),
+        CrossCustomerTask::Seal(claim),
+    ];
+    let requests = tasks.map(|task| CrossCustomerRequest { customer: id.clone(), other: other.clone(), task }).to_vec();
     let settings =
         MergeSettings { mode: MergeMode::Paused, blocked_ids: vec!["kiosk".to_owned()], was_never_off: false };
 
     let sections = StoredSections { identity: identity.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(id.clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(id.clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     let (records, memberships, approvals, timers, outbox) = Default::default();
     let decision = Decision {
         sections: SectionSet::IDENTITY,

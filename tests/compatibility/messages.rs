@@ -1,6 +1,6 @@
 //! What the order of inboxes and the counted names added to format 8.
 
-use baton_customer::{Customer, SectionSet, Stored, StoredSections};
+use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
 use baton_governance::Ledger;
 use baton_model::event_names::EventNames;
 use baton_model::format::DataFormat;
@@ -23,7 +23,7 @@ fn inbox_places_and_names_are_written_and_read_as_ever() {
     ledger.reserve_inbox_place(SendId(2), at, None);
     ledger.reserve_inbox_place(SendId(1), at, Some(at));
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
     let mut names = EventNames::default();
     let fields = EncodedFields::from_iter([("total".to_owned(), Value::Int(1))]);

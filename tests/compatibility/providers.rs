@@ -1,6 +1,6 @@
 //! The rows of format 7: numbers that said stop, the ids that providers gave, items of catalogs, and what ledgers of earlier formats lack.
 
-use baton_customer::{Customer, SectionSet, Stored, StoredSections};
+use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
 use baton_governance::{AttemptOutcome, Contents};
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -81,7 +81,7 @@ fn the_newer_reports_are_written_and_read_as_ever() {
         ..Contents::default()
     });
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
-    let customer = Customer::restore(known.id().clone(), Stored { sections, ..Stored::default() });
+    let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;
     let known_rows = rows(FORMAT_8);
     let written = decision_writes(&customer, &decision, FORMAT_8).into_iter();

@@ -1,6 +1,6 @@
 //! What a send was rendered from, of format 8.
 
-use baton_customer::{HttpCall, Input, RenderInputs};
+use baton_customer::{HistoryInput, HttpCall, RenderInputs};
 use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::ChannelKind;
@@ -15,7 +15,7 @@ use crate::{stored, text};
 fn render_inputs_are_written_and_read_as_ever() {
     let (customer, decision) = everything(DataFormat::NEWEST);
     let event = decision.history.iter().find_map(|row| match &row.input {
-        Input::Event { event, .. } => Some(event.clone()),
+        HistoryInput::Event { event, .. } => Some(event.clone()),
         _ => None,
     });
     let fields = |name: &str| Fields::from_iter([(name.to_owned(), Value::from(1))]);

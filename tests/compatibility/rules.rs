@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_customer::{Customer, EventFields, Match, SectionSet, Segments, Stored, StoredRules, StoredSections, Track};
+use baton_customer::{
+    Customer, EventFields, Match, SectionSet, SegmentMemberships, StoredCustomer, StoredRules, StoredSections, Track,
+};
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::value::{Fields, Value};
@@ -33,10 +35,12 @@ fn rule_state_is_written_and_read_as_ever() {
         untouched: vec![5],
         tracks: vec![(u64::MAX, Arc::new(track))],
     };
-    let segments = Segments { undecided: vec!["vip".parse().unwrap()], ..Segments::default() };
+    let segments = SegmentMemberships { undecided: vec!["vip".parse().unwrap()], ..SegmentMemberships::default() };
     let sections = StoredSections { segments: segments.clone(), ..StoredSections::default() };
-    let customer =
-        Customer::restore(known.id().clone(), Stored { sections, rules: rules.clone(), ..Stored::default() });
+    let customer = Customer::restore(
+        known.id().clone(),
+        StoredCustomer { sections, rules: rules.clone(), ..StoredCustomer::default() },
+    );
 
     let sections = SectionSet::SEGMENTS.with(SectionSet::RULES).with(SectionSet::RULES_POSITION);
     let decision = baton_customer::Decision { sections, history: Vec::new(), ..decision };

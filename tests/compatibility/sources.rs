@@ -55,7 +55,7 @@ fn the_index_of_addresses_is_written_and_read_as_ever() {
     let changes = [(AddressKind::Email, "Ana@example.org"), (AddressKind::Phone, "+49 30 1")];
     let changes = changes.map(|(kind, text)| AddressChange {
         address: LookupAddress::new(kind, text).unwrap(),
-        has: true,
+        is_current: true,
         is_former: false,
     });
     let indexed = Indexed::UpTo(Some(ana.clone()));

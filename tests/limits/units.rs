@@ -1,6 +1,6 @@
 //! The rows, bytes and allocations of each unit of work, from its command to its rows. Lower a limit when you lower a cost.
 
-use baton_customer::{Asked, Command, Customer};
+use baton_customer::{Asked, Customer, CustomerCommand};
 use baton_governance::AttemptOutcome;
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
@@ -58,16 +58,21 @@ fn loading_a_customer_allocates_little_whatever_their_history() {
 }
 
 /// Decides a command, delivers its messages, and adds the size of each row.
-fn decide(shop: &Shop, customer: &mut Customer, command: Command, sizes: &mut Vec<usize>) {
+fn decide(shop: &Shop, customer: &mut Customer, command: CustomerCommand, sizes: &mut Vec<usize>) {
     let environment = shop.environment(Shop::morning());
     let decision = customer.apply(command, &environment);
     let rows = decision_writes(customer, &decision, DataFormat::NEWEST);
     sizes.extend(rows.iter().map(|row| row.key.len() + row.value.as_deref().map_or(0, <[u8]>::len)));
     for change in decision.outbox {
         if let baton_customer::OutboxChange::Release(send) = change {
-            decide(shop, customer, Command::Permit { send, epoch: environment.epoch }, sizes);
+            decide(shop, customer, CustomerCommand::Permit { send, epoch: environment.epoch }, sizes);
             let outcome = AttemptOutcome::Accepted;
-            decide(shop, customer, Command::Settle { send, attempt: None, outcome, asked: Asked::default() }, sizes);
+            decide(
+                shop,
+                customer,
+                CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() },
+                sizes,
+            );
         }
     }
 }

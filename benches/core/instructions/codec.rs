@@ -1,7 +1,7 @@
 //! What it costs to read an event from the wire, to write a decision as rows, an entry of the log there and back, and a
 //! customer from rows.
 
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
@@ -33,7 +33,7 @@ pub fn count() {
     };
     let bytes = message.encode_to_vec();
     crate::case("codec/event_read", || (), |()| pb::Event::decode(bytes.as_slice()).map(CustomerEvent::try_from));
-    let order = || -> Command { event("order", EventKind::Track, "Order Completed", &properties) };
+    let order = || -> CustomerCommand { event("order", EventKind::Track, "Order Completed", &properties) };
     let mut customer = shop.known_customer(10);
     let decision = customer.apply(order(), &shop.environment(Shop::morning()));
     crate::case(

@@ -13,10 +13,10 @@ pub fn count() {
     let environment = shop.environment(Shop::morning());
     for (name, happens) in [("nobody_waits", "Page Opened"), ("message", "message")] {
         let mut customer = shop.known_customer(10);
-        let before = customer.before();
+        let before = customer.stats_baseline();
         let decision = customer.apply(event("e", EventKind::Track, happens, &json!({"order": "o1"})), &environment);
         let facts = || customer.facts(&before, &decision, environment.library);
-        crate::case(&format!("figures/{name}"), || (), |()| (customer.before(), facts()));
+        crate::case(&format!("figures/{name}"), || (), |()| (customer.stats_baseline(), facts()));
         if happens == "message" {
             crate::case(
                 "figures/batch_of_64_written",

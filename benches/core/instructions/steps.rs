@@ -1,6 +1,6 @@
 //! What an event costs that begins a journey of one step of each type, and what it costs that nobody waits for.
 
-use baton_customer::{Command, Customer};
+use baton_customer::{Customer, CustomerCommand};
 use baton_model::event::EventKind;
 use benches_core::shop::{Shop, event, first_timer};
 use jiff::{SignedDuration, Timestamp};
@@ -24,7 +24,7 @@ const STEPS: [(&str, &str); 8] = [
 pub fn count() {
     let shop = Shop::open_with(&journeys());
     let known = shop.known_customer(10);
-    let decide = |name: &str, customer: &Customer, command: Command, at: Timestamp| {
+    let decide = |name: &str, customer: &Customer, command: CustomerCommand, at: Timestamp| {
         let set_up = || (customer.clone(), command.clone());
         crate::case(name, set_up, |(mut customer, command)| {
             let decision = customer.apply(command, &shop.environment(at));
@@ -40,7 +40,7 @@ pub fn count() {
     let mut waiting = known.clone();
     let decision = waiting.apply(happens("delay"), &shop.environment(now));
     let due = first_timer(&decision, now + SignedDuration::from_hours(24));
-    decide("decision/delay_is_over", &waiting, Command::Wake, due);
+    decide("decision/delay_is_over", &waiting, CustomerCommand::Wake, due);
 }
 
 /// One for each step type.

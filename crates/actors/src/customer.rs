@@ -13,7 +13,8 @@ use std::sync::Arc;
 
 use actix::{Addr, Message};
 use baton_customer::{
-    Answer, Command, Customer, Decision, Environment, IngestAnswer, PermitAnswer, Permitted, RenderInputs,
+    CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DeliveryPermit, IngestVerdict,
+    PermitResponse, RenderInputs,
 };
 use baton_model::decision::DecisionOutcome;
 use baton_model::format::DataFormat;
@@ -83,7 +84,7 @@ pub(crate) struct Decide {
     /// What the shard knows it by.
     pub(crate) number: CommandNumber,
     /// The command.
-    pub(crate) command: Command,
+    pub(crate) command: CustomerCommand,
     /// The instant to decide at, if the customer is behind; else now.
     pub(crate) at: Option<Timestamp>,
     /// Nothing else of the customer is in flight: what was decided before is on disk.
@@ -163,7 +164,7 @@ impl ActiveCustomer {
         if alone {
             customer.evict_older_events();
         }
-        if let Command::Permit { send, .. } = command
+        if let CustomerCommand::Permit { send, .. } = command
             && let Some(answer) = before_permit(&self.context, customer, send)
         {
             self.context.enqueue(Decided::unwritten(number, self.id.clone(), answer));
@@ -173,11 +174,11 @@ impl ActiveCustomer {
         span.set("baton.shard", self.context.shard);
         let again = move |command| move |()| Decide { number, command, at, alone: false, trace };
         match Self::decide(&self.context, customer, command.clone(), at) {
-            Ok((decision, _)) if decision.answer == Answer::EventsNeeded => {
+            Ok((decision, _)) if decision.response == CommandResponse::EventsNeeded => {
                 return Some(Rc::clone(self).read_events(customer.events_on_disk()).map(again(command)).boxed_local());
             }
             // Other customers of this thread get their turn.
-            Ok((decision, _)) if decision.answer == Answer::Unfinished => {
+            Ok((decision, _)) if decision.response == CommandResponse::Unfinished => {
                 return Some(tokio::task::yield_now().map(again(command)).boxed_local());
             }
             Ok((decision, mut written)) => {
@@ -185,7 +186,7 @@ impl ActiveCustomer {
                     written.writes.extend(provider_ids::row(&self.context, &self.id, &command));
                 }
                 merges::follow_up(&self.context, &self.id, &command, &decision, &mut written.writes);
-                let settles = if let Command::Settle { send, .. } = command { Some(send) } else { None };
+                let settles = if let CustomerCommand::Settle { send, .. } = command { Some(send) } else { None };
                 let mut decided = self.decided(number, decision, written, settles);
                 if at.is_none() {
                     self.permit_ahead(state, &mut decided);
@@ -231,7 +232,7 @@ impl ActiveCustomer {
         let state = &mut *self.state.borrow_mut();
         let State::Ready(customer) = state else { return };
         let taken = match events {
-            Ok(Ok(events)) => customer.take_events(events).map_err(|error| error.to_string()),
+            Ok(Ok(events)) => customer.load_events(events).map_err(|error| error.to_string()),
             Ok(Err(error)) => Err(error.to_string()),
             Err(error) => Err(error.to_string()),
         };
@@ -244,13 +245,13 @@ impl ActiveCustomer {
     fn decide(
         context: &ShardContext,
         customer: &mut Customer,
-        command: Command,
+        command: CustomerCommand,
         at: Option<Timestamp>,
     ) -> Result<(Decision, Written), String> {
         let started = context.machine_now();
         let decide = || {
             context.decide(at, |environment| {
-                let before = context.counts.get().then(|| customer.before());
+                let before = context.counts.get().then(|| customer.stats_baseline());
                 let baseline = context.writes_feed.get().then(|| customer.feed_baseline());
                 let decision = customer.apply_in_slices(command, environment);
                 let format = context.conversion.get().format(environment.settings.format);
@@ -303,9 +304,16 @@ impl ActiveCustomer {
                 context.admissions.wait(send, plan);
                 continue;
             }
-            match Self::decide(&self.context, customer, Command::Permit { send, epoch: self.context.epoch }, None) {
+            match Self::decide(
+                &self.context,
+                customer,
+                CustomerCommand::Permit { send, epoch: self.context.epoch },
+                None,
+            ) {
                 // The shard asks again, and then they are read.
-                Ok((decision, _)) if matches!(decision.answer, Answer::EventsNeeded | Answer::Unfinished) => {
+                Ok((decision, _))
+                    if matches!(decision.response, CommandResponse::EventsNeeded | CommandResponse::Unfinished) =>
+                {
                     self.context.give_up_attempt(send);
                 }
                 Ok((decision, written)) => decided.permit(send, decision, written),
@@ -340,17 +348,17 @@ impl ActiveCustomer {
             self.context.ports.observer.refused(bound);
         }
         let changes = changes(&decision).collect();
-        let Decision { answer, timers, requests, .. } = decision;
+        let Decision { response: answer, timers, requests, .. } = decision;
         let Written { writes, outbox, facts, feed } = written;
         let unwritten = Decided::unwritten(command, self.id.clone(), answer);
         Decided { writes, changes, facts, feed, timers, outbox, requests, settles, ..unwritten }
     }
 }
 
-fn span_name(command: &Command) -> &'static str {
+fn span_name(command: &CustomerCommand) -> &'static str {
     match command {
-        Command::Permit { .. } => "permit",
-        Command::Settle { .. } | Command::NoteOutcome { .. } => "record outcome",
+        CustomerCommand::Permit { .. } => "permit",
+        CustomerCommand::Settle { .. } | CustomerCommand::NoteOutcome { .. } => "record outcome",
         _ => "decide",
     }
 }
@@ -360,42 +368,45 @@ fn render_inputs(
     context: &ShardContext,
     customer: &CustomerId,
     decision: &Decision,
-    environment: &Environment<'_>,
+    environment: &DecisionEnvironment<'_>,
 ) -> Vec<RowWrite> {
     if environment.settings.format < DataFormat::RENDER_INPUTS {
         return Vec::new();
     }
-    let given =
-        if let Answer::Permit(PermitAnswer::Given(permitted)) = &decision.answer { Some(&**permitted) } else { None };
-    let write = |permitted: &Permitted| {
+    let given = if let CommandResponse::Permit(PermitResponse::Given(permitted)) = &decision.response {
+        Some(&**permitted)
+    } else {
+        None
+    };
+    let write = |permitted: &DeliveryPermit| {
         let reads = context.ports.renderer.reads(permitted.version, &permitted.template);
-        let inputs = RenderInputs::of(permitted, &reads, environment.library);
+        let inputs = RenderInputs::from_permit(permitted, &reads, environment.library);
         records::render_inputs_write(customer, permitted.send, Some(&inputs))
     };
     given.into_iter().chain(&decision.suppressed).map(write).collect()
 }
 
 /// The answer in place of a permit, for which nothing is written: the send is to wait for admission, or its items are to be read first.
-fn before_permit(context: &ShardContext, customer: &mut Customer, send: SendId) -> Option<Answer> {
+fn before_permit(context: &ShardContext, customer: &mut Customer, send: SendId) -> Option<CommandResponse> {
     let plan = context.decide(None, |environment| customer.plan(send, environment))?;
     let lacks_items = plan.lacks_items;
     if context.admits_first.get()
         && !context.admissions.admit(send, plan, &*context.ports.courier, context.machine_now())
     {
-        return Some(Answer::Done);
+        return Some(CommandResponse::Done);
     }
     // Items are read only when it is the send's turn, so that prices are current; but no slot is held meanwhile. Should this fail, the
     // permit fails alike, and is set aside.
     let request = AssertUnwindSafe(|| context.decide(None, |environment| customer.item_request(send, environment)));
     let request = lacks_items.then(|| catch_unwind(request).ok()).flatten().flatten()?;
     context.admissions.forget(send);
-    Some(Answer::Permit(PermitAnswer::Given(Box::new(request))))
+    Some(CommandResponse::Permit(PermitResponse::Given(Box::new(request))))
 }
 
 /// The bounds of the customer that refused something in a decision.
 fn full(decision: &Decision) -> impl Iterator<Item = Bound> {
-    let rejected = match &decision.answer {
-        Answer::Ingest(IngestAnswer::Rejected(rejection)) => Some(rejection.reason),
+    let rejected = match &decision.response {
+        CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) => Some(rejection.reason),
         _ => None,
     };
     let refused = decision.records.iter().filter_map(|record| match &record.verdict {

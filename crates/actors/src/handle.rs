@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use actix::{Actor, Addr, Message};
 use actix_rt::ArbiterHandle;
-use baton_customer::{Answer, Command};
+use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::erasure::Tombstone;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
@@ -120,7 +120,11 @@ impl ShardHandle {
     }
 
     /// Asks one customer to do something, and answers when that is applied.
-    pub async fn command(&self, customer: CustomerId, command: Command) -> Result<(Answer, Position), CommandError> {
+    pub async fn command(
+        &self,
+        customer: CustomerId,
+        command: CustomerCommand,
+    ) -> Result<(CommandResponse, Position), CommandError> {
         let (done, fate) = oneshot::channel();
         self.submit(Ask { customer, command, trace: Trace::current(), done }).map_err(CommandError::Retry)?;
         match fate.await {

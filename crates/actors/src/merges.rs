@@ -1,6 +1,6 @@
 //! What a customer's actor does about a merge, in addition to deciding.
 
-use baton_customer::{Command, Decision, Input, MergeStep, SectionSet};
+use baton_customer::{CustomerCommand, Decision, HistoryInput, MergeStep, SectionSet};
 use baton_model::text_id::CustomerId;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::render_inputs_write;
@@ -12,18 +12,18 @@ use crate::shard::context::ShardContext;
 pub(crate) fn follow_up(
     context: &ShardContext,
     customer: &CustomerId,
-    command: &Command,
+    command: &CustomerCommand,
     decision: &Decision,
     writes: &mut Vec<RowWrite>,
 ) {
-    if let Command::Merge(step) = command
+    if let CustomerCommand::Merge(step) = command
         && let MergeStep::Absorb(piece) = &**step
         && !decision.sections.is_empty()
     {
         writes.extend(piece.rendered.iter().map(|(send, inputs)| render_inputs_write(customer, *send, Some(inputs))));
     }
     for row in decision.history.iter().filter(|_| decision.sections.contains(SectionSet::IDENTITY)) {
-        let Input::Merge(step) = &row.input else { continue };
+        let HistoryInput::Merge(step) = &row.input else { continue };
         let refusal = if let MergeStep::Refuse { reason, .. } = **step { Some(reason) } else { None };
         if refusal.is_some() || step.absorbed_state().is_some() {
             // Only metrics and warnings depend on this.

@@ -3,8 +3,8 @@
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use baton_customer::Request;
-use baton_customer::Settings;
+use baton_customer::CrossCustomerRequest;
+use baton_customer::DecisionSettings;
 use baton_journey::library::Library;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_model::reason::ReasonCode;
@@ -54,7 +54,7 @@ pub struct ShardPorts {
     /// The documents this node knows; replaced as a whole at each publish.
     pub library: Arc<RwLock<Arc<Library>>>,
     /// What is set alike on all nodes; replaced as a whole.
-    pub settings: Arc<RwLock<Arc<Settings>>>,
+    pub settings: Arc<RwLock<Arc<DecisionSettings>>>,
     /// The runtime on which deliveries run.
     pub runtime: tokio::runtime::Handle,
     /// Told what happens.
@@ -69,7 +69,7 @@ pub struct ShardPorts {
 #[derive(Debug)]
 pub enum MergeWork {
     /// Carry out the request, and answer if it is done. Dropping the sender has it tried again later.
-    Run(Request, oneshot::Sender<()>),
+    Run(CrossCustomerRequest, oneshot::Sender<()>),
     /// A merge into that customer is complete, or was refused for that reason.
     Ended(CustomerId, Option<ReasonCode>),
 }

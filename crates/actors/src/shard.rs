@@ -46,7 +46,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message};
-use baton_customer::{Command, MergeStep};
+use baton_customer::{CustomerCommand, MergeStep};
 use baton_model::conversation::AgentAction;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
@@ -110,7 +110,7 @@ pub struct ShardActor {
 #[rtype(result = "()")]
 pub(crate) struct Ask {
     pub(crate) customer: CustomerId,
-    pub(crate) command: Command,
+    pub(crate) command: CustomerCommand,
     pub(crate) trace: Trace,
     pub(crate) done: oneshot::Sender<Fate>,
 }
@@ -191,13 +191,12 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         id: &CustomerId,
-        command: Command,
+        command: CustomerCommand,
         reply: Reply,
         ctx: &mut Context<Self>,
     ) {
-        let is_seal = matches!(&command, Command::Merge(step) if matches!(**step, MergeStep::Seal { .. }));
-        let is_repair =
-            matches!(&command, Command::Merge(step) if matches!(**step, MergeStep::Seal { is_forced: true, .. }));
+        let is_seal = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { .. }));
+        let is_repair = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { is_forced: true, .. }));
         if is_seal && ((self.is_catching_up() && !is_repair) || self.backlogs.in_the_way(id).is_some()) {
             // An alias could not apply the events that are stored for it.
             return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
@@ -205,22 +204,26 @@ impl ShardActor {
         let reply = if is_seal { self.while_sealing(id, reply) } else { reply };
         if let Some(at) = self.catch_up_time() {
             return match command {
-                Command::Wake | Command::Permit { .. } => reply(self, ctx, Fate::Retry(RetryReason::ShardBusy)),
+                CustomerCommand::Wake | CustomerCommand::Permit { .. } => {
+                    reply(self, ctx, Fate::Retry(RetryReason::ShardBusy))
+                }
                 // These would take effect before the stored events, and a message that they cause could be dropped as already sent.
-                Command::Approve { .. }
-                | Command::Pause(_)
-                | Command::Resume { .. }
-                | Command::EndJourney { .. }
-                | Command::Resend { .. }
-                | Command::Redeliver { .. } => reply(self, ctx, Fate::Retry(RetryReason::Predecessor)),
-                Command::Ingest(event) if AgentAction::from_event(&event.name, &event.context).is_some() => {
+                CustomerCommand::Approve { .. }
+                | CustomerCommand::Pause(_)
+                | CustomerCommand::Resume { .. }
+                | CustomerCommand::EndJourney { .. }
+                | CustomerCommand::Resend { .. }
+                | CustomerCommand::Redeliver { .. } => reply(self, ctx, Fate::Retry(RetryReason::Predecessor)),
+                CustomerCommand::Ingest(event) if AgentAction::from_event(&event.name, &event.context).is_some() => {
                     reply(self, ctx, Fate::Retry(RetryReason::Predecessor));
                 }
                 _ => self.send_at(context, id, (command, Some(at)), reply, ctx),
             };
         }
         match (self.backlogs.in_the_way(id), &command) {
-            (Some(reason), Command::Wake | Command::Permit { .. }) => reply(self, ctx, Fate::Retry(reason)),
+            (Some(reason), CustomerCommand::Wake | CustomerCommand::Permit { .. }) => {
+                reply(self, ctx, Fate::Retry(reason))
+            }
             // A decision is never earlier than the one before it.
             (behind, _) => self.send_at(context, id, (command, behind.map(|_| Timestamp::UNIX_EPOCH)), reply, ctx),
         }
@@ -231,11 +234,11 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         id: &CustomerId,
-        (command, at): (Command, Option<Timestamp>),
+        (command, at): (CustomerCommand, Option<Timestamp>),
         reply: Reply,
         ctx: &mut Context<Self>,
     ) {
-        if self.erasures.is_pending(id) && !matches!(command, Command::Erase(_)) {
+        if self.erasures.is_pending(id) && !matches!(command, CustomerCommand::Erase(_)) {
             return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
         }
         let customer = self.customers.get_or_load(id, context);
@@ -296,7 +299,8 @@ impl Handler<Ask> for ShardActor {
             let _ = done.send(Fate::Retry(RetryReason::ShardBusy));
             return;
         }
-        let resumed = matches!(command, Command::Resume { .. }).then(|| (Rc::clone(&context), customer.clone()));
+        let resumed =
+            matches!(command, CustomerCommand::Resume { .. }).then(|| (Rc::clone(&context), customer.clone()));
         let reply: Reply = Box::new(move |actor, ctx, fate| {
             if let (Some((context, customer)), Fate::Applied(..)) = (&resumed, &fate) {
                 actor.backlogs.lift(customer);

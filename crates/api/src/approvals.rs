@@ -5,7 +5,7 @@ mod list;
 
 use std::sync::Arc;
 
-use baton_customer::{Answer, Choice, Command, Enrolment, Waiting};
+use baton_customer::{CommandResponse, CustomerCommand, Enrolment, ModelChoice, WaitState};
 use baton_journey::step::recommend::thousandths;
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
@@ -68,15 +68,15 @@ impl ApprovalService {
             return Err(wrong("confidence", format!("`{confidence}` is out of range: expected 0 to 1")).into());
         }
 
-        let choice = (!choice.is_empty()).then(|| Choice { value: choice, confidence: thousandths(confidence) });
-        let command = Command::Approve { enrolment, approved, by: by.owner()?, reason, choice };
+        let choice = (!choice.is_empty()).then(|| ModelChoice { value: choice, confidence: thousandths(confidence) });
+        let command = CustomerCommand::Approve { enrolment, approved, by: by.owner()?, reason, choice };
         let not_found = || Failure::from(AskError::NotFound { what: "approval", id: enrolment.to_string() });
         let known = self.customers.customer(&customer).await?;
         known.sections().enrolments.live.get(&enrolment).and_then(question).ok_or_else(not_found)?;
         match self.customers.command(customer, command).await? {
-            Answer::Done => Ok(pb::DecideApprovalResponse {}),
+            CommandResponse::Done => Ok(pb::DecideApprovalResponse {}),
             // Another answer was quicker, or its deadline.
-            Answer::Unknown => Err(not_found()),
+            CommandResponse::Unknown => Err(not_found()),
             other => Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
         }
     }
@@ -85,7 +85,9 @@ impl ApprovalService {
 /// What an enrolment asks, if it waits for a person. One that a pause holds was answered already.
 fn question(enrolment: &Enrolment) -> Option<(&String, &EncodedFields, &Option<Timestamp>)> {
     match &enrolment.position.waiting {
-        Waiting::Approval { who, shown, deadline } if enrolment.held.is_none() => Some((who, shown, deadline)),
+        WaitState::Approval { who, shown, deadline } if enrolment.paused_departure.is_none() => {
+            Some((who, shown, deadline))
+        }
         _ => None,
     }
 }

@@ -22,7 +22,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::audit::Call;
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::profile::SendingPause;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
@@ -81,7 +81,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             let until = instant("until", until)?;
             self.customers.customer(&customer).await?;
             let pause = SendingPause { by, reason, since: self.clock.now(), until };
-            self.customers.done(customer, Command::Pause(pause)).await?;
+            self.customers.done(customer, CustomerCommand::Pause(pause)).await?;
             Ok(pb::PauseCustomerResponse {})
         };
         self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::pause)).await
@@ -95,7 +95,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
         let here = |_, customer| async move {
             let by = by.owner()?;
             self.customers.customer(&customer).await?;
-            self.customers.done(customer, Command::Resume { by, reason: String::new() }).await?;
+            self.customers.done(customer, CustomerCommand::Resume { by, reason: String::new() }).await?;
             Ok(pb::ResumeCustomerResponse {})
         };
         self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::resume)).await

@@ -5,7 +5,7 @@ pub(crate) mod keys;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::SendId;
 use baton_model::inbox::{DISMISSED, DISMISSED_ID, InboxMessage, InboxPosition};
@@ -188,7 +188,10 @@ impl InboxService {
         if let Some(status) = status(act) {
             let at = self.clock.now();
             let detail = String::new();
-            return self.customers.done(customer, Command::Report { send, status, at, detail, attempted: true }).await;
+            return self
+                .customers
+                .done(customer, CustomerCommand::Report { send, status, at, detail, attempted: true })
+                .await;
         }
         match self.events.ingest(vec![IngestEvent { customer, event: dismissal(send) }], WhenParked::Retry).await.pop()
         {

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
-use baton_customer::{Answer, Command};
+use baton_customer::{CommandResponse, CustomerCommand};
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
 use baton_model::access::{AccessError, Role};
@@ -132,11 +132,14 @@ impl JourneyService {
         if !is_in && !library.current().knows(&journey) {
             return Err(no_journey(&library, &journey).into());
         }
-        let ended = match self.customers.command(customer, Command::EndJourney { journey, key, by, reason }).await? {
-            Answer::Ended(enrolments) => enrolments,
-            Answer::Unknown => Vec::new(),
-            other => return Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
-        };
+        let ended =
+            match self.customers.command(customer, CustomerCommand::EndJourney { journey, key, by, reason }).await? {
+                CommandResponse::Ended(enrolments) => enrolments,
+                CommandResponse::Unknown => Vec::new(),
+                other => {
+                    return Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into());
+                }
+            };
         Ok(pb::EndJourneyResponse { enrolments: ended.iter().map(ToString::to_string).collect() })
     }
 }

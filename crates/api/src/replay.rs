@@ -1,7 +1,7 @@
 //! Replays a customer's stored inputs, to learn what was decided or what other documents would decide.
 
-use baton_customer::Settings;
-use baton_customer::replay::{Documents, Recorded, replay};
+use baton_customer::DecisionSettings;
+use baton_customer::replay::{RecordedHistory, ReplayDocuments, replay};
 use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
@@ -21,7 +21,7 @@ pub(crate) struct Replayed {
 }
 
 /// Everything that is kept of what happened to a customer.
-pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) -> Result<Recorded, AskError> {
+pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) -> Result<RecordedHistory, AskError> {
     let id = customer.clone();
     let read = customers.read(customer, move |records| {
         if has_customer(records, &id)? { inputs(records, &id, u64::MAX, usize::MAX) } else { Ok(Vec::new()) }
@@ -31,13 +31,13 @@ pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) 
         return Err(no_customer(customer));
     }
     rows.reverse();
-    Ok(Recorded { customer: customer.clone(), inputs: rows })
+    Ok(RecordedHistory { customer: customer.clone(), inputs: rows })
 }
 
 pub(crate) async fn replayed(
     customers: &LocalCustomers,
-    recorded: Recorded,
-    documents: Documents,
+    recorded: RecordedHistory,
+    documents: ReplayDocuments,
     until: Timestamp,
 ) -> Result<Replayed, AskError> {
     let begins_late = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
@@ -55,17 +55,17 @@ pub(crate) async fn decided_until(
     until: Timestamp,
 ) -> Result<Replayed, AskError> {
     let recorded = recorded(customers, customer).await?;
-    replayed(customers, recorded, Documents::OfThen(customers.definitions.newest()), until).await
+    replayed(customers, recorded, ReplayDocuments::Original(customers.definitions.newest()), until).await
 }
 
 /// What is held now says nothing of what was held then.
-pub(crate) fn without_holds(settings: Settings) -> Settings {
-    let none = Settings::default();
-    Settings {
-        cluster_hold: none.cluster_hold,
-        journey_holds: none.journey_holds,
-        channel_holds: none.channel_holds,
-        lifted_holds: none.lifted_holds,
+pub(crate) fn without_holds(settings: DecisionSettings) -> DecisionSettings {
+    let none = DecisionSettings::default();
+    DecisionSettings {
+        cluster_pause: none.cluster_pause,
+        journey_pauses: none.journey_pauses,
+        channel_pauses: none.channel_pauses,
+        lifted_kill_switches: none.lifted_kill_switches,
         ..settings
     }
 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use baton_config::ClusterConfig;
 use baton_consensus::group::groups::Groups;
-use baton_customer::Settings;
+use baton_customer::DecisionSettings;
 use baton_model::capabilities::Capabilities;
 use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
@@ -19,25 +19,25 @@ use crate::system::SystemGroup;
 use crate::system::topology::Topology;
 
 /// The settings of decisions, as a shard reads them.
-pub type SharedSettings = Arc<RwLock<Arc<Settings>>>;
+pub type SharedSettings = Arc<RwLock<Arc<DecisionSettings>>>;
 
 /// The settings of decisions; the defaults while the cluster is not known.
 pub(crate) fn decision_settings(
     topology: &Topology,
     capabilities: &Capabilities,
     default_country: Option<&str>,
-) -> Settings {
+) -> DecisionSettings {
     let Some(cluster) = &topology.cluster else {
-        return Settings { format: DataFormat::OLDEST, ..Settings::default() };
+        return DecisionSettings { format: DataFormat::OLDEST, ..DecisionSettings::default() };
     };
     let days = |days: u32| SignedDuration::from_hours(24 * i64::from(days));
     let zone = baton_model::time::zone(&cluster.fallback_zone);
-    let mut settings = Settings {
+    let mut settings = DecisionSettings {
         trigger_max_age: SignedDuration::from_hours(i64::from(cluster.trigger_max_age_hours)),
         dedup_retention: days(cluster.dedup_days),
         history_retention: days(cluster.history_days),
         records_retention: days(cluster.records_days),
-        lifted_holds: topology.kill_switches.lifted.clone(),
+        lifted_kill_switches: topology.kill_switches.lifted.clone(),
         lineage: topology.restoration.map(|restoration| restoration.lineage),
         catch_up: topology.restoration.and_then(|restoration| restoration.catch_up),
         unadopted_version: topology.restore_source.unadopted_version,
@@ -45,7 +45,7 @@ pub(crate) fn decision_settings(
         default_country: default_country.map(str::to_owned),
         merge: topology.merge.clone(),
         format: DataFormat(cluster.format),
-        ..Settings::default()
+        ..DecisionSettings::default()
     };
     // The zone was checked when the cluster was founded; a later time zone database may still have lost it.
     if let Some(zone) = zone {
@@ -53,14 +53,14 @@ pub(crate) fn decision_settings(
         settings.fallback_zone_name = cluster.fallback_zone.clone();
     }
     let (backed_up, on) = topology.kill_switches.on.iter().cloned().partition(|switch| topology.is_backed_up(switch));
-    settings.backed_up_holds = backed_up;
+    settings.backed_up_kill_switches = backed_up;
     for KillSwitch { scope, hold } in on {
         match scope {
             // Shards that catch up send nothing anyway, and decide as of a time before the switch.
             KillSwitchScope::Everything if topology.catch_up().is_some() => {}
-            KillSwitchScope::Everything => settings.cluster_hold = Some(hold),
-            KillSwitchScope::Journey(journey) => drop(settings.journey_holds.insert(journey, hold)),
-            KillSwitchScope::Channel(channel) => drop(settings.channel_holds.insert(channel, hold)),
+            KillSwitchScope::Everything => settings.cluster_pause = Some(hold),
+            KillSwitchScope::Journey(journey) => drop(settings.journey_pauses.insert(journey, hold)),
+            KillSwitchScope::Channel(channel) => drop(settings.channel_pauses.insert(channel, hold)),
         }
     }
     settings
@@ -86,7 +86,7 @@ impl SettingsKeeper {
     }
 
     /// The settings as the topology says at this moment.
-    pub fn current(&self) -> Settings {
+    pub fn current(&self) -> DecisionSettings {
         decision_settings(&self.system.topology(), &self.capabilities, self.default_country.as_deref())
     }
 
@@ -112,7 +112,7 @@ impl SettingsKeeper {
         }
     }
 
-    fn build(&self, topology: &Topology, shard: ShardId) -> Arc<Settings> {
+    fn build(&self, topology: &Topology, shard: ShardId) -> Arc<DecisionSettings> {
         let mut settings = decision_settings(topology, &self.capabilities, self.default_country.as_deref());
         settings.catch_up = topology.rebuilds.get(&shard).map(|rebuild| rebuild.catch_up).or(settings.catch_up);
         Arc::new(settings)

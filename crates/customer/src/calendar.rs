@@ -1,4 +1,5 @@
-//! Instants on wall clocks: the next local time, the next opening of a window, a length chosen by a hash.
+//! Calendar arithmetic for waits: the next local time of day, the next opening of a time window, and pseudo-random
+//! delays.
 
 pub(crate) mod local_time;
 pub(crate) mod random;
@@ -8,19 +9,19 @@ use jiff::Timestamp;
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
 
-/// The instant of a local date and time. One that does not exist takes the offset before the gap, an ambiguous one is the
-/// first; one beyond the calendar is `None`.
-fn instant(date: Date, time: Time, zone: &TimeZone) -> Option<Timestamp> {
+/// Converts a local date and time to an instant, or `None` if it is out of range. A time that a clock change skips uses
+/// the offset before the change, and an ambiguous time is its first occurrence.
+fn to_instant(date: Date, time: Time, zone: &TimeZone) -> Option<Timestamp> {
     zone.to_ambiguous_timestamp(date.to_datetime(time)).compatible().ok()
 }
 
-/// The local date of an instant.
 fn local_date(at: Timestamp, zone: &TimeZone) -> Date {
     zone.to_datetime(at).date()
 }
 
-/// The dates from the one before `date` on. A zone may skip a date, and a window may begin on the day before.
-fn dates_from_before(date: Date) -> impl Iterator<Item = Date> {
+/// Returns consecutive dates, starting on the day before `date`. A zone may skip a date, and a window may begin on the
+/// previous day.
+fn dates_from_previous_day(date: Date) -> impl Iterator<Item = Date> {
     let first = date.yesterday().unwrap_or(date);
     std::iter::successors(Some(first), |date| date.tomorrow().ok())
 }

@@ -1,4 +1,7 @@
-//! What a customer can be asked to do.
+//! The commands that a customer's state machine accepts.
+//!
+//! A *send* is one message on one channel. A customer is *parked* when repeated failures have suspended their
+//! decisions. A *catch-up* decides stored events and overdue timers after a restore.
 
 use baton_governance::{Asked, Attempt, AttemptOutcome, Carried};
 use baton_model::erasure::Tombstone;
@@ -9,158 +12,163 @@ use baton_model::send::MessageStatus;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 use jiff::Timestamp;
 
-/// What was chosen of several candidates.
+/// A model's choice among the candidates of a `recommend` step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choice {
+pub struct ModelChoice {
     /// The candidate.
     pub value: String,
-    /// How sure whoever chose is, in thousandths.
+    /// The model's confidence, in thousandths.
     pub confidence: u32,
 }
 
 /// One input of one customer. Timers that are due at its instant fire before it, in the same decision.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Command {
-    /// Takes an event.
+pub enum CustomerCommand {
+    /// Ingests an event.
     Ingest(Box<Event>),
     /// Fires every timer that is due.
     Wake,
-    /// A sender asks whether it may attempt a send now.
+    /// Requests permission for one attempt to deliver a send.
     Permit {
         /// The send.
         send: SendId,
         /// The activation of the shard in which the sender works.
         epoch: Epoch,
     },
-    /// A sender tells how an attempt ended. To be told once more changes nothing.
+    /// Records the outcome of a delivery attempt. It is idempotent.
     Settle {
         /// The send.
         send: SendId,
         /// Which attempt; `None`: the last one that was permitted.
         attempt: Option<Attempt>,
-        /// How.
+        /// How the attempt ended.
         outcome: AttemptOutcome,
-        /// Who was asked.
+        /// The provider that was called, and its response.
         asked: Asked,
     },
-    /// The same where nobody can decide about it, because the customer is parked or that decision failed: only the send takes it, so
-    /// that nothing is sent again.
+    /// Records an outcome on the send alone, so that the message is not sent again. It replaces `Settle` if the
+    /// customer is parked, or that decision failed.
     NoteOutcome {
         /// The send.
         send: SendId,
         /// Which attempt; `None`: the last one that was permitted.
         attempt: Option<Attempt>,
-        /// How.
+        /// How the attempt ended.
         outcome: AttemptOutcome,
-        /// Who was asked.
+        /// The provider that was called, and its response.
         asked: Asked,
     },
-    /// A provider or a service tells what became of a message after it was accepted. One that was never attempted is not reported about.
+    /// Records a delivery report, such as a bounce or a click. It is refused for a message that was never attempted.
     Report {
         /// The send.
         send: SendId,
-        /// What became of it.
+        /// The reported status.
         status: MessageStatus,
-        /// When, as the reporter says; never later than the decision.
+        /// When the status was reached, according to the reporter. It is capped at the time of the decision.
         at: Timestamp,
-        /// What the provider said, for reading.
+        /// The provider's explanation, or the clicked URL.
         detail: String,
-        /// An attempt is known of that the send does not tell of any more.
+        /// Whether the caller knows of an attempt that the send's state no longer shows.
         attempted: bool,
     },
-    /// An operator has an accepted message sent again, or a failed one retried.
+    /// Resends an accepted message, or retries a failed one.
     Resend {
-        /// The message.
+        /// The original message.
         send: SendId,
-        /// The new one, which is [`SendId::retry`] for a retry. If there is one of that id, nothing happens.
+        /// The id of the new message, which is [`SendId::retry`] for a retry. If it already exists, nothing happens.
         again: SendId,
-        /// What it is written from; `None` if nobody knows any more.
+        /// The entry event and context to render from, or `None` if they are no longer stored.
         carried: Option<Carried>,
-        /// Who.
+        /// The operator.
         by: Owner,
-        /// Why.
+        /// The operator's reason.
         reason: String,
     },
-    /// Somebody ends a journey for the customer.
+    /// Ends the customer's enrolments in a journey.
     EndJourney {
         /// The journey.
         journey: JourneyId,
         /// Only the enrolment with this key; `None` ends all.
         key: Option<CorrelationKey>,
-        /// Who.
+        /// The caller.
         by: Owner,
-        /// Why.
+        /// The caller's reason.
         reason: String,
     },
-    /// A person puts a send whose retries are exhausted back, or drops it.
+    /// Retries or drops a send whose automatic retries are exhausted.
     Redeliver {
         /// The send.
         send: SendId,
-        /// Put back, or dropped for good.
+        /// `true` retries the send, and `false` drops it permanently.
         retry: bool,
-        /// Who.
+        /// The operator.
         by: Owner,
     },
-    /// Somebody answers an `approval`, `escalate` or `recommend` step.
+    /// Responds to an `approval`, `escalate` or `recommend` step.
     Approve {
         /// The enrolment that waits for it.
         enrolment: EnrolmentId,
-        /// Yes or no.
+        /// Whether the request is approved.
         approved: bool,
-        /// Who.
+        /// The person or model that responds.
         by: Owner,
-        /// Why.
+        /// The reason given for the response.
         reason: String,
         /// What a model chose, for a `recommend` step.
-        choice: Option<Choice>,
+        choice: Option<ModelChoice>,
     },
-    /// A person holds the customer's sends and step changes.
+    /// Pauses the customer's sends and step changes.
     Pause(SendingPause),
-    /// A person ends the pause, or has what failed decisions parked tried again.
+    /// Ends the pause, unparks the customer, and retries faulted enrolments.
     Resume {
-        /// Who.
+        /// The operator.
         by: Owner,
-        /// Why.
+        /// The operator's reason.
         reason: String,
     },
-    /// A kill switch that held the customer was turned off before its end.
+    /// Resumes the sends and enrolments that waited for a kill switch, which was turned off early.
     Unhold,
     /// Changes nothing, and fires no timer. Like any decision, it lets storage convert rows of an earlier format.
     Load,
-    /// Checks an event during a catch-up, and writes nothing. A duplicate or an invalid event gets the answer of [`Command::Ingest`]. Any
-    /// other is answered [`Answer::Parked`](crate::Answer::Parked), so that the shard stores it.
+    /// Validates an event during a catch-up, and writes nothing. A duplicate or an invalid event gets the same response
+    /// as from [`CustomerCommand::Ingest`]. Any other gets [`CommandResponse::Parked`](crate::CommandResponse::Parked),
+    /// so that the shard stores it.
     Screen(Box<Event>),
-    /// Takes one step of a finished catch-up, as of the time when that step was due: an overdue send, a timer, or else the event. Only the
-    /// event is answered [`Answer::Ingest`](crate::Answer::Ingest), and [`Answer::Unknown`](crate::Answer::Unknown) means that nothing is left.
-    /// That last step acts as [`Command::Unhold`] if the customer waits for a hold.
+    /// Takes one step of a catch-up that the operator has finished, as of the time when that step was due: an overdue
+    /// send, a timer, or else the event. Only the event yields
+    /// [`CommandResponse::Ingest`](crate::CommandResponse::Ingest), and
+    /// [`CommandResponse::Unknown`](crate::CommandResponse::Unknown) means that nothing is left. That last step acts as
+    /// [`CustomerCommand::Unhold`] if the customer waits for a pause or kill switch.
     CatchUp {
-        /// The next stored event, as [`in_order`](crate::catch_up::in_order) returns it.
+        /// The next stored event, as [`sort_by_occurrence`](crate::catch_up::sort_by_occurrence) returns it.
         next: Option<Box<Event>>,
     },
     /// A step of a catch-up: the send would have been attempted now.
     Overdue {
         /// The send.
         send: SendId,
-        /// It is not sent. Otherwise it stays in the outbox. Either way its enrolment continues.
+        /// Whether to drop the send instead of leaving it in the outbox. Either way its enrolment continues.
         drop: bool,
     },
-    /// Decides about a newly published version without other input: segments are evaluated, what it faulted is tried again.
+    /// Moves the customer to the newest documents: evaluates segments, and retries faulted enrolments.
     Adopt,
     /// Takes one step of a merge.
     Merge(Box<crate::MergeStep>),
-    /// Removes the customer, even a parked one, and leaves this tombstone with their opt-outs added. Repeating it changes nothing.
+    /// Removes the customer, even a parked one, and leaves this tombstone with their opt-outs added. Repeating it
+    /// changes nothing.
     Erase(Box<Tombstone>),
     /// Makes an erased customer accept events again.
     Allow {
-        /// When.
+        /// When the operator allowed it.
         at: Timestamp,
-        /// Who.
+        /// The operator.
         by: Owner,
     },
-    /// Records that a decision about this command failed, so that a retry is a repeat and a timer does not fire for ever.
+    /// Records a failed command as a dead letter, so that a retry of its event is a duplicate and its timer does not
+    /// fire forever.
     SetAside {
         /// The command that failed.
-        failed: Box<Command>,
+        failed: Box<CustomerCommand>,
         /// The name under which an operator finds the dead letter.
         dead_letter: String,
     },

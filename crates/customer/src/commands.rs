@@ -1,4 +1,5 @@
-//! Commands: what each does before everything else reacts to it. One command per file.
+//! Dispatches a customer's commands to their handlers, one per file. A handler changes the `Turn` (the decision in
+//! progress), then lets segments and journeys react.
 
 mod adopt;
 mod agent_action;
@@ -21,81 +22,90 @@ mod unhold;
 use baton_model::conversation::AgentAction;
 use baton_model::erasure::RetainedState;
 
-use crate::catch_up::waits_for_hold;
+use crate::catch_up::waits_for_pause_end;
 use crate::merge::{self, MergeStep};
-use crate::phases::fire;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Command};
+use crate::phases::fire_timers;
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, CustomerCommand};
 
-/// Carries a command out; due timers come first. `kept` is set for the first command of a customer who returns after an erasure.
-pub(crate) fn run(turn: &mut Turn<'_>, command: Command, kept: Option<RetainedState>) -> Result<Answer, GivenUp> {
+/// Runs a command. Its handler fires due timers first. For the first command of a customer who returns after an
+/// erasure, `retained` has the opt-outs that survived it.
+pub(crate) fn run(
+    turn: &mut Turn<'_>,
+    command: CustomerCommand,
+    retained: Option<RetainedState>,
+) -> Result<CommandResponse, AbortReason> {
     if turn.state.identity.seal.is_some() {
-        return merge::seal::as_alias(turn, &command);
+        return merge::seal::run_as_alias(turn, &command);
     }
-    if let Command::Screen(event) = command {
-        return Err(ingest::screen(turn, *event).err().unwrap_or(GivenUp::Parked));
+    if let CustomerCommand::Screen(event) = command {
+        return Err(ingest::screen(turn, *event).err().unwrap_or(AbortReason::Parked));
     }
-    // These decide nothing, so they succeed where decisions fail. A report about a parked customer is only noted, too.
-    let only_notes = matches!(command, Command::SetAside { .. } | Command::NoteOutcome { .. })
-        || matches!(&command, Command::Merge(step) if matches!(**step, MergeStep::Seal { .. }))
-        || (matches!(command, Command::Report { .. }) && turn.is_parked());
-    if turn.is_parked() && !only_notes && !matches!(command, Command::Resume { .. }) {
-        return Err(while_parked(turn, &command));
+    // These commands only record a fact, so they also work for a parked customer, whose decisions are suspended after
+    // repeated failures.
+    let is_record_only = matches!(command, CustomerCommand::SetAside { .. } | CustomerCommand::NoteOutcome { .. })
+        || matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { .. }))
+        || (matches!(command, CustomerCommand::Report { .. }) && turn.is_parked());
+    if turn.is_parked() && !is_record_only && !matches!(command, CustomerCommand::Resume { .. }) {
+        return Err(abort_while_parked(turn, &command));
     }
-    if !only_notes {
-        adopt::follow(turn);
+    if !is_record_only {
+        adopt::adopt_current_version(turn);
     }
-    if let Some(kept) = kept {
-        returned::run(turn, kept);
+    if let Some(retained) = retained {
+        returned::run(turn, retained);
     }
     match command {
-        Command::Ingest(event) => match AgentAction::from_event(&event.name, &event.context) {
+        CustomerCommand::Ingest(event) => match AgentAction::from_event(&event.name, &event.context) {
             Some(action) => agent_action::run(turn, action, *event),
             None => ingest::run(turn, *event),
         },
-        Command::Wake if fire::due(turn) => Ok(Answer::Done),
-        // New documents may have taken away what a timer was for.
-        Command::Wake | Command::Adopt => adopt::run(turn),
-        Command::Permit { send, epoch } => permit::run(turn, send, epoch),
-        Command::Settle { send, attempt, outcome, asked } => settle::run(turn, send, attempt, &outcome, asked),
-        Command::NoteOutcome { send, attempt, outcome, asked } => {
+        CustomerCommand::Wake if fire_timers::fire_due(turn) => Ok(CommandResponse::Done),
+        // New documents may have made the timer obsolete.
+        CustomerCommand::Wake | CustomerCommand::Adopt => adopt::run(turn),
+        CustomerCommand::Permit { send, epoch } => permit::run(turn, send, epoch),
+        CustomerCommand::Settle { send, attempt, outcome, asked } => settle::run(turn, send, attempt, &outcome, asked),
+        CustomerCommand::NoteOutcome { send, attempt, outcome, asked } => {
             note_outcome::run(turn, send, attempt, &outcome, asked)
         }
-        Command::Report { send, status, at, detail, attempted } => {
-            report::run(turn, send, &report::Said { status, at, detail, attempted })
+        CustomerCommand::Report { send, status, at, detail, attempted } => {
+            report::run(turn, send, &report::ReportArgs { status, at, detail, attempted })
         }
-        Command::Resend { send, again, carried, by, reason } => {
-            resend::run(turn, (send, again), carried, &resend::Wish { by, reason })
+        CustomerCommand::Resend { send, again, carried, by, reason } => {
+            resend::run(turn, (send, again), carried, &resend::ResendArgs { by, reason })
         }
-        Command::EndJourney { journey, key, by, reason } => {
-            end_journey::run(turn, &end_journey::Wish { journey, key, by, reason })
+        CustomerCommand::EndJourney { journey, key, by, reason } => {
+            end_journey::run(turn, &end_journey::EndJourneyArgs { journey, key, by, reason })
         }
-        Command::Redeliver { send, retry, by } => redeliver::run(turn, send, retry, by),
-        Command::Approve { enrolment, approved, by, reason, choice } => {
-            approve::run(turn, enrolment, &approve::Said { approved, by, reason, choice })
+        CustomerCommand::Redeliver { send, retry, by } => redeliver::run(turn, send, retry, by),
+        CustomerCommand::Approve { enrolment, approved, by, reason, choice } => {
+            approve::run(turn, enrolment, &approve::ApprovalResponse { approved, by, reason, choice })
         }
-        Command::Pause(pause) => Ok(pause::run(turn, pause)),
-        Command::Resume { by, reason } => resume::run(turn, by, reason),
-        Command::Merge(step) => merge::run(turn, *step),
-        Command::Load => Err(GivenUp::Nothing),
-        Command::Unhold => Ok(unhold::run(turn)),
-        Command::Overdue { send, drop } => Ok(overdue::run(turn, send, drop)),
-        // The last step of a catch-up. The hold may have been the old cluster's, or have been turned off since.
-        Command::CatchUp { .. } if waits_for_hold(&turn.state.ledger, &turn.state.enrolments) => {
+        CustomerCommand::Pause(pause) => Ok(pause::run(turn, pause)),
+        CustomerCommand::Resume { by, reason } => resume::run(turn, by, reason),
+        CustomerCommand::Merge(step) => merge::run(turn, *step),
+        CustomerCommand::Load => Err(AbortReason::NoChange),
+        CustomerCommand::Unhold => Ok(unhold::run(turn)),
+        CustomerCommand::Overdue { send, drop } => Ok(overdue::run(turn, send, drop)),
+        // The last step of a catch-up after a restore. The kill switch may have been the old cluster's, or have been
+        // turned off since.
+        CustomerCommand::CatchUp { .. } if waits_for_pause_end(&turn.state.ledger, &turn.state.enrolments) => {
             unhold::run(turn);
-            Ok(Answer::Unknown)
+            Ok(CommandResponse::Unknown)
         }
-        Command::Screen(_) | Command::CatchUp { .. } | Command::Erase(_) | Command::Allow { .. } => {
-            Err(GivenUp::Unknown)
-        }
-        Command::SetAside { failed, dead_letter } => Ok(set_aside::run(turn, *failed, &dead_letter)),
+        CustomerCommand::Screen(_)
+        | CustomerCommand::CatchUp { .. }
+        | CustomerCommand::Erase(_)
+        | CustomerCommand::Allow { .. } => Err(AbortReason::Unknown),
+        CustomerCommand::SetAside { failed, dead_letter } => Ok(set_aside::run(turn, *failed, &dead_letter)),
     }
 }
 
-/// What a parked customer answers. What was taken before needs no decision.
-fn while_parked(turn: &Turn<'_>, command: &Command) -> GivenUp {
+/// Returns why a parked customer does not run a command. Duplicate events are still recognised, because that needs no
+/// decision.
+fn abort_while_parked(turn: &Turn<'_>, command: &CustomerCommand) -> AbortReason {
     match command {
-        Command::Ingest(event) if ingest::is_repeat(turn, event) => GivenUp::Repeat,
-        _ => GivenUp::Parked,
+        CustomerCommand::Ingest(event) if ingest::is_duplicate(turn, event) => AbortReason::Duplicate,
+        _ => AbortReason::Parked,
     }
 }

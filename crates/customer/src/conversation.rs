@@ -1,4 +1,5 @@
-//! How received messages, `escalate` steps, merges and time change a conversation. Agents change it in `commands/agent_action.rs`.
+//! How received messages, `escalate` steps, merges and time change a customer's conversation with support. Agents
+//! change it in `commands/agent_action.rs`.
 
 use std::sync::Arc;
 
@@ -20,16 +21,17 @@ use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::Owner;
 use jiff::Timestamp;
 
-use crate::Waiting;
+use crate::WaitState;
 use crate::turn::Turn;
 
 const EXCERPT_CHARS_MAX: usize = 160;
 const LABELS_MAX: usize = 8;
 
-/// A message that is too late to trigger journeys, as after an outage, still needs an answer. An older one is taken for a backfill.
+/// The maximum age of a received message that opens a conversation. One that is too late to trigger journeys, as after
+/// an outage, still needs a reply. An older one is treated as a backfill.
 const DELAY_MAX: jiff::SignedDuration = jiff::SignedDuration::from_hours(7 * 24);
 
-/// The conversation with its next revision. It is created if there is none.
+/// Returns the conversation for editing, and advances its revision. Creates it if there is none.
 pub(crate) fn edit<'t>(turn: &'t mut Turn<'_>) -> &'t mut Conversation {
     let conversation = Arc::make_mut(&mut turn.state.enrolments).conversation.get_or_insert_default();
     // A conversation that has expired must not begin again with revisions that were used before.
@@ -99,12 +101,12 @@ pub(crate) fn absorb(turn: &mut Turn<'_>, theirs: Conversation) {
     edit(turn);
 }
 
-/// The enrolments that wait for this hand-over. The `escalate` step of another journey, unless it has `pause`, needs its own answer.
-pub(crate) fn escalating(turn: &Turn<'_>, escalation: &Escalation) -> Vec<EnrolmentId> {
-    let waiting =
-        turn.state.enrolments.live.values().filter(|enrolment| {
-            enrolment.held.is_none() && matches!(enrolment.position.waiting, Waiting::Approval { .. })
-        });
+/// Returns the enrolments that wait for this escalation. The `escalate` step of another journey needs its own response,
+/// unless it has `pause`.
+pub(crate) fn escalated_enrolments(turn: &Turn<'_>, escalation: &Escalation) -> Vec<EnrolmentId> {
+    let waiting = turn.state.enrolments.live.values().filter(|enrolment| {
+        enrolment.paused_departure.is_none() && matches!(enrolment.position.waiting, WaitState::Approval { .. })
+    });
     waiting
         .filter_map(|enrolment| {
             let journey = turn.journey_of(enrolment)?;
@@ -114,7 +116,7 @@ pub(crate) fn escalating(turn: &Turn<'_>, escalation: &Escalation) -> Vec<Enrolm
         .collect()
 }
 
-/// Follows what else the decision has changed: a failed reply, an answered `escalate` step, and retention.
+/// Updates the conversation at the end of a decision, for a failed reply, a completed `escalate` step, and retention.
 pub(crate) fn finish(turn: &mut Turn<'_>) {
     let Some(known) = turn.state.enrolments.conversation.as_deref() else { return };
     let at = turn.at;
@@ -123,10 +125,10 @@ pub(crate) fn finish(turn: &mut Turn<'_>) {
     if next.last_reply.take_if(|id| turn.state.ledger.get(*id).is_some_and(|send| has_failed(&send))).is_some() {
         next.set_state(ConversationState::Open, at);
     }
-    // Only closing ends a hand-over that has a pause of its own. Any other ends with its step.
+    // An escalation with its own pause ends only when an agent closes the conversation. Any other ends with its step.
     if next
         .escalation
-        .take_if(|escalation| escalation.pause.is_none() && escalating(turn, escalation).is_empty())
+        .take_if(|escalation| escalation.pause.is_none() && escalated_enrolments(turn, escalation).is_empty())
         .is_some()
         && next.owner.is_none()
         && next.latest.as_ref().is_none_or(|latest| latest.at < next.since)

@@ -1,4 +1,8 @@
-//! A customer in memory.
+//! A customer in memory, and the entry point that turns commands into decisions.
+//!
+//! A decision works on a `Turn`, a copy-on-write draft of the state, which is then committed or discarded. The state is
+//! divided into *sections*, whose changes are tracked separately. An *input* is a numbered row of the customer's
+//! history.
 
 pub(crate) mod empty_sections;
 pub(crate) mod erasure;
@@ -7,7 +11,7 @@ pub(crate) mod facts;
 pub(crate) mod feed;
 pub(crate) mod forecast;
 mod interactions;
-pub(crate) mod prospect;
+pub(crate) mod prediction;
 pub(crate) mod sample;
 pub(crate) mod segment_query;
 mod signals;
@@ -26,90 +30,104 @@ use baton_model::text_id::CustomerId;
 use baton_rules::{RuleState, StoredRules};
 use jiff::Timestamp;
 
-use self::erasure::Absence;
+use self::erasure::ErasureState;
 use crate::event_log::EventLog;
-use crate::phases::finish::{Finished, finish};
-use crate::phases::pass::touched::Touched;
+use crate::phases::finish::{FinishOutput, finish};
+use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::phases::wake_sources;
-use crate::state::State;
+use crate::state::CustomerState;
 use crate::step_messages::StepMessages;
-use crate::turn::{GivenUp, Output, Turn};
+use crate::turn::{AbortReason, Turn, TurnOutput};
 use crate::{
-    AddressChange, Answer, Command, Decision, Environment, EventAtRest, Handover, IngestAnswer, Input, MissingEvent,
-    Parked, SectionSet, Sections, Seen, Settings, StateRows, Stored, WakeViolation, catch_up, commands, merge,
+    AddressChange, CommandResponse, CustomerCommand, CustomerSections, Decision, DecisionEnvironment, DecisionSettings,
+    DedupEntry, EventEntry, HistoryInput, IngestVerdict, MergeHandover, MissingEventError, ParkedState, SectionSet,
+    StateRows, StoredCustomer, WakeViolation, catch_up, commands, merge,
 };
 
-/// A customer of whom hardly anything is known, with its actor. `cargo bench -p benches --bench memory` measures this and what
-/// follows.
+/// The memory of a nearly empty customer and their actor. `cargo bench -p benches --bench memory` measures this and the
+/// next two constants.
 const EMPTY_BYTES: usize = 3_800;
 
-/// A live enrolment with its timers.
+/// The memory of a live enrolment with its timers.
 const ENROLMENT_BYTES: usize = 2_200;
 
-/// A send that is not over.
+/// The memory of a pending send.
 const SEND_BYTES: usize = 300;
 
-/// One customer.
+/// One customer's state and events.
 #[derive(Debug, Clone)]
 pub struct Customer {
     id: CustomerId,
-    state: State,
+    state: CustomerState,
     log: EventLog,
     /// Set from an erasure until the customer returns. The state is empty in that time.
-    absence: Option<Box<Absence>>,
-    /// What storage has written of the state.
+    absence: Option<Box<ErasureState>>,
+    /// The stored encoding of the state, against which storage computes the next delta.
     pub state_rows: StateRows,
 }
 
 impl Customer {
-    /// A customer nothing is known of.
+    /// Creates a customer without state or history.
     pub fn new(id: CustomerId) -> Self {
-        Self { id, state: State::default(), log: EventLog::default(), absence: None, state_rows: StateRows::None }
+        Self {
+            id,
+            state: CustomerState::default(),
+            log: EventLog::default(),
+            absence: None,
+            state_rows: StateRows::None,
+        }
     }
 
-    /// A customer as stored.
-    pub fn restore(id: CustomerId, stored: Stored) -> Self {
+    /// Rebuilds a customer from their stored rows.
+    pub fn restore(id: CustomerId, stored: StoredCustomer) -> Self {
         let rules = RuleState::restore(stored.rules, stored.sections.head.first_input);
-        let log = EventLog::of_rows(stored.on_disk, stored.events, stored.seen, rules);
-        Self { id, log, state: State::of_sections(stored.sections), absence: None, state_rows: StateRows::None }
+        let log = EventLog::from_rows(stored.on_disk, stored.events, stored.dedup_entries, rules);
+        Self {
+            id,
+            log,
+            state: CustomerState::from_sections(stored.sections),
+            absence: None,
+            state_rows: StateRows::None,
+        }
     }
 
-    /// Who it is.
+    /// Returns the customer's id.
     pub fn id(&self) -> &CustomerId {
         &self.id
     }
 
-    /// The events that are kept; none, while some of them are only on disk.
+    /// Returns the retained events, or an empty history while some are only on disk.
     pub fn history(&self) -> &EventHistory {
         self.log.events()
     }
 
-    /// The events among the inputs of those numbers, without their rows: what [`Customer::restore`] needs of each as long as no
-    /// decision looks at it.
-    pub fn events_at_rest(&self, inputs: Range<u64>) -> impl Iterator<Item = EventAtRest> {
-        self.log.at_rest(inputs)
+    /// Returns the metadata of the events among `inputs`. That is all that [`Customer::restore`] needs until a decision
+    /// reads an event.
+    pub fn event_entries(&self, inputs: Range<u64>) -> impl Iterator<Item = EventEntry> {
+        self.log.entries(inputs)
     }
 
-    /// The message ids that are kept of events that were removed.
-    pub fn seen(&self) -> impl Iterator<Item = &Seen> {
-        self.log.seen.iter()
+    /// Returns the message ids of removed events that are kept for deduplication.
+    pub fn dedup_entries(&self) -> impl Iterator<Item = &DedupEntry> {
+        self.log.dedup_index.iter()
     }
 
-    /// The numbers of the inputs among which all events are that are only on disk; empty if there are none.
+    /// Returns the range of input numbers that covers the events which are only on disk. It is empty if there are none.
     pub fn events_on_disk(&self) -> Range<u64> {
         self.log.on_disk()
     }
 
-    /// Takes the events that are only on disk into memory: those of [`Customer::events_on_disk`], each with its row.
+    /// Loads the events of [`Customer::events_on_disk`] into memory. Each entry must have its row.
     ///
     /// # Errors
     ///
-    /// If one of them is missing. Then the customer can decide no more than before.
-    pub fn take_events(&mut self, events: Vec<EventAtRest>) -> Result<(), MissingEvent> {
-        self.log.take_rows(events)
+    /// If an event is missing. The customer is then unchanged.
+    pub fn load_events(&mut self, events: Vec<EventEntry>) -> Result<(), MissingEventError> {
+        self.log.load_rows(events)
     }
 
-    /// Evicts older events from memory as long as no decision looks back. Only for when all that was decided is on disk.
+    /// Evicts older events from memory, unless a decision has needed them. Call this only when all decisions are on
+    /// disk.
     pub fn evict_older_events(&mut self) {
         self.log.evict_older();
     }
@@ -120,13 +138,13 @@ impl Customer {
     }
 
     /// The state, by section, for encoding and for reading.
-    pub fn sections(&self) -> Sections<'_> {
+    pub fn sections(&self) -> CustomerSections<'_> {
         self.state.sections()
     }
 
-    /// Whether failed decisions have parked the customer while documents of that version are the current ones: then every
-    /// command but [`Command::Resume`] is answered [`Answer::Parked`].
-    pub fn parked(&self, version: DefinitionsVersion) -> Option<&Parked> {
+    /// Returns the details if failed decisions under `version` have parked the customer. Commands that need a decision,
+    /// except [`CustomerCommand::Resume`], then get [`CommandResponse::Parked`].
+    pub fn parked(&self, version: DefinitionsVersion) -> Option<&ParkedState> {
         self.state.failures.parked_under(version)
     }
 
@@ -142,17 +160,22 @@ impl Customer {
         events.any(|event| !Provenance::of(event).sensitive.0.is_empty())
     }
 
-    /// What a primary would get if this customer were sealed at that instant.
-    pub fn handover(&self, at: Timestamp) -> Handover {
+    /// Returns the state that this customer would hand over if they were merged into another at `at`.
+    pub fn handover(&self, at: Timestamp) -> MergeHandover {
         merge::seal::handover(&self.state, at)
     }
 
-    /// Why this customer cannot absorb a secondary with that state.
-    pub fn merge_refusal(&self, secondary: &CustomerId, state: &Handover, settings: &Settings) -> Option<ReasonCode> {
+    /// Returns why `secondary` cannot be merged into this customer, or `None` if it can.
+    pub fn merge_refusal(
+        &self,
+        secondary: &CustomerId,
+        state: &MergeHandover,
+        settings: &DecisionSettings,
+    ) -> Option<ReasonCode> {
         merge::claim::refusal(&self.id, &self.state.identity, secondary, &state.aliases, settings)
     }
 
-    /// What the customer takes in memory, roughly, in bytes.
+    /// Returns the approximate memory use in bytes.
     pub fn memory(&self) -> usize {
         let sends = self.state.ledger.sends();
         let enrolments = self.state.enrolments.live.len();
@@ -160,70 +183,72 @@ impl Customer {
         EMPTY_BYTES + self.log.memory() + self.state_rows.memory() + enrolments * ENROLMENT_BYTES + sends
     }
 
-    /// The live enrolments that nothing would ever wake; none, unless there is a fault in Baton. Each decision looks by
-    /// itself; this is for whoever walks over all customers.
-    pub fn wake_violations(&mut self, environment: &Environment<'_>) -> Vec<WakeViolation> {
-        wake_sources::violations(&self.turn(environment))
+    /// Returns the live enrolments that nothing would ever wake, which indicates a bug. Each decision checks this too;
+    /// this method is for scans of all customers.
+    pub fn wake_violations(&mut self, environment: &DecisionEnvironment<'_>) -> Vec<WakeViolation> {
+        wake_sources::violations(&self.begin_turn(environment))
     }
 
-    /// Decides about one command. Total: a refusal is part of the decision. All or nothing: a decision that changes no section
-    /// has changed nothing.
-    pub fn apply(&mut self, command: Command, environment: &Environment<'_>) -> Decision {
+    /// Decides one command, atomically. It cannot fail: a refusal is part of the decision. A decision that changes no
+    /// section has changed nothing.
+    pub fn apply(&mut self, command: CustomerCommand, environment: &DecisionEnvironment<'_>) -> Decision {
         self.decide(command, environment, false)
     }
 
-    /// The same for a caller that must not block for long: it may answer [`Answer::Unfinished`].
-    pub fn apply_in_slices(&mut self, command: Command, environment: &Environment<'_>) -> Decision {
+    /// Like [`Customer::apply`], but limits the work per call, and may therefore return
+    /// [`CommandResponse::Unfinished`].
+    pub fn apply_in_slices(&mut self, command: CustomerCommand, environment: &DecisionEnvironment<'_>) -> Decision {
         self.decide(command, environment, true)
     }
 
-    fn decide(&mut self, command: Command, environment: &Environment<'_>, is_sliced: bool) -> Decision {
-        if matches!(command, Command::Load) {
-            return nothing(environment.at, Answer::Done, 0);
+    fn decide(&mut self, command: CustomerCommand, environment: &DecisionEnvironment<'_>, is_sliced: bool) -> Decision {
+        if matches!(command, CustomerCommand::Load) {
+            return empty_decision(environment.at, CommandResponse::Done, 0);
         }
         if let Some(decision) = self.decide_erasure(&command, environment) {
             return decision;
         }
-        let kept = self.absence.as_deref().map(|absence| absence.kept().clone());
-        let is_catch_up = matches!(command, Command::CatchUp { .. });
+        let kept = self.absence.as_deref().map(|absence| absence.retained().clone());
+        let is_catch_up = matches!(command, CustomerCommand::CatchUp { .. });
         let (command, at) = catch_up::resolve(self, command, environment);
-        let is_last_step = matches!(command, Command::CatchUp { .. });
+        let is_last_step = matches!(command, CustomerCommand::CatchUp { .. });
         let then = is_catch_up.then(|| catch_up::settings_at(environment.settings, at.max(self.state.head.at)));
-        let environment = &Environment { at, settings: then.as_ref().unwrap_or(environment.settings), ..*environment };
+        let environment =
+            &DecisionEnvironment { at, settings: then.as_ref().unwrap_or(environment.settings), ..*environment };
         let first_new = self.state.head.next_input;
-        let mut turn = self.turn(environment);
+        let mut turn = self.begin_turn(environment);
         turn.is_catch_up = is_catch_up;
         if is_sliced {
             turn.log.rules.slice();
         }
-        let decided = commands::run(&mut turn, command, kept).and_then(|answer| Ok((answer, finish(&mut turn)?)));
-        let decided = if turn.log.rules.is_unfinished() { Err(GivenUp::Unfinished) } else { decided };
-        let decided = if turn.log.take_missed() { Err(GivenUp::EventsNeeded) } else { decided };
+        let decided = commands::run(&mut turn, command, kept).and_then(|response| Ok((response, finish(&mut turn)?)));
+        let decided = if turn.log.rules.is_unfinished() { Err(AbortReason::Unfinished) } else { decided };
+        let decided = if turn.log.take_missed() { Err(AbortReason::EventsNeeded) } else { decided };
         match decided {
-            Ok((answer, finished)) => {
+            Ok((response, finished)) => {
                 let Turn { state, output, budget, at, .. } = turn;
                 let work = budget.spent();
                 let format = environment.settings.format;
-                if self.only_looked(&state, &output, &finished) {
+                if self.is_no_op_adoption(&state, &output, &finished) {
                     // The next decision should not have to read the history again.
                     let sections = self.log.save_rules((&self.state.head, &self.state.head), false, format);
-                    return Decision { sections, ..nothing(at, answer, work) };
+                    return Decision { sections, ..empty_decision(at, response, work) };
                 }
-                self.take(state, output, Written { answer, finished, at, work, format })
+                self.commit(state, output, DecisionParts { answer: response, finished, at, work, format })
             }
-            Err(given_up) => {
+            Err(abort) => {
                 let at = turn.at;
                 let work = turn.budget.spent();
-                self.log.take_back(first_new);
+                self.log.roll_back(first_new);
                 // A catch-up ends even if its last step changes nothing.
-                let given_up =
-                    if is_last_step && matches!(given_up, GivenUp::Nothing) { GivenUp::Unknown } else { given_up };
-                nothing(at, answer(given_up), work)
+                let abort =
+                    if is_last_step && matches!(abort, AbortReason::NoChange) { AbortReason::Unknown } else { abort };
+                empty_decision(at, abort_response(abort), work)
             }
         }
     }
 
-    fn turn<'a>(&'a mut self, environment: &'a Environment<'a>) -> Turn<'a> {
+    fn begin_turn<'a>(&'a mut self, environment: &'a DecisionEnvironment<'a>) -> Turn<'a> {
         let at = baton_model::time::to_millis(environment.at).max(self.state.head.at);
         let current = Arc::clone(environment.library.current());
         let state = self.state_at(at, environment.settings.format);
@@ -244,28 +269,31 @@ impl Customer {
             log: &mut self.log,
             budget: baton_rules::DecisionBudget::default(),
             adopted: false,
-            is_claiming: false,
+            starts_merge: false,
             is_catch_up: false,
             new_segments: BTreeSet::new(),
-            touched: Touched::at_first(self.state.enrolments.is_behind, environment.settings.asks_everybody),
-            inner: VecDeque::new(),
+            changed_facts: ChangedFacts::new(
+                self.state.enrolments.has_stale_rules,
+                environment.settings.evaluates_all_rules,
+            ),
+            internal_inputs: VecDeque::new(),
             provenances: Vec::new(),
             steps_taken: BTreeMap::new(),
             intents: Vec::new(),
-            no_send: BTreeMap::new(),
-            output: Output::default(),
+            no_send_reasons: BTreeMap::new(),
+            output: TurnOutput::default(),
         }
     }
 
-    /// The state in which a decision begins.
+    /// Returns the state in which a decision begins.
     ///
-    /// Traits that were stored without a time count as stated at the customer's newest decision before the first one that stores it.
-    fn state_at(&mut self, at: Timestamp, format: DataFormat) -> State {
+    /// Traits that were stored without a time are dated to the customer's previous decision.
+    fn state_at(&mut self, at: Timestamp, format: DataFormat) -> CustomerState {
         let mut state = self.state.clone();
         if state.profile.lacks_trait_times() {
             Arc::make_mut(&mut state.profile).backfill_trait_times(state.head.at);
             if format < DataFormat::STATED_TIMES {
-                // Its row has no place for that, so there is nothing to write.
+                // This format cannot store the times, so the profile must not count as changed.
                 self.state.profile = Arc::clone(&state.profile);
             }
         }
@@ -273,30 +301,31 @@ impl Customer {
         state
     }
 
-    /// Whether new documents were looked at, and are nothing to this customer. The next decision looks at them again, and keeps them.
-    fn only_looked(&self, state: &State, output: &Output, finished: &Finished) -> bool {
-        let looked = matches!(output.rows.as_slice(), [row] if matches!(row.input, Input::Adopted(_)));
-        // Without a record nothing in the profile has changed but that it says when.
-        let kept = SectionSet::HEAD.with(SectionSet::MARKS).with(SectionSet::PROFILE);
-        looked
+    /// Whether the decision only adopted new documents that do not affect the customer. That is not stored, and the
+    /// next decision adopts them again.
+    fn is_no_op_adoption(&self, state: &CustomerState, output: &TurnOutput, finished: &FinishOutput) -> bool {
+        let is_adoption = matches!(output.rows.as_slice(), [row] if matches!(row.input, HistoryInput::Adopted(_)));
+        // Without a decision record, only the times of traits can have changed in the profile.
+        let ignored = SectionSet::HEAD.with(SectionSet::MARKS).with(SectionSet::PROFILE);
+        is_adoption
             && output.records.is_empty()
             && output.outbox.is_empty()
             && finished.timers.is_empty()
-            && state.changed_since(&self.state).without(kept).is_empty()
+            && state.changed_since(&self.state).without(ignored).is_empty()
     }
 
-    /// Takes on the new state.
-    fn take(&mut self, mut state: State, output: Output, written: Written) -> Decision {
-        let Written { answer, finished, at, work, format } = written;
+    /// Replaces the customer's state with the turn's, and builds the decision.
+    fn commit(&mut self, mut state: CustomerState, output: TurnOutput, written: DecisionParts) -> Decision {
+        let DecisionParts { answer: response, finished, at, work, format } = written;
         let is_silent = format >= DataFormat::ERASURES && !output.rows.iter().any(|row| row.input.is_activity());
         let last_active = Some(self.state.head.last_active()).filter(|then| Timestamp::MIN < *then && *then < at);
         state.head.silent_since = last_active.filter(|_| is_silent);
-        let Finished { removed, timers, wake_violations, too_expensive } = finished;
+        let FinishOutput { removed, timers, wake_violations, too_expensive } = finished;
         if !removed.history.is_empty() {
             self.log.rules.remove_before(state.head.first_input);
             self.log.remove_before(state.head.first_input);
         }
-        let rules = self.log.save_rules((&self.state.head, &state.head), removed.forgets, format);
+        let rules = self.log.save_rules((&self.state.head, &state.head), removed.affects_rules, format);
         let sections = state.changed_since(&self.state).with(rules);
         let approvals = state.enrolments.approvals_since(&self.state.enrolments);
         let queue = state.enrolments.queue_change_since(&self.state.enrolments);
@@ -308,18 +337,18 @@ impl Customer {
         let requests = merge::claim::requests(&self.id, &self.state.identity, &state.identity);
         self.state = state;
         self.absence = None;
-        self.log.seen.forget(removed.seen.len());
-        for seen in &removed.outliving {
-            self.log.seen.insert(seen.clone());
+        self.log.dedup_index.remove_oldest(removed.dedup_entries.len());
+        for seen in &removed.new_dedup_entries {
+            self.log.dedup_index.insert(seen.clone());
         }
         Decision {
             at,
-            answer,
+            response,
             sections,
             history: output.rows,
             history_removed: removed.history,
-            seen: removed.outliving,
-            seen_removed: removed.seen,
+            dedup_entries: removed.new_dedup_entries,
+            dedup_entries_removed: removed.dedup_entries,
             records: output.records,
             records_removed: removed.records,
             sends_expired: removed.sends,
@@ -340,25 +369,25 @@ impl Customer {
     }
 }
 
-/// What belongs to a decision beside the state and its rows.
-struct Written {
-    answer: Answer,
-    finished: Finished,
+/// The parts of a decision other than the new state and its rows.
+struct DecisionParts {
+    answer: CommandResponse,
+    finished: FinishOutput,
     at: Timestamp,
     work: u64,
     format: DataFormat,
 }
 
 /// A decision that changes nothing.
-fn nothing(at: Timestamp, answer: Answer, work: u64) -> Decision {
+fn empty_decision(at: Timestamp, response: CommandResponse, work: u64) -> Decision {
     Decision {
         at,
-        answer,
+        response,
         sections: SectionSet::default(),
         history: Vec::new(),
         history_removed: 0..0,
-        seen: Vec::new(),
-        seen_removed: Vec::new(),
+        dedup_entries: Vec::new(),
+        dedup_entries_removed: Vec::new(),
         records: Vec::new(),
         records_removed: 0..0,
         sends_expired: Vec::new(),
@@ -378,17 +407,17 @@ fn nothing(at: Timestamp, answer: Answer, work: u64) -> Decision {
     }
 }
 
-fn answer(given_up: GivenUp) -> Answer {
-    match given_up {
-        GivenUp::Rejected(rejection) => Answer::Ingest(IngestAnswer::Rejected(rejection)),
-        GivenUp::Repeat => Answer::Ingest(IngestAnswer::Duplicate),
-        GivenUp::Refused(why) => Answer::Refused(why),
-        GivenUp::Unknown => Answer::Unknown,
-        GivenUp::Nothing => Answer::Done,
-        GivenUp::Unfinished => Answer::Unfinished,
-        GivenUp::Parked => Answer::Parked,
-        GivenUp::EventsNeeded => Answer::EventsNeeded,
-        GivenUp::Answered(answer) => answer,
+fn abort_response(abort: AbortReason) -> CommandResponse {
+    match abort {
+        AbortReason::Rejected(rejection) => CommandResponse::Ingest(IngestVerdict::Rejected(rejection)),
+        AbortReason::Duplicate => CommandResponse::Ingest(IngestVerdict::Duplicate),
+        AbortReason::Refused(why) => CommandResponse::Refused(why),
+        AbortReason::Unknown => CommandResponse::Unknown,
+        AbortReason::NoChange => CommandResponse::Done,
+        AbortReason::Unfinished => CommandResponse::Unfinished,
+        AbortReason::Parked => CommandResponse::Parked,
+        AbortReason::EventsNeeded => CommandResponse::EventsNeeded,
+        AbortReason::Respond(response) => response,
     }
 }
 

@@ -1,4 +1,4 @@
-//! What one command changed and what it asks of the world.
+//! The result of one command: the rows to write, and the effects that the shard must carry out.
 
 use std::ops::Range;
 
@@ -11,25 +11,26 @@ use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::profile::Profile;
 use jiff::Timestamp;
 
-use crate::{Answer, HistoryRow, Membership, Permitted, Seen, TimerKey};
+use crate::{CommandResponse, DedupEntry, DeliveryPermit, HistoryRow, SegmentMemberChange, TimerKey};
 
-/// The outcome of one command. Everything in it belongs to one atomic write; nothing may leave before that is durable.
+/// The result of one command. It is written atomically, and no response or message may leave the node before it is
+/// durable.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Decision {
     /// The instant it was decided at: never before the customer's previous one.
     pub at: Timestamp,
-    /// What to tell whoever sent the command.
-    pub answer: Answer,
-    /// The sections to write again. Empty means that nothing changed at all.
+    /// The response for the caller.
+    pub response: CommandResponse,
+    /// The sections (parts of the customer's state) to write. Empty if the state is unchanged.
     pub sections: SectionSet,
     /// The inputs to add, oldest first.
     pub history: Vec<HistoryRow>,
     /// The numbers of the inputs that are too old: remove their rows.
     pub history_removed: Range<u64>,
-    /// Message ids to keep for a while, of events that are removed with this decision; oldest first.
-    pub seen: Vec<Seen>,
-    /// The numbers of the message ids that need not be kept any more: remove their rows.
-    pub seen_removed: Vec<InputNumber>,
+    /// The message ids to keep for deduplication, because this decision removes their events. Oldest first.
+    pub dedup_entries: Vec<DedupEntry>,
+    /// The input numbers of the deduplication rows to remove.
+    pub dedup_entries_removed: Vec<InputNumber>,
     /// The decision records to add, oldest first.
     pub records: Vec<DecisionRecord>,
     /// The numbers of the records that are too old: remove their rows.
@@ -37,11 +38,11 @@ pub struct Decision {
     /// The sends that are too old, or too many: remove their [render inputs](crate::RenderInputs).
     pub sends_expired: Vec<SendId>,
     /// Index rows of segment members to add and remove.
-    pub memberships: Vec<Membership>,
+    pub memberships: Vec<SegmentMemberChange>,
     /// Index rows of enrolments that wait for a person to add and remove.
     pub approvals: Vec<ApprovalChange>,
     /// The index row of the conversation to replace.
-    pub queue: Option<Box<QueueChange>>,
+    pub queue: Option<Box<ConversationRowChange>>,
     /// Index rows of addresses to add and remove.
     pub addresses: Vec<AddressChange>,
     /// Timer rows to add and remove; a fired timer is removed. Removals come first.
@@ -51,31 +52,32 @@ pub struct Decision {
     /// The released sends whose attachments must be downloaded first.
     pub with_attachments: Vec<SendId>,
     /// What would have been rendered for the messages that a bounce or complaint stopped: store it for a retry.
-    pub suppressed: Vec<Permitted>,
+    pub suppressed: Vec<DeliveryPermit>,
     /// Work on other customers to store and carry out.
-    pub requests: Vec<crate::Request>,
-    /// Statistics that follow from neither the records nor the state. [`Customer::facts`](crate::Customer::facts) includes them.
+    pub requests: Vec<crate::CrossCustomerRequest>,
+    /// Statistics that follow from neither the records nor the state. [`Customer::facts`](crate::Customer::facts)
+    /// includes them.
     pub counted: Vec<baton_stats::Fact>,
-    /// Enrolments that nothing would ever wake. Always empty, unless there is a fault in Baton; counted and alarmed.
+    /// Enrolments that nothing would ever wake. Any entry indicates a bug, and is counted for alerting.
     pub wake_violations: Vec<WakeViolation>,
     /// The documents with a rule that was too expensive, such as `segment buyers`.
     pub too_expensive: Vec<String>,
-    /// Steps of work it took.
+    /// The units of work spent on evaluating rules.
     pub work: u64,
 }
 
-/// An enrolment begins or ceases to wait for a person.
+/// An enrolment starts or stops waiting for an approval.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ApprovalChange {
-    /// Which.
+    /// The enrolment.
     pub enrolment: EnrolmentId,
-    /// It waits now.
-    pub waits: bool,
+    /// Whether it waits after the decision.
+    pub is_waiting: bool,
 }
 
-/// A conversation changes its place in the queue.
+/// A change of the conversation's row in the agents' queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct QueueChange {
+pub struct ConversationRowChange {
     /// The row to remove.
     pub before: Option<ConversationQueueEntry>,
     /// The row to add.
@@ -85,16 +87,16 @@ pub struct QueueChange {
 /// The customer gets or loses an address.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AddressChange {
-    /// Which.
+    /// The address.
     pub address: LookupAddress,
-    /// The customer has it now.
-    pub has: bool,
-    /// It is an email address that they have given up.
+    /// Whether the customer has the address after the decision.
+    pub is_current: bool,
+    /// Whether it is a former email address of the customer.
     pub is_former: bool,
 }
 
 impl AddressChange {
-    /// Those from one profile to another.
+    /// Returns the index changes between two profiles.
     pub(crate) fn between(before: &Profile, after: &Profile) -> Vec<Self> {
         let is_same = |kind: &AddressKind| before.traits.get(kind.name()) == after.traits.get(kind.name());
         if AddressKind::ALL.iter().all(is_same) && before.former_addresses == after.former_addresses {
@@ -104,22 +106,22 @@ impl AddressChange {
         let new = Self::all(after);
         let lost = old.iter().filter(|old| new.iter().all(|new| new.address != old.address)).map(|old| Self {
             address: old.address.clone(),
-            has: false,
+            is_current: false,
             is_former: false,
         });
         lost.chain(new.iter().filter(|new| !old.contains(new)).cloned()).collect()
     }
 
-    /// Those from no profile to this one.
+    /// Returns the changes that index all addresses of a profile.
     pub fn all(profile: &Profile) -> Vec<Self> {
         let current: Vec<_> = LookupAddress::all_from_traits(&profile.traits).collect();
         let former = profile.former_emails().filter(|address| !current.contains(address)).map(|address| Self {
             address,
-            has: false,
+            is_current: false,
             is_former: true,
         });
         former
-            .chain(current.iter().map(|address| Self { address: address.clone(), has: true, is_former: false }))
+            .chain(current.iter().map(|address| Self { address: address.clone(), is_current: true, is_former: false }))
             .collect()
     }
 }
@@ -129,7 +131,7 @@ impl AddressChange {
 pub enum TimerChange {
     /// Adds the row.
     Arm {
-        /// The instant from which the customer wants to be woken.
+        /// When the timer is due.
         due: Timestamp,
         /// Which of the customer's timers.
         timer: TimerKey,
@@ -143,16 +145,16 @@ pub enum TimerChange {
     },
 }
 
-/// A live enrolment without a wake source.
+/// A live enrolment that no timer, event or send would ever wake.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WakeViolation {
     /// The enrolment.
     pub enrolment: EnrolmentId,
-    /// Where it stands and what is missing, for reading.
+    /// The journey, the step, and a description of what is missing.
     pub detail: String,
 }
 
-/// A set of sections of a customer.
+/// A bit set of the sections into which a customer's stored state is divided.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct SectionSet(u16);
 
@@ -167,7 +169,7 @@ impl SectionSet {
     pub const ENROLMENTS: Self = Self(1 << 3);
     /// Sends.
     pub const LEDGER: Self = Self(1 << 4);
-    /// Where old rows begin.
+    /// Retention marks, which map times to row numbers.
     pub const MARKS: Self = Self(1 << 5);
     /// Armed timers.
     pub const TIMERS: Self = Self(1 << 6);
@@ -184,7 +186,7 @@ impl SectionSet {
     /// Every section.
     pub const ALL: Self = Self(u16::MAX);
 
-    /// The sections of both.
+    /// Returns the union of both sets.
     #[must_use]
     pub fn with(self, other: Self) -> Self {
         Self(self.0 | other.0)

@@ -14,66 +14,68 @@ use baton_model::text_id::{ChannelId, JourneyId};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-/// The world of one decision.
+/// The documents, settings and time under which a decision is made.
 #[derive(Debug, Clone, Copy)]
-pub struct Environment<'a> {
+pub struct DecisionEnvironment<'a> {
     /// The published documents that are in use.
     pub library: &'a Library,
-    /// The cluster; part of every send id, unless there is a [`Settings::lineage`].
+    /// The cluster; part of every send id, unless there is a [`DecisionSettings::lineage`].
     pub cluster: ClusterId,
     /// The current activation of the shard.
     pub epoch: Epoch,
-    /// What is set alike on all nodes.
-    pub settings: &'a Settings,
-    /// Customer time.
+    /// The cluster-wide settings.
+    pub settings: &'a DecisionSettings,
+    /// The time of the decision, on the clock that rules and timers use.
     pub at: Timestamp,
 }
 
 /// Settings of the cluster that decisions depend on.
 #[derive(Debug, Clone)]
-pub struct Settings {
-    /// The zone of customers about whom nothing better is known.
+pub struct DecisionSettings {
+    /// The time zone to use if neither the customer nor the journey has one.
     pub fallback_zone: TimeZone,
-    /// The name of [`Settings::fallback_zone`].
+    /// The name of [`DecisionSettings::fallback_zone`].
     pub fallback_zone_name: String,
     /// Events older than this trigger nothing.
     pub trigger_max_age: SignedDuration,
-    /// How long a `message_id` alone makes an event a repeat.
+    /// How long a `message_id` alone makes an event a duplicate.
     pub dedup_retention: SignedDuration,
     /// How long inputs and sends are kept; a client timestamp older than this is rejected.
     pub history_retention: SignedDuration,
     /// How long decision records are kept.
     pub records_retention: SignedDuration,
-    /// Everything is held.
-    pub cluster_hold: Option<SendingPause>,
-    /// Journeys that are held.
-    pub journey_holds: BTreeMap<JourneyId, SendingPause>,
-    /// Channels that are held.
-    pub channel_holds: BTreeMap<ChannelId, SendingPause>,
-    /// Holds that were lifted before their end: whoever waits for that is to be asked
-    /// ([`Command::Unhold`](crate::Command::Unhold)).
-    pub lifted_holds: Vec<LiftedSwitch>,
+    /// The kill switch that pauses all sending, if it is on.
+    pub cluster_pause: Option<SendingPause>,
+    /// The kill switches of journeys.
+    pub journey_pauses: BTreeMap<JourneyId, SendingPause>,
+    /// The kill switches of channels.
+    pub channel_pauses: BTreeMap<ChannelId, SendingPause>,
+    /// The kill switches that were turned off early. Customers who wait for them need a
+    /// [`CustomerCommand::Unhold`](crate::CustomerCommand::Unhold).
+    pub lifted_kill_switches: Vec<LiftedSwitch>,
     /// The cluster whose send ids this one continues, if it was restored.
     pub lineage: Option<ClusterId>,
-    /// The documents that customers adopt during a catch-up, because the lost cluster was still taking them to its customers.
+    /// The version that customers adopt during a catch-up, because the lost cluster was still rolling it out.
     pub unadopted_version: DefinitionsVersion,
-    /// The catch-up after that restore, if there was one.
+    /// The catch-up, which decides stored events and overdue timers after a restore, if there was one.
     pub catch_up: Option<CatchUpPhase>,
-    /// The kill switches of its backup, each ending with the restore at the latest. They apply only to the steps of the catch-up.
-    pub backed_up_holds: Vec<KillSwitch>,
+    /// The kill switches in the restored backup, each ending with the restore at the latest. They apply only to the
+    /// steps of the catch-up.
+    pub backed_up_kill_switches: Vec<KillSwitch>,
     /// What the providers can do.
     pub capabilities: Capabilities,
     /// The country of national phone numbers whose customer has none.
     pub default_country: Option<String>,
     /// Whether events merge customers.
     pub merge: MergeSettings,
-    /// What all nodes read of the rows that are written.
+    /// The data format that all nodes can read.
     pub format: DataFormat,
-    /// Every rule is evaluated with every input, whatever changed. It makes no difference to what is decided, which is what tests compare.
-    pub asks_everybody: bool,
+    /// Evaluates every rule with every input. Tests use this to check that skipping unaffected rules changes no
+    /// decision.
+    pub evaluates_all_rules: bool,
 }
 
-impl Default for Settings {
+impl Default for DecisionSettings {
     fn default() -> Self {
         let days = |days: i64| SignedDuration::from_hours(24 * days);
         Self {
@@ -83,19 +85,19 @@ impl Default for Settings {
             dedup_retention: days(7),
             history_retention: days(400),
             records_retention: days(90),
-            cluster_hold: None,
-            journey_holds: BTreeMap::new(),
-            channel_holds: BTreeMap::new(),
-            lifted_holds: Vec::new(),
+            cluster_pause: None,
+            journey_pauses: BTreeMap::new(),
+            channel_pauses: BTreeMap::new(),
+            lifted_kill_switches: Vec::new(),
             lineage: None,
             unadopted_version: DefinitionsVersion(0),
             catch_up: None,
-            backed_up_holds: Vec::new(),
+            backed_up_kill_switches: Vec::new(),
             capabilities: Capabilities::default(),
             default_country: None,
             merge: MergeSettings::default(),
             format: DataFormat::NEWEST,
-            asks_everybody: false,
+            evaluates_all_rules: false,
         }
     }
 }

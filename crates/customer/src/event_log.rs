@@ -1,21 +1,16 @@
-//! The events of a customer: by arrival for repeats and retention, by name and time for rules.
+//! A customer's events: in arrival order for deduplication and retention, and by name and time for rules.
 //!
-//! Most decisions ask only whether an event is a repeat. So the events are in one of two places, the older ones on disk and the newest in
-//! memory, and even those are read from their rows only when somebody looks. A decision that looks at an event on disk is given up, and
-//! made again once all of them are in memory.
-//!
-//! ```text
-//!  insert ──▶ in memory ──evict──▶ on disk
-//!                 └──── retention ────┴────▶ removed
-//! ```
+//! Most decisions only check for duplicates. So older events are evicted from memory, and the newest are decoded only
+//! on demand. A decision that needs an evicted event is aborted, and repeated once all events are loaded. Retention
+//! removes events from both memory and disk.
 
-pub(crate) mod at_rest;
+pub(crate) mod dedup;
+pub(crate) mod entry;
 mod in_memory;
 pub(crate) mod on_disk;
 mod retention;
-pub(crate) mod seen;
+pub(crate) mod rule_state;
 mod summary;
-pub(crate) mod tracked;
 
 use std::cell::{Cell, OnceCell};
 use std::ops::Range;
@@ -27,43 +22,44 @@ use baton_model::text_id::{EventName, MessageId};
 use baton_rules::{RuleState, Tracked as _};
 use jiff::Timestamp;
 
-use crate::Settings;
-use at_rest::{EventAtRest, EventSource, MissingEvent};
+use crate::DecisionSettings;
+use dedup::{DedupEntry, DedupIndex};
+use entry::{EventContent, EventEntry, MissingEventError};
 use in_memory::{EventInMemory, EventsInMemory};
 use on_disk::EventsOnDisk;
-use seen::{Seen, SeenIds};
 use summary::EventSummary;
 
-/// The events that are kept.
+/// The retained events of one customer.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct EventLog {
     on_disk: EventsOnDisk,
     in_memory: EventsInMemory,
-    /// What rules see, once one has looked.
+    /// The index that rules query, built on first use.
     history: OnceCell<EventHistory>,
-    /// Somebody looked for an event that is on disk.
+    /// Set when a decision needed an event that is only on disk.
     missed: Cell<bool>,
-    /// Something other than the state of rules has needed older events, and may need them again.
+    /// Prevents eviction. Set when something other than the state of rules has needed older events, and may need them
+    /// again.
     is_pinned: Cell<bool>,
-    /// What rules keep of the events.
+    /// The incremental state that rules derive from the events.
     pub rules: RuleState,
     /// Ids of events that were removed.
-    pub seen: SeenIds,
+    pub dedup_index: DedupIndex,
 }
 
-/// What rules see of a past that is on disk. The decision is given up, whatever they make of it.
-static NOTHING: LazyLock<EventHistory> = LazyLock::new(EventHistory::default);
+/// Returned to rules while events are only on disk. The decision is then aborted, so their result does not matter.
+static EMPTY_HISTORY: LazyLock<EventHistory> = LazyLock::new(EventHistory::default);
 
-/// So many of the newest events stay in memory when older ones are evicted: a repeat comes soon, if it comes.
-const NEWEST: usize = 2;
+/// How many of the newest events stay in memory after an eviction. Duplicates usually arrive soon after the original.
+const KEPT_AFTER_EVICTION: usize = 2;
 
-/// As many may be in memory before older ones are evicted. With the next event they fill the smallest allocation of their queue.
+/// The most events in memory before an eviction. With the next event, they fill the smallest allocation of their queue.
 const IN_MEMORY_MAX: usize = 3;
 
 impl HistorySource for EventLog {
     fn events(&self) -> &EventHistory {
         self.is_pinned.set(true);
-        self.history().unwrap_or(&NOTHING)
+        self.history().unwrap_or(&EMPTY_HISTORY)
     }
 }
 
@@ -76,10 +72,11 @@ impl EventLog {
         }
         Some(self.history.get_or_init(|| {
             let mut history = EventHistory::default();
-            // Also those that do not count: once all were read, nobody looks for rows to forget.
+            // Also decode the events that rules do not see, so that all raw rows can be dropped and later inserts need
+            // not scan for them.
             for (summary, event) in self.in_memory.iter() {
                 let event = event.read(|event| history.intern_name(&mut event.name));
-                if summary.counts {
+                if summary.is_visible_to_rules {
                     history.insert(Arc::clone(event));
                 }
             }
@@ -93,11 +90,11 @@ impl EventLog {
         self.is_pinned.set(true);
     }
 
-    /// The log that rows tell of, in their order.
-    pub fn of_rows(on_disk: EventsOnDisk, events: Vec<EventAtRest>, seen: Vec<Seen>, rules: RuleState) -> Self {
+    /// Builds the log from stored rows, which must be in input order.
+    pub fn from_rows(on_disk: EventsOnDisk, events: Vec<EventEntry>, seen: Vec<DedupEntry>, rules: RuleState) -> Self {
         let mut log = Self { on_disk, rules, ..Self::default() };
         for seen in seen {
-            log.seen.insert(seen);
+            log.dedup_index.insert(seen);
         }
         for event in events {
             log.push(event);
@@ -105,33 +102,33 @@ impl EventLog {
         log
     }
 
-    /// What is known of all events, the oldest first.
+    /// Returns the summaries of all events, oldest first.
     fn summaries(&self) -> impl Iterator<Item = EventSummary> {
         let on_disk = self.on_disk.iter().map(|event| EventSummary::from(&event));
         on_disk.chain(self.in_memory.iter().map(|(summary, _)| *summary))
     }
 
-    /// The events of those numbers as they are when they are on disk.
-    pub fn at_rest(&self, inputs: Range<u64>) -> impl Iterator<Item = EventAtRest> {
+    /// Returns the entries of the events among `inputs`, without their contents.
+    pub fn entries(&self, inputs: Range<u64>) -> impl Iterator<Item = EventEntry> {
         let Range { start, end } = inputs;
-        let events = self.on_disk.iter_from(start).chain(self.in_memory.at_rest());
+        let events = self.on_disk.iter_from(start).chain(self.in_memory.entries());
         events.skip_while(move |event| event.number.0 < start).take_while(move |event| event.number.0 < end)
     }
 
-    /// The numbers among which all events on disk are.
+    /// Returns the range of input numbers that covers the evicted events.
     pub fn on_disk(&self) -> Range<u64> {
         self.on_disk.iter().next().map_or(0..0, |first| first.number.0..self.on_disk.newest().0 + 1)
     }
 
-    /// Takes the rows of all events on disk into memory, in their order.
-    pub fn take_rows(&mut self, events: Vec<EventAtRest>) -> Result<(), MissingEvent> {
+    /// Loads all evicted events from their rows, which must be in input order.
+    pub fn load_rows(&mut self, events: Vec<EventEntry>) -> Result<(), MissingEventError> {
         let mut events = events.into_iter();
         let mut all = EventsInMemory::with_capacity(self.on_disk.len() + self.in_memory.len());
         for known in self.on_disk.iter() {
             let event = events.find(|event| event.number >= known.number).filter(|event| event.number == known.number);
-            let event = event.and_then(|event| EventInMemory::of(event.event));
-            let event = event.ok_or(MissingEvent { number: known.number })?;
-            all.push(EventSummary::from(&known), known.message, event);
+            let event = event.and_then(|event| EventInMemory::from_content(event.event));
+            let event = event.ok_or(MissingEventError { number: known.number })?;
+            all.push(EventSummary::from(&known), known.message_id_hash, event);
         }
         all.append(&mut self.in_memory);
         self.in_memory = all;
@@ -139,8 +136,7 @@ impl EventLog {
         Ok(())
     }
 
-    /// Evicts older events from memory; all must be on disk by now. Once a decision has looked back they stay: the next one may look as
-    /// well.
+    /// Evicts older events, unless the log is pinned. All events must already be on disk.
     pub fn evict_older(&mut self) {
         if self.is_pinned.get() || self.in_memory.len() <= IN_MEMORY_MAX {
             return;
@@ -150,7 +146,7 @@ impl EventLog {
             return;
         }
         self.history.take();
-        self.evict(self.in_memory.len() - NEWEST);
+        self.evict(self.in_memory.len() - KEPT_AFTER_EVICTION);
     }
 
     /// Evicts that many of the oldest events in memory.
@@ -158,59 +154,60 @@ impl EventLog {
         self.on_disk.extend(self.in_memory.drain_oldest(count));
     }
 
-    /// Whether somebody looked, since the last call, for an event that is on disk.
+    /// Returns whether an evicted event was needed since the last call.
     pub fn take_missed(&self) -> bool {
         self.missed.take()
     }
 
-    /// What the events take in memory, roughly.
+    /// Returns the approximate memory use in bytes.
     pub fn memory(&self) -> usize {
-        // Whoever made the history has read all events.
+        // Building the history decodes all events.
         self.in_memory.memory(self.history.get().is_some()) + self.on_disk.memory() + self.rules.memory()
     }
 
     /// Adds an event.
     pub fn insert(&mut self, event: Arc<StoredEvent>) {
         if let Some(history) = self.history.get_mut() {
-            // All events were read, so nobody needs their rows.
-            self.in_memory.forget_rows();
+            // All events are decoded, so their raw rows are no longer needed.
+            self.in_memory.drop_decoded_rows();
             history.insert(Arc::clone(&event));
         }
-        self.push(EventAtRest::of(event, true));
+        self.push(EventEntry::from_event(event, true));
     }
 
-    /// Adds an event that no rule sees: it only makes a retry a repeat.
-    pub fn insert_unseen(&mut self, event: Arc<StoredEvent>) {
-        self.push(EventAtRest::of(event, false));
+    /// Adds an event that rules do not see, only so that a retry of it is a duplicate.
+    pub fn insert_for_dedup(&mut self, event: Arc<StoredEvent>) {
+        self.push(EventEntry::from_event(event, false));
     }
 
-    /// Adds an event that is newer than all.
-    fn push(&mut self, event: EventAtRest) {
+    /// Appends an event, which must be newer than all others.
+    fn push(&mut self, event: EventEntry) {
         let summary = EventSummary::from(&event);
         let newest = self.in_memory.iter().next_back();
         debug_assert!(newest.is_none_or(|(newest, _)| newest.number < summary.number), "{summary:?} comes late");
-        if let EventSource::OnDisk = event.event {
-            // Whatever is older than an event on disk is there as well.
+        if let EventContent::OnDisk = event.event {
+            // Evicted events are always the oldest, so evict everything before this one.
             self.evict(self.in_memory.len());
             self.on_disk.push(&event);
-        } else if let Some(content) = EventInMemory::of(event.event) {
-            self.in_memory.push(summary, event.message, content);
+        } else if let Some(content) = EventInMemory::from_content(event.event) {
+            self.in_memory.push(summary, event.message_id_hash, content);
         }
     }
 
-    /// Makes `name` the one that another event of that name has, if the whole history is in memory, so that a long name is stored once.
+    /// Makes `name` share its allocation with other events of that name, if the history has been built.
     pub fn share_name(&self, name: &mut EventName) {
         if let Some(history) = self.history.get() {
             history.intern_name(name);
         }
     }
 
-    /// Whether something holds for an event that happened after that instant. Looks only at those that came after it.
-    pub fn any_later(&self, instant: Timestamp, holds: impl Fn(&StoredEvent) -> bool) -> bool {
+    /// Whether an event that occurred after `instant` satisfies `predicate`. Reads only the events received after
+    /// `instant`.
+    pub fn any_later(&self, instant: Timestamp, predicate: impl Fn(&StoredEvent) -> bool) -> bool {
         let came_later = |summary: &EventSummary| summary.received_at() > instant;
         let mut later = self.in_memory.iter().rev().take_while(|(summary, _)| came_later(summary));
-        let holds = |event: &StoredEvent| event.occurred_at > instant && holds(event);
-        if later.any(|(summary, event)| summary.counts && holds(event.read(|_| {}))) {
+        let predicate = |event: &StoredEvent| event.occurred_at > instant && predicate(event);
+        if later.any(|(summary, event)| summary.is_visible_to_rules && predicate(event.read(|_| {}))) {
             return true;
         }
         let all = self.in_memory.iter().next().is_none_or(|(oldest, _)| came_later(oldest));
@@ -220,32 +217,31 @@ impl EventLog {
         false
     }
 
-    /// Takes back the events from `number` on, which have just come.
-    pub fn take_back(&mut self, number: InputNumber) {
+    /// Removes the events from `number` on, which an aborted decision has added.
+    pub fn roll_back(&mut self, number: InputNumber) {
         self.rules.take_back(number);
         while let Some((summary, event)) = self.in_memory.pop_newest_if(|newest| newest.number >= number) {
-            self.forget(summary, &event);
+            self.remove_from_history(summary, &event);
         }
     }
 
-    /// Rules do not see an event any more that was in memory.
-    fn forget(&mut self, summary: EventSummary, event: &EventInMemory) {
-        if let Some(history) = self.history.get_mut().filter(|_| summary.counts) {
+    fn remove_from_history(&mut self, summary: EventSummary, event: &EventInMemory) {
+        if let Some(history) = self.history.get_mut().filter(|_| summary.is_visible_to_rules) {
             history.remove(event.read(|_| {}));
         }
     }
 
-    /// Whether an event was taken before: one with that message id within `dedup_retention` of receive time, or one with that
-    /// message id and that client timestamp for as long as history is kept. Its former message id counts as well.
-    pub fn is_repeat(&self, event: &Event, at: Timestamp, settings: &Settings) -> bool {
+    /// Whether an event is a duplicate. An earlier event must have its message id (or its former one), and either have
+    /// arrived within `dedup_retention`, or have the same client timestamp and be within `history_retention`.
+    pub fn is_duplicate(&self, event: &Event, at: Timestamp, settings: &DecisionSettings) -> bool {
         let mut ids = std::iter::once(&event.message_id).chain(&event.former_message_id);
-        ids.any(|id| self.has_taken(id, event, at, settings))
+        ids.any(|id| self.is_duplicate_by_id(id, event, at, settings))
     }
 
     /// Whether the log has an event with the same message id, timestamp, name and properties.
     pub fn has_same(&self, event: &StoredEvent) -> bool {
-        let hash = EventAtRest::hash(event.message_id.as_str());
-        if self.on_disk.has(hash) {
+        let hash = EventEntry::hash(event.message_id.as_str());
+        if self.on_disk.contains_hash(hash) {
             self.miss();
         }
         let mut known = self.in_memory.with_hash(hash).filter(|known| known.message_id == event.message_id);
@@ -256,25 +252,28 @@ impl EventLog {
         })
     }
 
-    /// All events but unsigned ones, in the order in which they happened.
+    /// Returns the events in order of occurrence, except unsigned browser events, which anyone could have sent.
     pub fn trusted_events(&self) -> Vec<Arc<StoredEvent>> {
         if !self.on_disk.is_empty() {
             self.miss();
         }
-        let counted = self.in_memory.iter().filter(|(summary, _)| summary.counts).map(|(_, event)| event.read(|_| {}));
+        let counted = self
+            .in_memory
+            .iter()
+            .filter(|(summary, _)| summary.is_visible_to_rules)
+            .map(|(_, event)| event.read(|_| {}));
         let mut events: Vec<_> = counted.filter(|event| !crate::unsigned::was_unsigned(event)).cloned().collect();
         events.sort_by_key(|event| event.occurred_at);
         events
     }
 
-    /// Whether an event of that message id was the same.
-    fn has_taken(&self, id: &MessageId, event: &Event, at: Timestamp, settings: &Settings) -> bool {
-        let seen = self.seen.received_at(id);
+    fn is_duplicate_by_id(&self, id: &MessageId, event: &Event, at: Timestamp, settings: &DecisionSettings) -> bool {
+        let seen = self.dedup_index.received_at(id);
         if seen.is_some_and(|received_at| at.duration_since(received_at) <= settings.dedup_retention) {
             return true;
         }
-        let hash = EventAtRest::hash(id.as_str());
-        if self.on_disk.has(hash) {
+        let hash = EventEntry::hash(id.as_str());
+        if self.on_disk.contains_hash(hash) {
             self.miss();
             return false;
         }

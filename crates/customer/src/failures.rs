@@ -1,78 +1,78 @@
-//! The decisions about a customer that failed, and when they park the customer: nothing more is decided until a publish or a
-//! person gives reason to try again.
+//! Tracks failed decisions. Repeated failures *park* the customer: their decisions are suspended until the next
+//! publish, or until an operator resumes them.
 //!
-//! A section of its own, which nearly nobody has: so the next leader knows what the last one knew.
+//! This is a separate section of the stored state, so it survives a change of leader. Few customers have it.
 
 use std::sync::Arc;
 
 use baton_model::ids::DefinitionsVersion;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::{HistoryRow, Input};
+use crate::{HistoryInput, HistoryRow};
 
-/// So many failures park a customer: once may be a freak event, twice its repeat under another id.
+/// The number of failures that parks a customer. One may be an unusual event, and two its retry under another id.
 const FAILURES_MAX: usize = 3;
 
-/// And only within this time, in customer time: seldom ones cost nobody anything.
-const FAILURES_WITHIN: SignedDuration = SignedDuration::from_mins(1);
+/// Only failures within this period of customer time count. Rare ones do no harm.
+const FAILURE_WINDOW: SignedDuration = SignedDuration::from_mins(1);
 
-/// The failures that count.
+/// A customer's recent failed decisions.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Failures {
-    /// The newest ones, all under one version; fewer than would park the customer.
-    pub recent: Vec<Failure>,
-    /// What they have come to.
-    pub parked: Option<Parked>,
+pub struct DecisionFailures {
+    /// The latest failures, all under one version of the documents, and too few to park the customer.
+    pub recent: Vec<DecisionFailure>,
+    /// Set if failures have parked the customer.
+    pub parked: Option<ParkedState>,
 }
 
-/// One failure.
+/// One failed decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Failure {
-    /// When it was.
+pub struct DecisionFailure {
+    /// When it failed.
     pub at: Timestamp,
     /// The documents of that decision.
     pub version: DefinitionsVersion,
 }
 
-/// About this customer nothing is decided.
+/// When and why a customer was parked.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Parked {
-    /// Since when.
+pub struct ParkedState {
+    /// When the customer was parked.
     pub since: Timestamp,
-    /// The documents under which the decisions failed; others lift it.
+    /// The version under which the decisions failed. Any other version unparks the customer.
     pub version: DefinitionsVersion,
     /// The newest of the dead letters that parked the customer.
     pub dead_letter: String,
 }
 
-impl Failures {
-    /// Takes the next input into account. Hardly any changes something.
-    pub(crate) fn note(failures: &mut Arc<Self>, row: &HistoryRow) {
+impl DecisionFailures {
+    /// Counts a `SetAside` input as a failure, and clears all failures on `Resumed`.
+    pub(crate) fn observe_input(failures: &mut Arc<Self>, row: &HistoryRow) {
         match &row.input {
-            Input::SetAside { dead_letter, .. } => Arc::make_mut(failures).failed(row, dead_letter),
-            Input::Resumed { .. } if **failures != Self::default() => *failures = Arc::default(),
+            HistoryInput::SetAside { dead_letter, .. } => Arc::make_mut(failures).record_failure(row, dead_letter),
+            HistoryInput::Resumed { .. } if **failures != Self::default() => *failures = Arc::default(),
             _ => {}
         }
     }
 
     /// Whether the customer is parked while those documents are the current ones.
-    pub(crate) fn parked_under(&self, version: DefinitionsVersion) -> Option<&Parked> {
+    pub(crate) fn parked_under(&self, version: DefinitionsVersion) -> Option<&ParkedState> {
         self.parked.as_ref().filter(|parked| parked.version == version)
     }
 
-    fn failed(&mut self, row: &HistoryRow, dead_letter: &str) {
+    fn record_failure(&mut self, row: &HistoryRow, dead_letter: &str) {
         if self.parked_under(row.version).is_some() {
-            // A person's attempt to lift it failed as well: it stays.
+            // An operator's attempt to resume failed too, so the customer stays parked.
             return;
         }
-        let counts = |at: Timestamp| row.at.duration_since(at) <= FAILURES_WITHIN;
-        self.recent.retain(|failure| failure.version == row.version && counts(failure.at));
-        self.recent.push(Failure { at: row.at, version: row.version });
+        let is_recent = |at: Timestamp| row.at.duration_since(at) <= FAILURE_WINDOW;
+        self.recent.retain(|failure| failure.version == row.version && is_recent(failure.at));
+        self.recent.push(DecisionFailure { at: row.at, version: row.version });
         self.parked = None;
         if self.recent.len() >= FAILURES_MAX {
             self.recent.clear();
             let dead_letter = dead_letter.to_owned();
-            self.parked = Some(Parked { since: row.at, version: row.version, dead_letter });
+            self.parked = Some(ParkedState { since: row.at, version: row.version, dead_letter });
         }
     }
 }

@@ -1,4 +1,6 @@
-//! Every input of a customer, as a row: a recorded history can be replayed.
+//! The rows of a customer's history. Every input to the customer is recorded, so that the history can be replayed.
+//!
+//! A *send* is one message on one channel, and a *permit* allows one attempt to deliver it.
 
 use std::sync::Arc;
 
@@ -14,146 +16,146 @@ use baton_model::tracking::MACHINE_MARKS;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
-use crate::{Choice, TimerKey};
+use crate::{ModelChoice, TimerKey};
 
-/// One input.
+/// One input, with its number and time.
 #[derive(Debug, Clone, PartialEq)]
 pub struct HistoryRow {
-    /// Its place, dense from 1; the key of the row.
+    /// The key of the row. Inputs are numbered from 1 without gaps.
     pub number: InputNumber,
     /// Customer time at which it was decided.
     pub at: Timestamp,
     /// The documents it was decided under.
     pub version: DefinitionsVersion,
-    /// What it was.
-    pub input: Input,
+    /// The input itself.
+    pub input: HistoryInput,
 }
 
-/// What an input was.
+/// An event, timer or command, as the history records it.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Input {
-    /// An event was taken.
+pub enum HistoryInput {
+    /// An event was accepted.
     Event {
-        /// As it was taken.
+        /// The event.
         event: Arc<StoredEvent>,
-        /// The traits it brought.
+        /// The traits that the event set.
         traits: Fields,
-        /// Its timestamp lay ahead of the node, so it happened when it was received.
+        /// Whether its timestamp was ahead of the node's clock, and was replaced by the receive time.
         from_the_future: bool,
     },
-    /// A step had an event happen. It follows from the input before it, so whoever replays the history passes it over.
+    /// Baton generated an event. A replay skips this row, because the preceding input generates it again.
     Emitted {
-        /// As it was taken.
+        /// The event.
         event: Arc<StoredEvent>,
     },
     /// A timer fired.
     Timer {
-        /// Which.
+        /// The timer.
         timer: TimerKey,
         /// The instant it was armed for.
         due: Timestamp,
     },
     /// A sender asked for a permit.
     Permit {
-        /// For this send.
+        /// The send.
         send: SendId,
-        /// In this activation.
+        /// The activation of the shard in which the sender worked.
         epoch: Epoch,
     },
-    /// An attempt ended.
+    /// A delivery attempt ended.
     Outcome {
-        /// Of this send.
+        /// The send.
         send: SendId,
-        /// So.
+        /// How the attempt ended.
         outcome: AttemptOutcome,
     },
-    /// An attempt ended, and only the send took it.
+    /// An attempt ended, and the outcome was recorded on the send without running journeys.
     OutcomeNoted {
-        /// Of this send.
+        /// The send.
         send: SendId,
-        /// So.
+        /// How the attempt ended.
         outcome: AttemptOutcome,
     },
-    /// An attempt ended, and it is known who was asked.
+    /// An attempt ended, and the provider's response is known.
     Attempted {
-        /// Of this send.
+        /// The send.
         send: SendId,
-        /// So.
+        /// How the attempt ended.
         outcome: AttemptOutcome,
-        /// They.
+        /// The provider that was called, and its response.
         asked: Asked,
-        /// Only the send took it.
+        /// Whether the outcome was recorded without running journeys.
         only_noted: bool,
     },
-    /// Something became of an accepted message.
+    /// A delivery report arrived, such as a bounce or a click.
     Report {
-        /// This one.
+        /// The send.
         send: SendId,
-        /// What.
+        /// The reported status.
         status: MessageStatus,
-        /// When, as the reporter said.
+        /// When the status was reached, according to the reporter.
         reported_at: Timestamp,
-        /// What the provider said.
+        /// The provider's explanation, or the clicked URL.
         detail: String,
     },
-    /// A person decided about a send whose retries were exhausted.
+    /// An operator retried or dropped a send whose automatic retries were exhausted.
     Redelivered {
-        /// This one.
+        /// The send.
         send: SendId,
-        /// Put back, or dropped for good.
+        /// `true` if it was retried, `false` if it was dropped.
         retry: bool,
-        /// Who.
+        /// The operator.
         by: Owner,
     },
-    /// Somebody had a message sent again.
+    /// An operator resent or retried a message.
     Resent {
-        /// This one.
+        /// The original message.
         send: SendId,
-        /// As this one.
+        /// The id of the new message.
         again: SendId,
-        /// What it was written from.
+        /// The entry event and context to render from.
         carried: Carried,
-        /// Who.
+        /// The operator.
         by: Owner,
-        /// Why.
+        /// The operator's reason.
         reason: String,
     },
-    /// Somebody ended a journey for the customer.
+    /// A journey was ended for the customer on request.
     JourneyEnded {
         /// The journey.
         journey: JourneyId,
         /// Only the enrolment with this key.
         key: Option<CorrelationKey>,
-        /// Who.
+        /// The caller.
         by: Owner,
-        /// Why.
+        /// The caller's reason.
         reason: String,
     },
-    /// A person answered an `approval` step.
+    /// An `approval`, `escalate` or `recommend` step got its response.
     Approved {
-        /// Whose enrolment.
+        /// The enrolment that waited.
         enrolment: EnrolmentId,
-        /// Yes or no.
+        /// Whether the request was approved.
         approved: bool,
-        /// Who.
+        /// The person or model that responded.
         by: Owner,
-        /// Why.
+        /// The reason given for the response.
         reason: String,
         /// What a model chose.
-        choice: Option<Choice>,
+        choice: Option<ModelChoice>,
     },
     /// A person paused the customer.
     Paused(SendingPause),
     /// A person ended the pause.
     Resumed {
-        /// Who.
+        /// The operator.
         by: Owner,
-        /// Why.
+        /// The operator's reason.
         reason: String,
     },
     /// A kill switch was turned off before its end.
     Unheld,
-    /// A catch-up reached the instant at which a send would have been attempted.
+    /// The catch-up after a restore reached the instant at which a send would have been attempted.
     Overdue {
         /// The send.
         send: SendId,
@@ -162,7 +164,8 @@ pub enum Input {
     },
     /// The first input of a customer who was erased and allowed again.
     Returned(RetainedState),
-    /// An event of a customer who is being merged into this one. It belongs to the next [`MergeStep::Absorb`](crate::MergeStep::Absorb).
+    /// An event of a customer who is being merged into this one. It belongs to the next
+    /// [`MergeStep::Absorb`](crate::MergeStep::Absorb).
     Absorbed {
         /// The event, with its origin in the context.
         event: Arc<StoredEvent>,
@@ -171,13 +174,13 @@ pub enum Input {
     },
     /// A step of a merge.
     Merge(Arc<crate::MergeStep>),
-    /// New documents were taken over.
+    /// The customer moved to this version of the documents.
     Adopted(DefinitionsVersion),
-    /// A decision failed and its command was set aside.
+    /// A decision failed, and its command became a dead letter.
     SetAside {
-        /// The event of that command, if it was one; it makes a retry a repeat.
+        /// The command's event, if any. It is kept so that a retry is a duplicate.
         event: Option<Arc<StoredEvent>>,
-        /// The dead letter.
+        /// The name of the dead letter.
         dead_letter: String,
     },
 }
@@ -189,34 +192,34 @@ pub struct MessageReport<'a> {
     pub send: SendId,
     /// What happened to it.
     pub status: MessageStatus,
-    /// When.
+    /// When it happened.
     pub occurred_at: Timestamp,
     /// The clicked URL, or the provider's explanation.
     pub detail: &'a str,
-    /// What a scanner or a privacy proxy did.
+    /// The status that a link scanner or privacy proxy caused, if the report came from one.
     pub by_machine: Option<MessageStatus>,
 }
 
 impl HistoryRow {
-    /// Its report. An address that the provider rejects counts as a bounce, as in the statistics.
+    /// Returns the delivery report in this row, if any. An address that the provider rejects counts as a bounce, as in
+    /// the statistics.
     pub fn report(&self) -> Option<MessageReport<'_>> {
-        let (send, status, occurred_at, detail) = match &self.input {
-            Input::Report { send, status, reported_at, detail } => (*send, *status, *reported_at, detail),
-            Input::Outcome { send, outcome: AttemptOutcome::Refused(reason) }
-            | Input::Attempted { send, outcome: AttemptOutcome::Refused(reason), only_noted: false, .. }
-                if reason.code == ReasonCode::Unreachable =>
-            {
-                (*send, MessageStatus::Bounced, self.at, &reason.detail)
-            }
-            _ => return None,
-        };
+        let (send, status, occurred_at, detail) =
+            match &self.input {
+                HistoryInput::Report { send, status, reported_at, detail } => (*send, *status, *reported_at, detail),
+                HistoryInput::Outcome { send, outcome: AttemptOutcome::Refused(reason) }
+                | HistoryInput::Attempted {
+                    send, outcome: AttemptOutcome::Refused(reason), only_noted: false, ..
+                } if reason.code == ReasonCode::Unreachable => (*send, MessageStatus::Bounced, self.at, &reason.detail),
+                _ => return None,
+            };
         let marked = MACHINE_MARKS.iter().find_map(|(status, mark)| Some((*status, detail.strip_suffix(mark)?)));
         let (by_machine, unmarked) = marked.unzip();
         Some(MessageReport { send, status, occurred_at, detail: unmarked.unwrap_or(detail), by_machine })
     }
 }
 
-impl Input {
+impl HistoryInput {
     /// The message that it concerns.
     pub fn send(&self) -> Option<SendId> {
         match self {

@@ -1,20 +1,19 @@
 //! The state of one customer, and the state machine that applies inputs to it and runs the customer's journeys.
 //!
-//! [`Customer::apply`] takes a [`Command`] and returns a [`Decision`]. It is pure (no clock, randomness or I/O), total
-//! (a refusal is part of the decision) and atomic (a failed decision leaves the customer unchanged).
+//! [`Customer::apply`] takes a [`CustomerCommand`] and returns a [`Decision`]. It is pure (no clock, randomness or
+//! I/O), total (a refusal is part of the decision) and atomic (a failed decision leaves the customer unchanged).
 //!
 //! ```text
 //!  Command ──▶ timers due ─▶ repeats ─▶ profile, history, segments ─▶ enrolments ─▶ entries ─▶ steps ⇄ governance ──▶ Decision
 //!                 └───────────── separate inputs, in this order, all at the same instant ───────────┘
 //! ```
 //!
-//! The state is divided into [`Sections`], so that a decision writes only the sections that it changed. Inputs
+//! The state is divided into [`CustomerSections`], so that a decision writes only the sections that it changed. Inputs
 //! ([`HistoryRow`]) and decision records are append-only rows. The oldest are deleted when their retention ends.
 //!
 //! The crate must not depend on storage, networking or an async runtime. It returns effects as data, and
 //! `baton-actors` performs them.
 
-mod answer;
 mod calendar;
 pub mod catch_up;
 mod command;
@@ -32,6 +31,7 @@ mod profile;
 mod provenance;
 mod render_inputs;
 pub mod replay;
+mod response;
 mod state;
 mod step_messages;
 mod steps;
@@ -41,46 +41,52 @@ mod turn;
 mod unsigned;
 mod warnings;
 
-pub use answer::{Answer, HttpCall, IngestAnswer, PermitAnswer, Permitted, Plan, Rejection};
 pub use baton_governance::{Asked, Attempt, AttemptOutcome, Carried, OutboxChange, was_attempted};
 pub use baton_rules::{EventFields, Match, StoredRules, Track};
-pub use command::{Choice, Command};
+pub use command::{CustomerCommand, ModelChoice};
 pub use customer::Customer;
 pub use customer::empty_sections::EmptySections;
 pub use customer::erasure::opt_outs_in;
-pub use customer::facts::Before;
+pub use customer::facts::StatsBaseline;
 pub use customer::feed::{FeedBaseline, FeedItem, MessageState, PermissionState};
-pub use customer::forecast::Forecast;
-pub use customer::prospect::Prospect;
-pub use customer::sample::{Sample, SampleOf};
+pub use customer::forecast::CustomerForecast;
+pub use customer::prediction::PredictedOutcome;
+pub use customer::sample::{SampleOptions, TemplateSample};
 pub use customer::segment_query::SegmentQuery;
-pub use decision::{AddressChange, ApprovalChange, Decision, QueueChange, SectionSet, TimerChange, WakeViolation};
-pub use environment::{Environment, Settings};
-pub use event_log::at_rest::{EventAtRest, EventRow, EventSource, MissingEvent};
+pub use decision::{
+    AddressChange, ApprovalChange, ConversationRowChange, Decision, SectionSet, TimerChange, WakeViolation,
+};
+pub use environment::{DecisionEnvironment, DecisionSettings};
+pub use event_log::dedup::DedupEntry;
+pub use event_log::entry::{EventContent, EventEntry, EventRow, MissingEventError};
 pub use event_log::on_disk::EventsOnDisk;
-pub use event_log::seen::Seen;
-pub use event_log::tracked::CHECKPOINT_INPUTS;
-pub use failures::{Failure, Failures, Parked};
-pub use history_row::{HistoryRow, Input, MessageReport};
-pub use merge::{MergeStep, Piece, Request, Task, why_not_merged};
+pub use event_log::rule_state::CHECKPOINT_INPUTS;
+pub use failures::{DecisionFailure, DecisionFailures, ParkedState};
+pub use history_row::{HistoryInput, HistoryRow, MessageReport};
+pub use merge::{CrossCustomerRequest, CrossCustomerTask, MergeBatch, MergeStep, explain_merge_refusal};
 pub use phases::goals::worth as goal_value;
 pub use profile::device::{REMOVED as DEVICE_REMOVED, registered_device, token_in};
 pub use profile::imported::ImportedConsent;
 pub use profile::statement as statement_of;
 pub use render_inputs::RenderInputs;
-pub use state::analytics::{Analytics, Stopwatch};
-pub use state::enrolment::{Departure, Enrolment, Position};
-pub use state::enrolments::{Enrolments, Exposure, OpenGoal, RunKey, Runs};
-pub use state::experiments::{Arm, Assignment, Experiments, Side, Stratum, Trial, Watch};
-pub use state::head::Head;
-pub use state::identity::{Claim, Handover, Identity, MergeCause, Refused, Seal};
-pub use state::marks::{Mark, Marks};
+pub use response::{
+    CommandResponse, DeliveryPermit, DeliveryPlan, EventRejection, HttpCall, IngestVerdict, PermitResponse,
+};
+pub use state::analytics::{AnalyticsState, Stopwatch};
+pub use state::enrolment::{Enrolment, StepDeparture, StepPosition};
+pub use state::enrolments::{Enrolments, ExposureKey, LastRun, OpenGoal, RunKey};
+pub use state::experiments::{
+    ConversionWatch, EnrolmentVariant, ExperimentState, HoldoutSide, TrialArm, TrialStratum, UnitTrial,
+};
+pub use state::head::CustomerHead;
+pub use state::identity::{AliasSeal, CustomerIdentity, MergeCause, MergeClaim, MergeHandover, RefusedMerge};
+pub use state::marks::{RetentionMark, RetentionMarks};
 pub use state::participant::{Participant, ParticipantKind};
 pub use state::run_counts::RunCounts;
-pub use state::segments::{Membership, Segments};
-pub use state::timers::Timers;
-pub use state::waiting::Waiting;
-pub use state::{Sections, StateRows, Stored, StoredSections};
+pub use state::segments::{SegmentMemberChange, SegmentMemberships};
+pub use state::timers::ArmedTimers;
+pub use state::waiting::WaitState;
+pub use state::{CustomerSections, StateRows, StoredCustomer, StoredSections};
 pub use timer_key::TimerKey;
 pub use unsigned::restrict_unsigned;
 pub use unsigned::was_unsigned;

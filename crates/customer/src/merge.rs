@@ -1,11 +1,10 @@
 //! Merges one customer, the *secondary*, into another, the *primary*. They are usually on different shards.
 //!
-//! | step | decided by | effect |
-//! |---|---|---|
-//! | [claim] | the primary | records the merge, with a [`Request`] that makes its shard carry out the other steps |
-//! | [seal] | the secondary | stops deciding, and keeps its state as a [`Handover`] |
-//! | [absorb] | the primary | takes the secondary's events, in pieces, and its state with the last piece |
-//! | confirm | the secondary | refers all further events and reads to the primary |
+//! * [claim]: the primary records the merge, with a [`CrossCustomerRequest`] that makes its shard carry out the other
+//!   steps.
+//! * [seal]: the secondary stops deciding, becomes an *alias*, and keeps its state as a [`MergeHandover`].
+//! * [absorb]: the primary takes the secondary's events in batches, and its state with the last batch.
+//! * confirm: the secondary refers all further events and reads to the primary.
 //!
 //! Every step can be repeated. Once the secondary is sealed, nothing can refuse the merge.
 
@@ -25,8 +24,8 @@ use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Claim, Handover, MergeCause, RenderInputs};
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, MergeCause, MergeClaim, MergeHandover, RenderInputs};
 
 /// One step of a merge, both as a command and as an input in the history.
 #[derive(Debug, Clone, PartialEq)]
@@ -35,7 +34,7 @@ pub enum MergeStep {
     Claim {
         /// The customer to absorb.
         secondary: CustomerId,
-        /// Why.
+        /// What began the merge.
         cause: MergeCause,
     },
     /// Records that a merge does not happen.
@@ -44,7 +43,7 @@ pub enum MergeStep {
         secondary: CustomerId,
         /// The claim that ends with this, if one was made.
         claim: Option<InputNumber>,
-        /// Why.
+        /// Why the merge is refused.
         reason: ReasonCode,
     },
     /// Makes the customer an alias.
@@ -52,79 +51,82 @@ pub enum MergeStep {
         /// The primary.
         into: CustomerId,
         /// Its claim.
-        claim: Claim,
+        claim: MergeClaim,
         /// After a restore: the primary has already absorbed a newer state, so nothing can refuse or delay this.
         is_forced: bool,
     },
-    /// Takes a part of the secondary. As an input it has no events and no render inputs, because those are separate rows.
-    Absorb(Piece),
+    /// Absorbs one batch. In the history it has no events and no render inputs, because those are separate rows.
+    Absorb(MergeBatch),
     /// Tells the alias that the primary has absorbed everything.
     Confirm,
 }
 
-/// A part of a sealed customer. Pieces go from the newest events to the oldest.
+/// A batch of the secondary's data. Batches go from the newest events to the oldest.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Piece {
-    /// Whose.
+pub struct MergeBatch {
+    /// The customer whose data this is.
     pub secondary: CustomerId,
-    /// The newest events are absorbed even if they displace the primary's oldest.
+    /// Whether this is the first batch, whose events are absorbed even if they displace the primary's oldest.
     pub is_first: bool,
     /// Events with the traits that they set, oldest first.
     pub events: Vec<(Arc<StoredEvent>, Fields)>,
     /// What sends were rendered from. No decision reads these, so the shard writes them.
     pub rendered: Vec<(SendId, RenderInputs)>,
-    /// Set in the last piece.
-    pub state: Option<Arc<Handover>>,
+    /// The secondary's state, in the last batch only.
+    pub state: Option<Arc<MergeHandover>>,
 }
 
-/// Work that involves a second customer. It is stored with a decision, and the shard's leader repeats it until it is done.
+/// Work that involves a second customer. It is stored with a decision, and the shard's leader repeats it until it is
+/// done.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Request {
+pub struct CrossCustomerRequest {
     /// The customer on this shard.
     pub customer: CustomerId,
     /// The customer who may be on any shard.
     pub other: CustomerId,
     /// What to do.
-    pub task: Task,
+    pub task: CrossCustomerTask,
 }
 
-/// What a [`Request`] is for.
+/// What a [`CrossCustomerRequest`] is for.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Task {
+pub enum CrossCustomerTask {
     /// Seal and absorb the other customer.
-    Merge(Claim),
+    Merge(MergeClaim),
     /// After a restore: the other customer is sealed, but this one may not have the claim.
-    Resume(Claim),
+    Resume(MergeClaim),
     /// After a restore: the other customer has absorbed this one, which may not be sealed.
-    Seal(Claim),
+    Seal(MergeClaim),
     /// Erase the other id, because this customer was erased.
     Forget {
         /// This customer's tombstone, without its addresses.
         tombstone: Arc<Tombstone>,
-        /// The merge was not complete, so the id may turn out to be somebody else's alias.
+        /// Whether the merge was still in progress, so that the id may turn out to be another customer's alias.
         is_open: bool,
     },
 }
 
 impl MergeStep {
     /// The secondary's state, if this is the step that completes a merge.
-    pub fn absorbed_state(&self) -> Option<&Handover> {
+    pub fn absorbed_state(&self) -> Option<&MergeHandover> {
         if let Self::Absorb(piece) = self { piece.state.as_deref() } else { None }
     }
 }
 
-impl Request {
-    /// Since when it has been waiting.
+impl CrossCustomerRequest {
+    /// Returns when the request was created.
     pub fn since(&self) -> Timestamp {
         match &self.task {
-            Task::Merge(claim) | Task::Resume(claim) | Task::Seal(claim) => claim.at,
-            Task::Forget { tombstone, .. } => tombstone.erased_at,
+            CrossCustomerTask::Merge(claim) | CrossCustomerTask::Resume(claim) | CrossCustomerTask::Seal(claim) => {
+                claim.at
+            }
+            CrossCustomerTask::Forget { tombstone, .. } => tombstone.erased_at,
         }
     }
 }
 
 /// Explains a reason for which a merge can be refused.
-pub fn why_not_merged(reason: ReasonCode) -> &'static str {
+pub fn explain_merge_refusal(reason: ReasonCode) -> &'static str {
     match reason {
         ReasonCode::IllegalId => "one of the ids is blocked, or the id to merge into is a visitor's",
         ReasonCode::AlreadyMerged => "the id belongs to another customer",
@@ -135,12 +137,12 @@ pub fn why_not_merged(reason: ReasonCode) -> &'static str {
 }
 
 /// Carries out a step for a customer who is not sealed.
-pub(crate) fn run(turn: &mut Turn<'_>, step: MergeStep) -> Result<Answer, GivenUp> {
+pub(crate) fn run(turn: &mut Turn<'_>, step: MergeStep) -> Result<CommandResponse, AbortReason> {
     match step {
         MergeStep::Claim { secondary, cause } => claim::run(turn, secondary, cause),
         MergeStep::Refuse { secondary, claim, reason } => claim::close(turn, secondary, claim, reason),
         MergeStep::Seal { into, claim, is_forced } => seal::run(turn, into, claim, is_forced),
         MergeStep::Absorb(piece) => absorb::run(turn, piece),
-        MergeStep::Confirm => Err(GivenUp::Unknown),
+        MergeStep::Confirm => Err(AbortReason::Unknown),
     }
 }

@@ -1,8 +1,8 @@
-//! What an event says of its customer: traits, consents, subscriptions, tickets, devices, zone. What was stated later stays, in
-//! whatever order events come.
+//! Applies events to a customer's profile: traits, consents, subscriptions, tickets, devices and time zone. The value
+//! with the latest event time wins, whatever the order of arrival. A *statement* is a dated change of a consent or
+//! subscription.
 //!
-//! Each source changes a copy of the profile; the decision keeps the copy only if something differs. Most events say nothing
-//! of their customer, and no copy is made for them.
+//! Changes are made on a copy, which is kept only if it differs. Most events have no profile data, and cause no copy.
 
 pub(crate) mod addresses;
 pub(crate) mod consent;
@@ -25,36 +25,36 @@ use baton_model::small_map::SmallMap;
 use baton_model::value::{EncodedFields, Value};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::Rejection;
+use crate::EventRejection;
 use crate::event_log::EventLog;
-use crate::state::own_zone::OwnZone;
+use crate::state::time_zone::CustomerTimeZone;
 use crate::turn::Turn;
 use crate::unsigned::is_unsigned;
 
-/// The place of an event in time.
+/// The two times of an event.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Moment {
-    /// When it is taken.
-    pub at: Timestamp,
-    /// When it happened: what it says was stated then.
+pub(crate) struct EventTimes {
+    /// When the event is ingested.
+    pub received_at: Timestamp,
+    /// When the event occurred. Its values are dated with this time.
     pub occurred_at: Timestamp,
 }
 
-/// The profile after `event`; `None` if the event says nothing new. `log` has the events before it.
-pub(crate) fn after(
+/// Returns the profile after `event`, or `None` if it is unchanged. `log` has the earlier events.
+pub(crate) fn after_event(
     profile: &Profile,
     event: &Event,
-    moment: Moment,
+    times: EventTimes,
     log: &EventLog,
-) -> Result<Option<Profile>, Rejection> {
-    let statement = statement(event, moment.occurred_at)?;
-    let change = reserved(event).filter(|_| !is_unsigned(event));
+) -> Result<Option<Profile>, EventRejection> {
+    let statement = statement(event, times.occurred_at)?;
+    let change = reserved_handler(event).filter(|_| !is_unsigned(event));
     let joins = event.kind == EventKind::Group;
-    let stated_at = moment.occurred_at;
+    let stated_at = times.occurred_at;
     let trusted_locale =
         (profile.unsigned.locale && !is_unsigned(event)).then(|| event.context.text("locale")).flatten();
-    let context = event.context.contains(device::FIELD) || last_seen::is_news(profile, &event.context);
-    let imported = ImportedConsent::of(event);
+    let context = event.context.contains(device::FIELD) || last_seen::differs(profile, &event.context);
+    let imported = ImportedConsent::from_event(event);
     let states = imported.is_some()
         || statement.is_some()
         || change.is_some()
@@ -75,33 +75,33 @@ pub(crate) fn after(
         }
         next.record(statement);
     }
-    for statement in imported.iter().flat_map(|imported| imported.statements(moment.at)) {
+    for statement in imported.iter().flat_map(|imported| imported.statements(times.received_at)) {
         next.record(statement);
     }
     if let Some(change) = change {
         change(&mut next, &event.properties, stated_at)?;
     }
     device::apply(&mut next, event, stated_at);
-    last_seen::see(&mut next, &event.context, stated_at, log);
+    last_seen::update(&mut next, &event.context, stated_at, log);
     if trusted_locale == next.last_seen.locale.as_deref() {
         next.unsigned.locale = false;
     }
-    note_zone_change(profile, &mut next, moment.at);
+    note_zone_change(profile, &mut next, times.received_at);
     Ok((next != *profile).then_some(next))
 }
 
-/// Takes over a changed profile, and what follows from it.
-pub(crate) fn take(turn: &mut Turn<'_>, mut profile: Profile) {
+/// Replaces the customer's profile, updates the records of changed addresses, and notes which facts have changed.
+pub(crate) fn replace(turn: &mut Turn<'_>, mut profile: Profile) {
     let before = &turn.state.profile;
     if turn.environment.settings.format >= DataFormat::SUPPRESSION_LIST {
         profile.keep_address_times(before);
     }
-    addresses::follow(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy);
+    addresses::apply_changes(before, &mut profile, &mut turn.state.ledger, &turn.current.taxonomy);
     addresses::remember_former(before, &mut profile, &turn.current.taxonomy, turn.at);
     if turn.environment.settings.format < DataFormat::PERSONAL_OPT_OUTS {
         older_formats::reduce(&mut profile);
     }
-    turn.touched.note_profile(before, &profile);
+    turn.changed_facts.note_profile(before, &profile);
     turn.state.set_profile(profile);
 }
 
@@ -115,7 +115,7 @@ pub(crate) fn is_statement(event: &Event) -> bool {
 /// # Errors
 ///
 /// If the event has the name of a statement, but not its properties.
-pub fn statement(event: &Event, at: Timestamp) -> Result<Option<PreferenceStatement>, Rejection> {
+pub fn statement(event: &Event, at: Timestamp) -> Result<Option<PreferenceStatement>, EventRejection> {
     if !is_statement(event) || is_unsigned(event) {
         return Ok(None);
     }
@@ -132,7 +132,7 @@ pub fn statement(event: &Event, at: Timestamp) -> Result<Option<PreferenceStatem
     Ok(Some(PreferenceStatement { value: parse(&event.properties)?, at, source: source(&event.properties), authority }))
 }
 
-/// Whether an imported event does not say when it happened. A date in the future says nothing either.
+/// Whether an imported event has no timestamp, or one in the future.
 pub(crate) fn is_undated_import(event: &Event, at: Timestamp) -> bool {
     const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_mins(1);
     let is_ahead =
@@ -140,12 +140,14 @@ pub(crate) fn is_undated_import(event: &Event, at: Timestamp) -> bool {
     (event.historical || event.context.contains(IMPORTED)) && event.client_timestamp.as_deref().is_none_or(is_ahead)
 }
 
-/// Whether a changed profile is within its limit. An opt-out may have taken it beyond that, which must not block other changes.
+/// Whether a changed profile is within its limit. An opt-out may have taken it beyond that, which must not block other
+/// changes.
 pub(crate) fn fits(before: &Profile, after: &Profile) -> bool {
     after.weight() <= Profile::WEIGHT_MAX || after.weight() <= before.weight()
 }
 
-/// Records a statement, and returns whether there was room. There always is for an opt-out from something published.
+/// Records a statement, and returns whether it fitted into the profile. An opt-out from a published purpose or topic
+/// always fits.
 pub(crate) fn record(turn: &mut Turn<'_>, statement: PreferenceStatement) -> bool {
     let taxonomy = &turn.current.taxonomy;
     let is_published = match &statement.value {
@@ -160,17 +162,17 @@ pub(crate) fn record(turn: &mut Turn<'_>, statement: PreferenceStatement) -> boo
     let has_room = fits(&turn.state.profile, &profile)
         || (is_opt_out && (is_published || profile.weight() <= 2 * Profile::WEIGHT_MAX));
     if has_room && profile != *turn.state.profile {
-        take(turn, profile);
+        replace(turn, profile);
     }
     has_room
 }
 
 /// Applies the properties of an event that happened at that time.
-type Change = fn(&mut Profile, &EncodedFields, Timestamp) -> Result<(), Rejection>;
+type ReservedEventHandler = fn(&mut Profile, &EncodedFields, Timestamp) -> Result<(), EventRejection>;
 
-/// What an event with another reserved name changes.
-pub(crate) fn reserved(event: &Event) -> Option<Change> {
-    let change: Change = match event.name.as_str() {
+/// Returns the handler for a ticket event or `Suppression Lifted`.
+pub(crate) fn reserved_handler(event: &Event) -> Option<ReservedEventHandler> {
+    let change: ReservedEventHandler = match event.name.as_str() {
         ticket::OPENED | ticket::REOPENED => ticket::open,
         ticket::RESOLVED => ticket::resolve,
         baton_model::suppression::LIFTED => addresses::lift,
@@ -179,31 +181,32 @@ pub(crate) fn reserved(event: &Event) -> Option<Change> {
     (event.kind == EventKind::Track).then_some(change)
 }
 
-/// Remembers when the customer's zone became another one.
+/// Records the time of a change of time zone.
 pub(crate) fn note_zone_change(before: &Profile, after: &mut Profile, at: Timestamp) {
     if zone_differs(before, after) {
         after.zone_changed_at = Some(at);
     }
 }
 
-/// Whether two profiles put the customer into different zones; names that are in no database are none.
+/// Whether two profiles resolve to different time zones. Unknown zone names are ignored.
 pub(crate) fn zone_differs(before: &Profile, after: &Profile) -> bool {
-    let before_zone = OwnZone::of_names(before);
-    let after_zone = OwnZone::of_names(after);
-    before_zone != after_zone && OwnZone::of(before).get() != OwnZone::of(after).get()
+    let before_zone = CustomerTimeZone::names_in(before);
+    let after_zone = CustomerTimeZone::names_in(after);
+    before_zone != after_zone
+        && CustomerTimeZone::from_profile(before).get() != CustomerTimeZone::from_profile(after).get()
 }
 
-/// A property that must be text.
-fn text<'a>(properties: &'a EncodedFields, name: &str, write: &str) -> Result<&'a str, Rejection> {
+/// Reads a required string property. `expected` describes it in the error.
+fn string_property<'a>(properties: &'a EncodedFields, name: &str, expected: &str) -> Result<&'a str, EventRejection> {
     let text = properties.text(name);
-    text.ok_or_else(|| invalid(name, format!("missing or not a string: expected {write}")))
+    text.ok_or_else(|| invalid_property(name, format!("missing or not a string: expected {expected}")))
 }
 
-/// A property that must be an id, which may be written as a number, and lose the spaces around it.
-fn id(properties: &EncodedFields, name: &str, write: &str) -> Result<String, Rejection> {
+/// Reads a required id property, which may be a number. Surrounding whitespace is removed.
+fn id(properties: &EncodedFields, name: &str, expected: &str) -> Result<String, EventRejection> {
     match properties.get(name) {
         Some(Value::Int(number)) => Ok(number.to_string()),
-        _ => text(properties, name, write).map(|text| text.trim().to_owned()),
+        _ => string_property(properties, name, expected).map(|text| text.trim().to_owned()),
     }
 }
 
@@ -212,16 +215,15 @@ fn source(properties: &EncodedFields) -> String {
     properties.text("source").unwrap_or("").to_owned()
 }
 
-/// Keeps what is stated, unless something else was stated later.
-pub(crate) fn state<Id: Ord, T>(known: &mut SmallMap<Id, StatedFact<T>>, about: Id, stated: StatedFact<T>) {
-    if known.get(&about).is_none_or(|known| known.at <= stated.at) {
-        known.insert(about, stated);
+/// Inserts a dated value, unless the existing one is newer.
+pub(crate) fn insert_if_newer<Id: Ord, T>(known: &mut SmallMap<Id, StatedFact<T>>, key: Id, stated: StatedFact<T>) {
+    if known.get(&key).is_none_or(|known| known.at <= stated.at) {
+        known.insert(key, stated);
     }
 }
 
-/// A property that has no such value.
-fn invalid(name: &str, detail: impl Into<String>) -> Rejection {
-    Rejection { reason: ReasonCode::InvalidEvent, field: format!("properties.{name}"), detail: detail.into() }
+fn invalid_property(name: &str, detail: impl Into<String>) -> EventRejection {
+    EventRejection { reason: ReasonCode::InvalidEvent, field: format!("properties.{name}"), detail: detail.into() }
 }
 
 #[cfg(test)]

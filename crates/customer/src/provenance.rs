@@ -1,4 +1,8 @@
-//! Gives events and enrolments their [`Provenance`], and traces unsigned values through an enrolment's context.
+//! Computes the [`Provenance`] of events and enrolments: their addresses, how far they are trusted, and when the
+//! recipient acted.
+//!
+//! A *visitor* is an anonymous browser id. A *guest* is another person in a browser that was merged into the customer.
+//! An *unsigned* value came from a browser event that anyone could have sent.
 
 use baton_governance::{Provenance, Trust, destination};
 use baton_model::event::{Event, EventKind};
@@ -14,9 +18,9 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::merge::claim;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 use crate::unsigned::is_unsigned;
-use crate::{Enrolment, Input, profile};
+use crate::{Enrolment, HistoryInput, profile};
 
 /// Each enrolment of a guest has a copy of their traits. Above this many bytes, it has only their addresses.
 const GUEST_TRAITS_WEIGHT_MAX: usize = 4 * 1024;
@@ -24,8 +28,8 @@ const GUEST_TRAITS_WEIGHT_MAX: usize = 4 * 1024;
 /// How long the events of a browser are a guest's after they gave their address. A checkout takes less.
 const GUEST_SESSION: SignedDuration = SignedDuration::from_hours(24);
 
-/// That of an event which a sender has sent, before it changes the profile.
-pub(crate) fn of_incoming(turn: &Turn<'_>, event: &Event) -> Provenance {
+/// Returns the provenance of a client's event. Call it before the event changes the profile.
+pub(crate) fn for_incoming_event(turn: &Turn<'_>, event: &Event) -> Provenance {
     let mut provenance = Provenance::default();
     if profile::is_undated_import(event, turn.at) {
         provenance.acted_at = Some(Provenance::NEVER);
@@ -41,22 +45,22 @@ pub(crate) fn of_incoming(turn: &Turn<'_>, event: &Event) -> Provenance {
     let stated = Profile { traits: std::mem::take(&mut provenance.traits), ..Profile::default() };
     if stated.traits.is_empty() {
         if let Some(guest) = customer.guest.as_ref().filter(|guest| guest.visitor == visitor && turn.at < guest.until) {
-            return of_guest(turn, visitor, &guest.traits);
+            return for_guest(turn, visitor, &guest.traits);
         }
     } else if is_same_person(turn, &stated) {
         // An address that the customer lacks is not proven to be theirs.
         provenance.traits = stated.traits.into_iter().filter(|(name, _)| customer.traits.contains_key(name)).collect();
     } else {
-        return of_guest(turn, visitor, &event.traits);
+        return for_guest(turn, visitor, &event.traits);
     }
     Provenance { trust: Trust::Browser, ..provenance }
 }
 
 /// Remembers a guest for the events that follow their `identify`, until the customer is back in that browser.
-pub(crate) fn follow_guest(turn: &mut Turn<'_>, event: &Event, provenance: &Provenance) {
+pub(crate) fn track_guest(turn: &mut Turn<'_>, event: &Event, provenance: &Provenance) {
     let has_left = |guest: &Guest| {
         let is_back = merged_from(&event.context) == Some(guest.visitor.as_str())
-            || claim::named_by(event).as_ref() == Some(&guest.visitor);
+            || claim::visitor_in(event).as_ref() == Some(&guest.visitor);
         is_back || guest.until <= turn.at
     };
     let guest = match &provenance.trust {
@@ -69,7 +73,7 @@ pub(crate) fn follow_guest(turn: &mut Turn<'_>, event: &Event, provenance: &Prov
         _ if turn.state.profile.guest.as_deref().is_some_and(has_left) => None,
         _ => return,
     };
-    profile::take(turn, Profile { guest, ..Profile::clone(&turn.state.profile) });
+    profile::replace(turn, Profile { guest, ..Profile::clone(&turn.state.profile) });
 }
 
 /// Whether a profile shares an address with the customer's, and contradicts none.
@@ -81,17 +85,17 @@ pub(crate) fn is_same_person(turn: &Turn<'_>, other: &Profile) -> bool {
     shared.peek().is_some() && shared.all(|channel| is_same_address(turn, channel, customer, other))
 }
 
-/// That of a visitor with those traits, who is not the customer.
-pub(crate) fn of_guest(turn: &Turn<'_>, visitor: CustomerId, all: &Fields) -> Provenance {
+/// Returns the provenance of a guest with the traits `all`.
+pub(crate) fn for_guest(turn: &Turn<'_>, visitor: CustomerId, all: &Fields) -> Provenance {
     let traits = if weight(all) <= GUEST_TRAITS_WEIGHT_MAX { all.clone() } else { addresses(turn, all) };
     Provenance { traits, trust: Trust::Guest(visitor), ..Provenance::default() }
 }
 
-/// That of a change of segment. It is an act of the recipient only if it follows from their event.
-pub(crate) fn of_segment(turn: &Turn<'_>) -> Provenance {
+/// Returns the provenance of a segment change. It counts as an act of the recipient only if their event caused it.
+pub(crate) fn for_segment_change(turn: &Turn<'_>) -> Provenance {
     let is_trusted = turn.provenances.iter().all(|(_, provenance)| provenance.trust == Trust::Customer);
     let cause = turn.output.rows.iter().rev().find_map(|row| match &row.input {
-        Input::Event { event, .. } if !event.historical => {
+        HistoryInput::Event { event, .. } if !event.historical => {
             turn.provenance_of(event).acted_at.or(Some(event.occurred_at))
         }
         _ => None,
@@ -138,14 +142,14 @@ impl Enrolment {
 }
 
 impl Turn<'_> {
-    /// Notes where the next input comes from.
+    /// Sets the provenance of the next input.
     pub fn note_provenance(&mut self, provenance: Provenance) {
         if provenance != Provenance::default() {
             self.provenances.push((self.state.head.next_input, provenance));
         }
     }
 
-    /// Where an event comes from. Of an event from an earlier decision, only the sender is known.
+    /// Returns an event's provenance. For an event from an earlier decision, only its trust is known.
     pub fn provenance_of(&self, event: &StoredEvent) -> Provenance {
         match self.provenances.iter().find(|(number, _)| *number == event.number) {
             Some((_, provenance)) => provenance.clone(),
@@ -154,13 +158,13 @@ impl Turn<'_> {
         }
     }
 
-    /// Where a live enrolment comes from.
+    /// Returns the provenance of a live enrolment.
     pub fn provenance(&self, id: EnrolmentId) -> Provenance {
         self.enrolment(id).map(Enrolment::provenance).unwrap_or_default()
     }
 
     /// Whether an event is a guest's, and the enrolment the customer's.
-    pub fn is_foreign(&self, event: &StoredEvent, id: EnrolmentId) -> bool {
+    pub fn is_from_other_person(&self, event: &StoredEvent, id: EnrolmentId) -> bool {
         let is_guests =
             |(number, provenance): &(InputNumber, Provenance)| *number == event.number && provenance.is_guest();
         self.provenances.iter().any(is_guests) && !self.provenance(id).is_guest()
@@ -179,7 +183,11 @@ impl Turn<'_> {
     }
 
     /// Whether a value would be different without the traits and the context that a stranger may have set.
-    pub fn is_unsigned(&mut self, view: View<'_>, value: impl Fn(&mut Self, View<'_>) -> Option<Value>) -> bool {
+    pub fn is_unsigned(
+        &mut self,
+        view: EvaluationView<'_>,
+        value: impl Fn(&mut Self, EvaluationView<'_>) -> Option<Value>,
+    ) -> bool {
         let Some(enrolment) = view.enrolment.and_then(|id| self.enrolment(id)) else { return false };
         let Provenance { trust, unsigned, .. } = enrolment.provenance();
         if trust == Trust::Customer && unsigned.is_empty() && self.state.profile.unsigned.is_empty() {
@@ -190,6 +198,6 @@ impl Turn<'_> {
         let context = EncodedFields::from(context);
         let profile = self.state.profile.trusted();
         value(self, view)
-            != value(self, View { enrolment: None, context: Some(&context), profile: Some(&profile), ..view })
+            != value(self, EvaluationView { enrolment: None, context: Some(&context), profile: Some(&profile), ..view })
     }
 }

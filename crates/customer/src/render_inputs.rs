@@ -1,4 +1,5 @@
-//! What the text of a message was rendered from, kept so that the message can be shown and sent again without a replay.
+//! The data that a message was rendered from, kept so that it can be shown and resent without replaying the history. It
+//! is taken from the *permit*, which allows one delivery attempt.
 
 use std::sync::Arc;
 
@@ -18,7 +19,7 @@ use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
 use crate::commands::permit::event_fields;
-use crate::{HttpCall, Permitted};
+use crate::{DeliveryPermit, HttpCall};
 
 /// The part of a permit that the message depends on.
 #[derive(Clone, PartialEq)]
@@ -37,8 +38,8 @@ pub struct RenderInputs {
     pub traits: Fields,
     /// The event of the enrolment, with only those fields that the template or the step reads.
     pub event: Option<Arc<StoredEvent>>,
-    /// What the enrolment had captured, over the properties of that event. Unlike the event it is in no other row, so it is kept whole
-    /// for a retry, which may use another template.
+    /// The context values that steps added or changed. No other row has them, so all are kept for a retry, which may
+    /// use another template.
     pub captured: Fields,
     /// The variables of the step, with their catalog items.
     pub vars: Fields,
@@ -48,8 +49,9 @@ pub struct RenderInputs {
     pub call: Option<HttpCall>,
 }
 
-impl Permitted {
-    /// A sensitive property whose placeholder the recipient would get in place of its value. Inbox messages are meant to keep it.
+impl DeliveryPermit {
+    /// A sensitive property whose placeholder the recipient would get in place of its value. Inbox messages are meant
+    /// to keep it.
     pub fn missing_sensitive_value<'l>(
         &self,
         library: &'l Library,
@@ -76,7 +78,7 @@ impl Permitted {
 
 impl RenderInputs {
     /// Takes from a permit what its template `reads`.
-    pub fn of(permitted: &Permitted, reads: &FieldSelection, library: &Library) -> Self {
+    pub fn from_permit(permitted: &DeliveryPermit, reads: &FieldSelection, library: &Library) -> Self {
         let channel_kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
         let carried = permitted.carried.as_ref().filter(|_| permitted.call.is_none());
         let mut captured = Fields::new();
@@ -119,7 +121,8 @@ impl RenderInputs {
         }
     }
 
-    /// Whether the event fields that were stored for a failed send include all that its retry reads, under the current documents.
+    /// Whether the event fields that were stored for a failed send include all that its retry reads, under the current
+    /// documents.
     pub fn suffice_for_retry(
         failed: &SendAttributes,
         library: &Library,
@@ -127,7 +130,7 @@ impl RenderInputs {
     ) -> bool {
         let step = |version| library.message_step(version, &failed.journey, &failed.step);
         let current = library.current().version;
-        // Without the step, the retry is refused for that.
+        // If the step no longer exists, another check refuses the retry.
         let Some(now) = step(current) else { return true };
         let stored = event_reads(step(failed.version), &reads(failed.version, &failed.template));
         let mut both = event_reads(Some(now), &reads(current, &now.template));
@@ -136,14 +139,15 @@ impl RenderInputs {
         both == stored
     }
 
-    /// Whether that is the event of which some fields were stored.
-    pub fn is_of(&self, whole: &StoredEvent) -> bool {
+    /// Whether `whole` is the event of which some fields were stored.
+    pub fn matches_event(&self, whole: &StoredEvent) -> bool {
         self.event
             .as_ref()
             .is_some_and(|stored| (whole.number, &whole.message_id) == (stored.number, &stored.message_id))
     }
 
-    /// What the enrolment carried. `whole` is [its event](Self::is_of) with all fields, if that is still known.
+    /// Rebuilds the enrolment's event and context. `whole` is [its event](Self::matches_event) with all fields, if that
+    /// is still stored.
     pub fn carried(&self, whole: Option<Arc<StoredEvent>>) -> Option<Carried> {
         let stored = self.event.as_ref()?;
         let event = whole.map_or_else(|| Arc::clone(stored), |whole| Provenance::of(stored).attach(&whole));
@@ -156,10 +160,10 @@ impl RenderInputs {
     }
 
     /// A permit that renders the same message. It is only for showing: it lacks what delivery needs.
-    pub fn into_permit(self, send: &OutboundMessage) -> Permitted {
+    pub fn into_permit(self, send: &OutboundMessage) -> DeliveryPermit {
         let kind = &*send.kind;
         let carried = self.carried(None);
-        Permitted {
+        DeliveryPermit {
             send: send.id,
             attempt: Attempt { epoch: Epoch(0), number: 1, failed: 0 },
             record_first: false,

@@ -1,9 +1,9 @@
-//! A recorded life, lived again: the same inputs at the same instants, with nobody to send anything.
+//! Replays a customer's history: the same inputs at the same times, without sending anything.
 //!
-//! Under the documents of then, the decisions are those of then. Under others, timers that did not fire then fire when they are
-//! due, a message that was not sent then is taken by its provider at once, and no provider answers about one that is kept back now.
+//! With the original documents, it gives the original decisions. With other documents, new timers fire when they are
+//! due, new messages are accepted at once, and the recorded outcomes of messages that are now withheld are ignored.
 
-mod carried;
+mod enrolment_data;
 mod lineage;
 mod permit;
 
@@ -22,84 +22,85 @@ use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
-use crate::commands::ingest::{self, Placed};
+use crate::commands::ingest::{self, EventTiming};
 use crate::merge::claim;
 use crate::{
-    Answer, Command, Customer, Environment, Handover, HistoryRow, Input, MergeCause, MergeStep, PermitAnswer, Settings,
-    TimerKey,
+    CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, HistoryInput, HistoryRow,
+    MergeCause, MergeHandover, MergeStep, PermitResponse, TimerKey,
 };
 
-pub use carried::carried;
-pub use permit::{PermitThen, permit_then};
+pub use enrolment_data::recover_enrolment_data;
+pub use permit::{ReplayedPermit, replay_permit};
 
-/// The most decisions of one life: some seconds of work.
+/// The most decisions in one replay, which is a few seconds of work.
 const DECISIONS_MAX: usize = 100_000;
 
-/// A life in which more happens than can be gone through again.
+/// The history is too long to replay.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error(
     "the replay needs more than {DECISIONS_MAX} decisions, or one decision takes too long: use an earlier `until`, or \
      fewer events"
 )]
-pub struct TooMuch;
+pub struct ReplayLimitError;
 
-/// What happened to a customer.
+/// The history to replay.
 #[derive(Debug, Clone)]
-pub struct Recorded {
-    /// Whom.
+pub struct RecordedHistory {
+    /// The customer's id.
     pub customer: CustomerId,
     /// The inputs, in order, from the first one on.
     pub inputs: Vec<HistoryRow>,
 }
 
-impl Recorded {
-    /// A life in which those events happen, each at its timestamp.
-    pub fn of_events(customer: CustomerId, mut events: Vec<Event>) -> Self {
+impl RecordedHistory {
+    /// Builds a history in which each event arrives at its timestamp.
+    pub fn from_events(customer: CustomerId, mut events: Vec<Event>) -> Self {
         events.sort_by_key(|event| event.timestamp);
         let inputs = (1..).map(InputNumber).zip(events).map(|(number, mut event)| {
             let at = baton_model::time::to_millis(event.timestamp.unwrap_or(Timestamp::MIN));
             let traits = std::mem::take(&mut event.traits);
-            let placed = Placed { occurred_at: at, from_the_future: false, historical: event.historical };
-            let event = Arc::new(ingest::stored(event, placed, number, at));
-            let input = Input::Event { event, traits, from_the_future: false };
+            let timing = EventTiming { occurred_at: at, from_the_future: false, historical: event.historical };
+            let event = Arc::new(ingest::to_stored_event(event, timing, number, at));
+            let input = HistoryInput::Event { event, traits, from_the_future: false };
             HistoryRow { number, at, version: DefinitionsVersion(0), input }
         });
         Self { customer, inputs: inputs.collect() }
     }
 }
 
-/// Under which documents to decide.
+/// The documents that a replay uses.
 #[derive(Debug, Clone)]
-pub enum Documents {
-    /// Under those of then, which are in here.
-    OfThen(Arc<Library>),
-    /// Under these, from the beginning.
-    Instead(Arc<Definitions>),
+pub enum ReplayDocuments {
+    /// Each input uses its original version, from this library.
+    Original(Arc<Library>),
+    /// All inputs use these documents.
+    Replacement(Arc<Definitions>),
 }
 
-/// What is decided when all of that happens again, in order, until `until`. It includes the refusals that are not stored.
+/// Replays the history up to `until`, and returns the decision records. They include the entry refusals that are
+/// normally not stored.
 pub fn replay(
-    recorded: Recorded,
-    documents: Documents,
+    recorded: RecordedHistory,
+    documents: ReplayDocuments,
     cluster: ClusterId,
-    settings: &Settings,
+    settings: &DecisionSettings,
     until: Timestamp,
-) -> Result<Vec<DecisionRecord>, TooMuch> {
-    let Recorded { customer, mut inputs } = recorded;
+) -> Result<Vec<DecisionRecord>, ReplayLimitError> {
+    let RecordedHistory { customer, mut inputs } = recorded;
     inputs.retain(|input| input.at <= until);
-    let then = Then::of(&inputs);
-    let mut replay = Replay::begin(Customer::new(customer), then, documents, cluster, settings);
+    let original = OriginalRun::from_inputs(&inputs);
+    let mut replay = HistoryReplayer::new(Customer::new(customer), original, documents, cluster, settings);
     for input in inputs {
-        replay.let_pass(input.at)?;
-        replay.happen(input)?;
+        replay.fire_new_timers(input.at)?;
+        replay.replay_input(input)?;
     }
-    replay.let_pass(until)?;
+    replay.fire_new_timers(until)?;
     Ok(replay.records)
 }
 
-/// What others than the customer did then.
+/// An index of the timers, delivery attempts and merges in the recorded history.
 #[derive(Default)]
-struct Then {
+struct OriginalRun {
     /// The timers that fired.
     fired: BTreeSet<(TimerKey, Timestamp)>,
     /// When a sender last worked on each message.
@@ -110,63 +111,70 @@ struct Then {
     claims: BTreeSet<(Timestamp, CustomerId)>,
 }
 
-impl Then {
-    fn of(inputs: &[HistoryRow]) -> Self {
-        let mut then = Self::default();
+impl OriginalRun {
+    fn from_inputs(inputs: &[HistoryRow]) -> Self {
+        let mut original = Self::default();
         for HistoryRow { at, input, .. } in inputs {
             match input {
-                Input::Timer { timer, due } => drop(then.fired.insert((*timer, *due))),
-                Input::Permit { send, epoch } => {
-                    then.attempted.insert(*send, *at);
-                    then.epochs.push((*at, *epoch));
+                HistoryInput::Timer { timer, due } => drop(original.fired.insert((*timer, *due))),
+                HistoryInput::Permit { send, epoch } => {
+                    original.attempted.insert(*send, *at);
+                    original.epochs.push((*at, *epoch));
                 }
-                Input::Outcome { send, .. } | Input::OutcomeNoted { send, .. } | Input::Attempted { send, .. } => {
-                    then.attempted.insert(*send, *at);
+                HistoryInput::Outcome { send, .. }
+                | HistoryInput::OutcomeNoted { send, .. }
+                | HistoryInput::Attempted { send, .. } => {
+                    original.attempted.insert(*send, *at);
                 }
-                Input::Merge(step) => {
+                HistoryInput::Merge(step) => {
                     if let MergeStep::Claim { secondary, cause: MergeCause::Event { .. } } = &**step {
-                        then.claims.insert((*at, secondary.clone()));
+                        original.claims.insert((*at, secondary.clone()));
                     }
                 }
                 _ => {}
             }
         }
-        then
+        original
     }
 
-    /// The activation at that instant: as seen by the next sender.
+    /// Returns the epoch of the first permit request at or after `at`, or else of the last one.
     fn epoch(&self, at: Timestamp) -> Option<Epoch> {
         self.epochs.iter().find(|(seen, _)| *seen >= at).or(self.epochs.last()).map(|(_, epoch)| *epoch)
     }
 }
 
-struct Replay {
+/// A replay in progress. `original_versions` is `None` if it uses replacement documents.
+struct HistoryReplayer {
     customer: Customer,
     library: Library,
-    versions: Option<Arc<Library>>,
+    original_versions: Option<Arc<Library>>,
     cluster: ClusterId,
     epoch: Epoch,
-    settings: Settings,
+    settings: DecisionSettings,
     at: Timestamp,
-    then: Then,
-    /// Messages that wait for a sender who did not work on them then.
+    original: OriginalRun,
+    /// The simulated outbox, used only with replacement documents.
     released: BTreeSet<SendId>,
-    /// Messages that a sender was allowed to attempt in this life.
+    /// The sends whose recorded request for a permit was granted in this replay.
     permitted: BTreeSet<SendId>,
-    /// The events of the piece that is absorbed next.
+    /// The events for the next batch of a merge.
     absorbed: Vec<(Arc<StoredEvent>, Fields)>,
     records: Vec<DecisionRecord>,
-    /// How many decisions may still be made.
-    left: usize,
+    decisions_left: usize,
 }
 
-impl Replay {
-    /// Before the first input.
-    fn begin(customer: Customer, then: Then, documents: Documents, cluster: ClusterId, settings: &Settings) -> Self {
+impl HistoryReplayer {
+    fn new(
+        customer: Customer,
+        original: OriginalRun,
+        documents: ReplayDocuments,
+        cluster: ClusterId,
+        settings: &DecisionSettings,
+    ) -> Self {
         let mut library = Library::new();
         let versions = match documents {
-            Documents::OfThen(versions) => Some(versions),
-            Documents::Instead(definitions) => {
+            ReplayDocuments::Original(versions) => Some(versions),
+            ReplayDocuments::Replacement(definitions) => {
                 library.insert(definitions);
                 None
             }
@@ -174,157 +182,179 @@ impl Replay {
         Self {
             customer,
             library,
-            versions,
+            original_versions: versions,
             cluster,
             epoch: Epoch(0),
-            // The inputs say which merges there were.
-            settings: Settings { merge: MergeSettings::default(), ..settings.clone() },
+            // The recorded inputs determine which merges happen.
+            settings: DecisionSettings { merge: MergeSettings::default(), ..settings.clone() },
             absorbed: Vec::new(),
             at: Timestamp::MIN,
-            then,
+            original,
             released: BTreeSet::new(),
             permitted: BTreeSet::new(),
             records: Vec::new(),
-            left: DECISIONS_MAX,
+            decisions_left: DECISIONS_MAX,
         }
     }
 
-    /// Lets one input happen again, and gives its answer.
-    fn happen(&mut self, row: HistoryRow) -> Result<Answer, TooMuch> {
+    /// Replays one input, and returns its response.
+    fn replay_input(&mut self, row: HistoryRow) -> Result<CommandResponse, ReplayLimitError> {
         let HistoryRow { at, version, input, .. } = row;
         self.at = at;
-        if let Some(known) = self.versions.as_ref().and_then(|versions| versions.version(version)) {
+        if let Some(known) = self.original_versions.as_ref().and_then(|versions| versions.version(version)) {
             self.library.insert(Arc::clone(known));
         }
         let command = match input {
-            Input::Event { event, traits, .. } => self.ingest(event_of(&event, traits)),
-            Input::Timer { .. } => Command::Wake,
-            Input::Permit { send, epoch } => {
+            HistoryInput::Event { event, traits, .. } => self.ingest(to_incoming_event(&event, traits)),
+            HistoryInput::Timer { .. } => CustomerCommand::Wake,
+            HistoryInput::Permit { send, epoch } => {
                 self.epoch = epoch;
-                Command::Permit { send, epoch }
+                CustomerCommand::Permit { send, epoch }
             }
-            Input::Outcome { send, outcome } => self.ended(send, outcome, Asked::default(), false),
-            Input::OutcomeNoted { send, outcome } => self.ended(send, outcome, Asked::default(), true),
-            Input::Attempted { send, outcome, asked, only_noted } => self.ended(send, outcome, asked, only_noted),
-            Input::Report { send, status, reported_at, detail } => {
-                // Under the documents of then it was taken, whatever the message was. Under others it may never have been sent.
-                Command::Report { send, status, at: reported_at, detail, attempted: self.versions.is_some() }
+            HistoryInput::Outcome { send, outcome } => self.outcome_command(send, outcome, Asked::default(), false),
+            HistoryInput::OutcomeNoted { send, outcome } => self.outcome_command(send, outcome, Asked::default(), true),
+            HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted } => {
+                self.outcome_command(send, outcome, provider_reply, only_noted)
             }
-            Input::Resent { send, again, carried, by, reason } => {
-                Command::Resend { send, again, carried: Some(carried), by, reason }
+            HistoryInput::Report { send, status, reported_at, detail } => {
+                // With the original documents the report was accepted, whatever the send's state. With others, the
+                // message may never have been sent.
+                CustomerCommand::Report {
+                    send,
+                    status,
+                    at: reported_at,
+                    detail,
+                    attempted: self.original_versions.is_some(),
+                }
             }
-            Input::JourneyEnded { journey, key, by, reason } => Command::EndJourney { journey, key, by, reason },
-            Input::Redelivered { send, retry, by } => Command::Redeliver { send, retry, by },
-            Input::Approved { enrolment, approved, by, reason, choice } => {
-                Command::Approve { enrolment, approved, by, reason, choice }
+            HistoryInput::Resent { send, again, carried, by, reason } => {
+                CustomerCommand::Resend { send, again, carried: Some(carried), by, reason }
             }
-            Input::Paused(pause) => Command::Pause(pause),
-            Input::Resumed { by, reason } => Command::Resume { by, reason },
-            Input::Unheld => Command::Unhold,
+            HistoryInput::JourneyEnded { journey, key, by, reason } => {
+                CustomerCommand::EndJourney { journey, key, by, reason }
+            }
+            HistoryInput::Redelivered { send, retry, by } => CustomerCommand::Redeliver { send, retry, by },
+            HistoryInput::Approved { enrolment, approved, by, reason, choice } => {
+                CustomerCommand::Approve { enrolment, approved, by, reason, choice }
+            }
+            HistoryInput::Paused(pause) => CustomerCommand::Pause(pause),
+            HistoryInput::Resumed { by, reason } => CustomerCommand::Resume { by, reason },
+            HistoryInput::Unheld => CustomerCommand::Unhold,
             // Under other documents the message was sent when it was released.
-            Input::Overdue { .. } if self.versions.is_none() => return Ok(Answer::Done),
-            Input::Overdue { send, drop } => Command::Overdue { send, drop },
-            Input::Returned(kept) => {
-                self.customer.allow_with(kept);
-                return Ok(Answer::Done);
+            HistoryInput::Overdue { .. } if self.original_versions.is_none() => return Ok(CommandResponse::Done),
+            HistoryInput::Overdue { send, drop } => CustomerCommand::Overdue { send, drop },
+            HistoryInput::Returned(kept) => {
+                self.customer.prepare_return(kept);
+                return Ok(CommandResponse::Done);
             }
-            Input::Absorbed { event, traits } => {
+            HistoryInput::Absorbed { event, traits } => {
                 self.absorbed.push((event, traits));
-                return Ok(Answer::Done);
+                return Ok(CommandResponse::Done);
             }
-            Input::Merge(step) => self.merge(MergeStep::clone(&step)),
-            Input::Adopted(_) => Command::Adopt,
-            // Under other documents it need not fail.
-            Input::SetAside { event, dead_letter } if self.versions.is_some() => {
-                let failed = event.map(|event| Command::Ingest(Box::new(event_of(&event, Fields::new()))));
-                Command::SetAside { failed: Box::new(failed.unwrap_or(Command::Wake)), dead_letter }
+            HistoryInput::Merge(step) => self.merge(MergeStep::clone(&step)),
+            HistoryInput::Adopted(_) => CustomerCommand::Adopt,
+            // With other documents the decision might not fail.
+            HistoryInput::SetAside { event, dead_letter } if self.original_versions.is_some() => {
+                let failed =
+                    event.map(|event| CustomerCommand::Ingest(Box::new(to_incoming_event(&event, Fields::new()))));
+                CustomerCommand::SetAside { failed: Box::new(failed.unwrap_or(CustomerCommand::Wake)), dead_letter }
             }
-            // It follows from the input before it.
-            Input::Emitted { .. } | Input::SetAside { .. } => return Ok(Answer::Done),
+            // The preceding input emits its events again.
+            HistoryInput::Emitted { .. } | HistoryInput::SetAside { .. } => return Ok(CommandResponse::Done),
         };
-        let answer = match command {
-            Command::Settle { send, .. } if self.is_kept_back(send) => Answer::Done,
-            Command::Permit { send, .. } => {
-                let answer = self.decide(command)?;
-                if matches!(answer, Answer::Permit(PermitAnswer::Given(_))) {
+        let response = match command {
+            CustomerCommand::Settle { send, .. } if self.is_withheld(send) => CommandResponse::Done,
+            CustomerCommand::Permit { send, .. } => {
+                let response = self.decide(command)?;
+                if matches!(response, CommandResponse::Permit(PermitResponse::Given(_))) {
                     self.permitted.insert(send);
                 }
-                answer
+                response
             }
             _ => self.decide(command)?,
         };
-        self.send()?;
-        Ok(answer)
+        self.deliver_new_sends()?;
+        Ok(response)
     }
 
-    /// An event begins a merge only if it did so originally. It must begin it itself, because its messages wait for that merge.
-    fn ingest(&mut self, event: Event) -> Command {
-        let has_claimed = claim::named_by(&event).is_some_and(|visitor| self.then.claims.contains(&(self.at, visitor)));
+    /// An event begins a merge only if it did so originally. It must begin it itself, because its messages wait for
+    /// that merge.
+    fn ingest(&mut self, event: Event) -> CustomerCommand {
+        let has_claimed =
+            claim::visitor_in(&event).is_some_and(|visitor| self.original.claims.contains(&(self.at, visitor)));
         self.settings.merge.mode = if has_claimed { MergeMode::On } else { MergeMode::Off };
-        Command::Ingest(Box::new(event))
+        CustomerCommand::Ingest(Box::new(event))
     }
 
-    /// A step of a merge happens again. Under other documents, the journeys of the secondary do not exist.
-    fn merge(&mut self, mut step: MergeStep) -> Command {
+    /// Rebuilds the command for a merge step. With other documents, the merged customer brings only their events,
+    /// profile and aliases.
+    fn merge(&mut self, mut step: MergeStep) -> CustomerCommand {
         if let MergeStep::Absorb(piece) = &mut step {
             piece.events = std::mem::take(&mut self.absorbed);
-            if let Some(state) = piece.state.as_mut().filter(|_| self.versions.is_none()) {
+            if let Some(state) = piece.state.as_mut().filter(|_| self.original_versions.is_none()) {
                 let profile = state.profile.clone();
                 let aliases = state.aliases.clone();
-                *state = Arc::new(Handover { profile, aliases, ..Handover::default() });
+                *state = Arc::new(MergeHandover { profile, aliases, ..MergeHandover::default() });
             }
         }
-        Command::Merge(Box::new(step))
+        CustomerCommand::Merge(Box::new(step))
     }
 
-    /// Whether other documents have kept the message from the sender who had it then.
-    fn is_kept_back(&self, send: SendId) -> bool {
-        self.versions.is_none() && !self.released.contains(&send) && !self.permitted.contains(&send)
+    /// Whether replacement documents have prevented the attempt that was originally made.
+    fn is_withheld(&self, send: SendId) -> bool {
+        self.original_versions.is_none() && !self.released.contains(&send) && !self.permitted.contains(&send)
     }
 
-    /// An attempt ends again. Where then nobody could decide about it, somebody may under other documents.
-    fn ended(&self, send: SendId, outcome: AttemptOutcome, asked: Asked, only_noted: bool) -> Command {
-        if only_noted && self.versions.is_some() {
-            Command::NoteOutcome { send, attempt: None, outcome, asked }
+    /// Returns the command for a recorded outcome. One that was `only_noted`, because its decision failed, gets a full
+    /// decision with other documents.
+    fn outcome_command(
+        &self,
+        send: SendId,
+        outcome: AttemptOutcome,
+        provider_reply: Asked,
+        only_noted: bool,
+    ) -> CustomerCommand {
+        if only_noted && self.original_versions.is_some() {
+            CustomerCommand::NoteOutcome { send, attempt: None, outcome, asked: provider_reply }
         } else {
-            Command::Settle { send, attempt: None, outcome, asked }
+            CustomerCommand::Settle { send, attempt: None, outcome, asked: provider_reply }
         }
     }
 
-    /// Lets what did not happen then happen on the way to `until`. Under the documents of then, that is nothing.
-    fn let_pass(&mut self, until: Timestamp) -> Result<(), TooMuch> {
-        while self.versions.is_none() {
+    /// Fires the timers up to `until` that did not fire originally. With the original documents there are none.
+    fn fire_new_timers(&mut self, until: Timestamp) -> Result<(), ReplayLimitError> {
+        while self.original_versions.is_none() {
             let armed = self.customer.sections().timers.armed.iter();
-            let new = armed.filter(|(timer, due)| **due <= until && !self.then.fired.contains(&(**timer, **due)));
+            let new = armed.filter(|(timer, due)| **due <= until && !self.original.fired.contains(&(**timer, **due)));
             let Some(due) = new.map(|(_, due)| *due).min() else { break };
             self.at = self.at.max(due);
-            self.decide(Command::Wake)?;
-            self.send()?;
+            self.decide(CustomerCommand::Wake)?;
+            self.deliver_new_sends()?;
         }
         Ok(())
     }
 
-    /// Sends what nobody sent then.
-    fn send(&mut self) -> Result<(), TooMuch> {
+    /// Simulates a successful delivery of each released send that has no recorded attempt still to come.
+    fn deliver_new_sends(&mut self) -> Result<(), ReplayLimitError> {
         loop {
             let at = self.at;
-            let attempted = &self.then.attempted;
-            let alone = |send: &&SendId| attempted.get(*send).is_none_or(|last| *last < at);
-            let Some(send) = self.released.iter().find(alone).copied() else { return Ok(()) };
+            let attempted = &self.original.attempted;
+            let is_unattempted = |send: &&SendId| attempted.get(*send).is_none_or(|last| *last < at);
+            let Some(send) = self.released.iter().find(is_unattempted).copied() else { return Ok(()) };
             self.released.remove(&send);
-            let answer = self.decide(Command::Permit { send, epoch: self.epoch })?;
-            if matches!(answer, Answer::Permit(PermitAnswer::Given(_))) {
+            let response = self.decide(CustomerCommand::Permit { send, epoch: self.epoch })?;
+            if matches!(response, CommandResponse::Permit(PermitResponse::Given(_))) {
                 let outcome = AttemptOutcome::Accepted;
-                let asked = Asked::default();
-                self.decide(Command::Settle { send, attempt: None, outcome, asked })?;
+                let provider_reply = Asked::default();
+                self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: provider_reply })?;
             }
         }
     }
 
-    fn decide(&mut self, command: Command) -> Result<Answer, TooMuch> {
-        self.left = self.left.checked_sub(1).ok_or(TooMuch)?;
-        self.epoch = self.then.epoch(self.at).unwrap_or(self.epoch);
-        let environment = Environment {
+    fn decide(&mut self, command: CustomerCommand) -> Result<CommandResponse, ReplayLimitError> {
+        self.decisions_left = self.decisions_left.checked_sub(1).ok_or(ReplayLimitError)?;
+        self.epoch = self.original.epoch(self.at).unwrap_or(self.epoch);
+        let environment = DecisionEnvironment {
             library: &self.library,
             cluster: self.cluster,
             epoch: self.epoch,
@@ -332,7 +362,7 @@ impl Replay {
             at: self.at,
         };
         let decision = self.customer.apply(command, &environment);
-        if self.versions.is_none() {
+        if self.original_versions.is_none() {
             for change in decision.outbox {
                 match change {
                     OutboxChange::Release(send) => self.released.insert(send),
@@ -346,12 +376,12 @@ impl Replay {
             self.records.extend(self.customer.explain_ignored(row, None, &environment));
         }
         self.records[first..].sort_by_key(|record| record.input);
-        Ok(decision.answer)
+        Ok(decision.response)
     }
 }
 
-/// The event as it would have to come to be taken as it was.
-fn event_of(event: &StoredEvent, traits: Fields) -> Event {
+/// Rebuilds an incoming event that is stored as `event` when it is ingested.
+fn to_incoming_event(event: &StoredEvent, traits: Fields) -> Event {
     Event {
         message_id: event.message_id.clone(),
         former_message_id: None,

@@ -1,7 +1,7 @@
-//! The sections a customer is stored in.
+//! A customer's state, divided into *sections* whose changes are tracked separately.
 //!
-//! In memory each section is shared, and copied only when a decision first changes it: so a decision that fails costs
-//! nothing to undo, and what it changed is what is no longer the same allocation.
+//! Sections are copied on write. A failed decision therefore needs no undo, and comparing pointers shows which sections
+//! a decision has changed.
 
 pub(crate) mod analytics;
 pub(crate) mod enrolment;
@@ -10,10 +10,10 @@ pub(crate) mod experiments;
 pub(crate) mod head;
 pub(crate) mod identity;
 pub(crate) mod marks;
-pub(crate) mod own_zone;
 pub(crate) mod participant;
 pub(crate) mod run_counts;
 pub(crate) mod segments;
+pub(crate) mod time_zone;
 pub(crate) mod timers;
 pub(crate) mod waiting;
 pub(crate) mod weight;
@@ -25,50 +25,54 @@ use baton_governance::Ledger;
 use baton_model::profile::Profile;
 use baton_model::text_id::JourneyId;
 use baton_rules::StoredRules;
-use own_zone::OwnZone;
+use time_zone::CustomerTimeZone;
 
-use crate::Identity;
-use crate::{Enrolments, EventAtRest, EventsOnDisk, Failures, Head, Marks, SectionSet, Seen, Segments, Timers};
+use crate::CustomerIdentity;
+use crate::{
+    ArmedTimers, CustomerHead, DecisionFailures, DedupEntry, Enrolments, EventEntry, EventsOnDisk, RetentionMarks,
+    SectionSet, SegmentMemberships,
+};
 
 /// The sections of a customer, for encoding.
 #[derive(Debug, Clone, Copy)]
-pub struct Sections<'a> {
+pub struct CustomerSections<'a> {
     /// Counters.
-    pub head: &'a Head,
-    /// What is known and holds.
+    pub head: &'a CustomerHead,
+    /// Traits, consents, subscriptions and devices.
     pub profile: &'a Profile,
     /// Segment memberships.
-    pub segments: &'a Segments,
+    pub segments: &'a SegmentMemberships,
     /// Live enrolments and run counters.
     pub enrolments: &'a Enrolments,
     /// Sends.
     pub ledger: &'a Ledger,
-    /// Where old rows begin.
-    pub marks: &'a Marks,
-    /// The timer rows there are.
-    pub timers: &'a Timers,
+    /// Row numbers by time, for retention.
+    pub marks: &'a RetentionMarks,
+    /// The armed timers.
+    pub timers: &'a ArmedTimers,
     /// Decisions that failed.
-    pub failures: &'a Failures,
+    pub failures: &'a DecisionFailures,
     /// Other ids of the same person.
-    pub identity: &'a Identity,
+    pub identity: &'a CustomerIdentity,
 }
 
 /// A customer as stored: what [`Customer::restore`](crate::Customer::restore) takes.
 #[derive(Debug, Clone, Default)]
-pub struct Stored {
+pub struct StoredCustomer {
     /// The sections.
     pub sections: StoredSections,
     /// The older events that are kept, without their contents.
     pub on_disk: EventsOnDisk,
-    /// The others, in order.
-    pub events: Vec<EventAtRest>,
+    /// The newer events, in order.
+    pub events: Vec<EventEntry>,
     /// Message ids whose events were removed, in order.
-    pub seen: Vec<Seen>,
+    pub dedup_entries: Vec<DedupEntry>,
     /// The incremental state of rules.
     pub rules: StoredRules,
 }
 
-/// How a customer's state is stored once all their decisions are applied. Only storage reads this, to compute the next delta.
+/// How a customer's state is stored once all their decisions are applied. Only storage reads this, to compute the next
+/// delta.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub enum StateRows {
     /// Nothing has been written.
@@ -76,9 +80,9 @@ pub enum StateRows {
     None,
     /// Each section has its own row, as up to format 8.
     Legacy,
-    /// There is a base row.
+    /// A base row has the whole state, and a delta row may have later changes.
     Base {
-        /// Its value.
+        /// The value of the base row.
         base: Box<[u8]>,
         /// The value of the delta row, if there is one.
         delta: Option<Box<[u8]>>,
@@ -98,49 +102,49 @@ impl StateRows {
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct StoredSections {
     /// Counters.
-    pub head: Head,
-    /// What is known and holds.
+    pub head: CustomerHead,
+    /// Traits, consents, subscriptions and devices.
     pub profile: Profile,
     /// Segment memberships.
-    pub segments: Segments,
+    pub segments: SegmentMemberships,
     /// Live enrolments and run counters.
     pub enrolments: Enrolments,
     /// Sends.
     pub ledger: Ledger,
-    /// Where old rows begin.
-    pub marks: Marks,
-    /// The timer rows there are.
-    pub timers: Timers,
+    /// Row numbers by time, for retention.
+    pub marks: RetentionMarks,
+    /// The armed timers.
+    pub timers: ArmedTimers,
     /// Decisions that failed.
-    pub failures: Failures,
+    pub failures: DecisionFailures,
     /// Other ids of the same person.
-    pub identity: Identity,
+    pub identity: CustomerIdentity,
 }
 
-/// All sections but the history, shared until they are changed, and what follows from them.
+/// The copy-on-write sections of a customer, and values derived from them. It excludes the history.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct State {
-    pub head: Head,
+pub(crate) struct CustomerState {
+    pub head: CustomerHead,
     pub profile: Arc<Profile>,
-    pub segments: Arc<Segments>,
+    pub segments: Arc<SegmentMemberships>,
     pub enrolments: Arc<Enrolments>,
     pub ledger: Arc<Ledger>,
-    pub marks: Arc<Marks>,
-    pub timers: Arc<Timers>,
-    pub failures: Arc<Failures>,
-    pub identity: Arc<Identity>,
+    pub marks: Arc<RetentionMarks>,
+    pub timers: Arc<ArmedTimers>,
+    pub failures: Arc<DecisionFailures>,
+    pub identity: Arc<CustomerIdentity>,
     /// The journeys of the live enrolments.
     pub live_journeys: Arc<BTreeSet<JourneyId>>,
-    /// The zone the profile states.
-    pub zone: Arc<OwnZone>,
+    /// The time zone from the profile.
+    pub zone: Arc<CustomerTimeZone>,
 }
 
-impl State {
-    /// The state that sections tell of.
-    pub fn of_sections(sections: StoredSections) -> Self {
+impl CustomerState {
+    /// Builds the state from decoded sections.
+    pub fn from_sections(sections: StoredSections) -> Self {
         let mut state = Self {
             head: sections.head,
-            zone: Arc::new(OwnZone::of(&sections.profile)),
+            zone: Arc::new(CustomerTimeZone::from_profile(&sections.profile)),
             profile: Arc::new(sections.profile),
             segments: Arc::new(sections.segments),
             enrolments: Arc::new(sections.enrolments),
@@ -151,13 +155,13 @@ impl State {
             identity: Arc::new(sections.identity),
             live_journeys: Arc::default(),
         };
-        state.note_live_journeys();
+        state.refresh_live_journeys();
         state
     }
 
     /// The sections, for encoding.
-    pub fn sections(&self) -> Sections<'_> {
-        Sections {
+    pub fn sections(&self) -> CustomerSections<'_> {
+        CustomerSections {
             head: &self.head,
             profile: &self.profile,
             segments: &self.segments,
@@ -170,21 +174,21 @@ impl State {
         }
     }
 
-    /// Takes over a changed profile.
+    /// Replaces the profile, and updates the cached time zone.
     pub fn set_profile(&mut self, profile: Profile) {
-        if !self.zone.is_of(&profile) {
-            self.zone = Arc::new(OwnZone::of(&profile));
+        if !self.zone.is_current_for(&profile) {
+            self.zone = Arc::new(CustomerTimeZone::from_profile(&profile));
         }
         self.profile = Arc::new(profile);
     }
 
-    /// Takes note that an enrolment began or ended.
-    pub fn note_live_journeys(&mut self) {
+    /// Recomputes `live_journeys`. Call it after an enrolment begins or ends.
+    pub fn refresh_live_journeys(&mut self) {
         let journeys = self.enrolments.live.values().map(|enrolment| enrolment.journey.clone());
         self.live_journeys = Arc::new(journeys.collect());
     }
 
-    /// The sections that are not those of `before`.
+    /// Returns the sections that have changed since `before`.
     pub fn changed_since(&self, before: &Self) -> SectionSet {
         let parts = [
             (self.head != before.head, SectionSet::HEAD),

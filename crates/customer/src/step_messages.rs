@@ -1,4 +1,4 @@
-//! What governance asks about a message step, answered from the published documents.
+//! Looks up the settings of message steps in the published documents, for governance (the consent and policy checks).
 
 use std::sync::LazyLock;
 
@@ -17,7 +17,8 @@ use baton_model::text_id::{JourneyId, StepId, TemplateId};
 
 static REPLY_TEMPLATE: LazyLock<TemplateId> = LazyLock::new(|| AGENT_REPLY_ID.parse().expect("it is a valid id"));
 
-/// As long as `WhatsApp`'s window, so that a reply there can expire with it.
+/// How long an agent's reply may be deferred. It equals `WhatsApp`'s reply window, so that a reply there can expire
+/// with it.
 static REPLY_WAIT_MAX: LazyLock<CalendarSpan> = LazyLock::new(|| "24h".parse().expect("it is a duration"));
 
 /// The message steps of the versions in use.
@@ -37,7 +38,7 @@ impl Messages for StepMessages<'_> {
         let (_, step) = journey.find(step)?;
         let message = match &step.kind {
             StepKind::Message(message) => message,
-            StepKind::Call(call) => return Some(of_call(journey, call)),
+            StepKind::Call(call) => return Some(for_call(journey, call)),
             _ => return None,
         };
         Some(Message {
@@ -64,8 +65,8 @@ impl Messages for StepMessages<'_> {
     }
 }
 
-/// A call is nothing that a customer notices: only switches hold it, and it is made or not.
-fn of_call<'a>(journey: &'a Journey, call: &'a Call) -> Message<'a> {
+/// Returns the settings of a `call` step. Customers do not notice calls, so no policy applies to them.
+fn for_call<'a>(journey: &'a Journey, call: &'a Call) -> Message<'a> {
     Message {
         channels: &call.channels,
         priority: journey.priority,
@@ -98,7 +99,8 @@ fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a CalendarSpan) -> M
     }
 }
 
-/// What governance does with the send; where the enrolment goes after a drop is the step's affair.
+/// Maps a step's handling of a refusal to its effect on the send. The step itself decides where the enrolment goes
+/// after a drop.
 fn refusal(refusal: StepRefusal) -> OnRefusal {
     match refusal {
         StepRefusal::Defer => OnRefusal::Defer,

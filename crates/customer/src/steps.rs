@@ -1,4 +1,6 @@
-//! Steps: what an enrolment does when it comes to one. One step type per file.
+//! Runs the step at which an enrolment has arrived. Each step type has its own file.
+//!
+//! A step's *base* is the instant from which its deadlines count.
 
 pub(crate) mod approval;
 mod branch;
@@ -8,9 +10,9 @@ pub(crate) mod delay;
 pub(crate) mod digest;
 pub(crate) mod emit;
 pub(crate) mod message;
+mod preferences;
 pub(crate) mod recommend;
 mod split;
-mod statement;
 pub(crate) mod throttle;
 pub(crate) mod time_window;
 mod update_profile;
@@ -25,146 +27,151 @@ use baton_model::value::Value;
 use baton_rules::Expression;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::phases::depart::{Transition, depart};
-use crate::phases::exits::{Ending, complete, exit};
+use crate::phases::exits::{EnrolmentExit, complete, exit};
+use crate::phases::transitions::{Transition, depart};
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
-use crate::{Position, Waiting};
+use crate::turn::evaluate::EvaluationView;
+use crate::{StepPosition, WaitState};
 
-/// What a step came to.
+/// The result of running a step.
 #[derive(Debug, Clone)]
-pub(crate) enum Outcome {
-    /// The enrolment goes on.
-    Go(Transition),
-    /// It waits; the instant is when the step ends by itself.
-    Wait(Waiting, Option<Timestamp>),
-    /// It has come to its end.
-    Complete(Ending),
-    /// It ends at once.
-    Exit(Ending),
-    /// The step cannot do its work; the text says why.
+pub(crate) enum StepOutcome {
+    /// The enrolment leaves the step.
+    Advance(Transition),
+    /// The enrolment waits, with the step's deadline if it has one.
+    Wait(WaitState, Option<Timestamp>),
+    /// The enrolment ends once its pending messages have ended.
+    Complete(EnrolmentExit),
+    /// The enrolment ends at once, and its pending messages are cancelled.
+    Exit(EnrolmentExit),
+    /// The step failed for this reason, and its `on_error` applies.
     Error(String),
 }
 
-/// One step of one enrolment, as it runs.
+/// One enrolment's current visit to a step.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Visiting<'s> {
+pub(crate) struct StepVisit<'s> {
     /// The enrolment.
     pub id: EnrolmentId,
     /// Its journey.
     pub journey: &'s Journey,
     /// The step.
     pub step: &'s Step,
-    /// Where it stands.
-    pub position: &'s Position,
+    /// The enrolment's progress at the step.
+    pub position: &'s StepPosition,
 }
 
-/// Runs the step that an enrolment came to.
+/// Runs an enrolment's current step.
 pub(crate) fn run(turn: &mut Turn<'_>, id: EnrolmentId) {
     let Some(enrolment) = turn.enrolment(id) else {
         return;
     };
     let position = enrolment.position.clone();
     let Some(journey) = turn.journey_of(enrolment) else {
-        return park(turn, id, "the enrolment's version is no longer available");
+        return mark_faulted(turn, id, "the enrolment's version is no longer available");
     };
     let Some((_, step)) = journey.find(&position.step) else {
-        return park(turn, id, "the step does not exist in the enrolment's version");
+        return mark_faulted(turn, id, "the step does not exist in the enrolment's version");
     };
-    let visiting = Visiting { id, journey: &journey, step, position: &position };
+    let step_visit = StepVisit { id, journey: &journey, step, position: &position };
     let failures = turn.budget.failures();
     let outcome = match &step.kind {
-        StepKind::Message(message) => message::enter(turn, visiting, message),
-        StepKind::Delay(delay) => delay::enter(turn, visiting, delay),
-        StepKind::TimeWindow(window) => time_window::enter(turn, visiting, window),
-        StepKind::WaitFor(wait) => wait_for::enter(turn, visiting, wait),
-        StepKind::Branch(branch) => branch::enter(turn, visiting, branch),
-        StepKind::Split(split) => split::enter(turn, visiting, split),
-        StepKind::UpdateProfile(update) => update_profile::enter(turn, visiting, update),
-        StepKind::Consent(step) => statement::consent(turn, visiting, step),
-        StepKind::Subscription(step) => statement::subscription(turn, visiting, step),
-        StepKind::List(change) => statement::list(turn, visiting, change),
-        StepKind::Emit(emit) => emit::enter(turn, visiting, emit),
-        StepKind::Digest(digest) => digest::enter(turn, visiting, digest),
-        StepKind::Throttle(throttle) => throttle::enter(turn, visiting, throttle),
-        StepKind::Approval(approval) => approval::enter(turn, visiting, approval),
-        StepKind::Recommend(recommend) => recommend::enter(turn, visiting, recommend),
-        StepKind::Call(call) => call::enter(turn, visiting, call),
-        StepKind::Goto(target) => Outcome::Go(Transition::to(*target, "goto", position.base)),
-        StepKind::Exit(end) => Outcome::Complete(Ending::natural(end.reason.as_str(), end.goal)),
+        StepKind::Message(message) => message::enter(turn, step_visit, message),
+        StepKind::Delay(delay) => delay::enter(turn, step_visit, delay),
+        StepKind::TimeWindow(window) => time_window::enter(turn, step_visit, window),
+        StepKind::WaitFor(wait) => wait_for::enter(turn, step_visit, wait),
+        StepKind::Branch(branch) => branch::enter(turn, step_visit, branch),
+        StepKind::Split(split) => split::enter(turn, step_visit, split),
+        StepKind::UpdateProfile(update) => update_profile::enter(turn, step_visit, update),
+        StepKind::Consent(step) => preferences::consent(turn, step_visit, step),
+        StepKind::Subscription(step) => preferences::subscription(turn, step_visit, step),
+        StepKind::List(change) => preferences::list(turn, step_visit, change),
+        StepKind::Emit(emit) => emit::enter(turn, step_visit, emit),
+        StepKind::Digest(digest) => digest::enter(turn, step_visit, digest),
+        StepKind::Throttle(throttle) => throttle::enter(turn, step_visit, throttle),
+        StepKind::Approval(approval) => approval::enter(turn, step_visit, approval),
+        StepKind::Recommend(recommend) => recommend::enter(turn, step_visit, recommend),
+        StepKind::Call(call) => call::enter(turn, step_visit, call),
+        StepKind::Goto(target) => StepOutcome::Advance(Transition::to(*target, "goto", position.base)),
+        StepKind::Exit(end) => StepOutcome::Complete(EnrolmentExit::natural(end.reason.as_str(), end.goal)),
     };
     let has_failed = turn.budget.failures() > failures;
-    follow(turn, visiting, if has_failed { Outcome::Exit(Ending::without_value()) } else { outcome });
+    apply_outcome(
+        turn,
+        step_visit,
+        if has_failed { StepOutcome::Exit(EnrolmentExit::too_expensive()) } else { outcome },
+    );
 }
 
-/// Does what a step came to.
-pub(crate) fn follow(turn: &mut Turn<'_>, visiting: Visiting<'_>, outcome: Outcome) {
-    if !matches!(outcome, Outcome::Wait(..)) {
-        approval::let_go(turn, visiting.id, visiting.journey);
+/// Applies a step's outcome to its enrolment.
+pub(crate) fn apply_outcome(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, outcome: StepOutcome) {
+    if !matches!(outcome, StepOutcome::Wait(..)) {
+        approval::release_pause(turn, step_visit.id, step_visit.journey);
     }
     match outcome {
-        Outcome::Go(way) => depart(turn, visiting.id, visiting.journey, way),
-        Outcome::Complete(ending) => complete(turn, visiting.id, ending),
-        Outcome::Exit(ending) => exit(turn, visiting.id, ending),
-        Outcome::Wait(waiting, next) => wait(turn, visiting.id, waiting, next),
-        Outcome::Error(why) => {
-            let outcome = on_error(turn, visiting, &why);
+        StepOutcome::Advance(transition) => depart(turn, step_visit.id, step_visit.journey, transition),
+        StepOutcome::Complete(ending) => complete(turn, step_visit.id, ending),
+        StepOutcome::Exit(ending) => exit(turn, step_visit.id, ending),
+        StepOutcome::Wait(waiting, next) => wait(turn, step_visit.id, waiting, next),
+        StepOutcome::Error(why) => {
+            let outcome = on_error(turn, step_visit, &why);
             match outcome {
-                Outcome::Go(way) => depart(turn, visiting.id, visiting.journey, way),
-                Outcome::Wait(waiting, next) => wait(turn, visiting.id, waiting, next),
-                _ => exit(turn, visiting.id, Ending::of(ReasonCode::StepError, why)),
+                StepOutcome::Advance(transition) => depart(turn, step_visit.id, step_visit.journey, transition),
+                StepOutcome::Wait(waiting, next) => wait(turn, step_visit.id, waiting, next),
+                _ => exit(turn, step_visit.id, EnrolmentExit::from_code(ReasonCode::StepError, why)),
             }
         }
     }
 }
 
-/// Keeps what an enrolment waits for.
-pub(crate) fn wait(turn: &mut Turn<'_>, id: EnrolmentId, waiting: Waiting, next: Option<Timestamp>) {
+/// Sets an enrolment's wait, and notes the deadline `next` in its decision record.
+pub(crate) fn wait(turn: &mut Turn<'_>, id: EnrolmentId, waiting: WaitState, next: Option<Timestamp>) {
     if let Some(enrolment) = turn.enrolment_mut(id) {
         enrolment.position.waiting = waiting;
     }
-    turn.note_next(id, next);
+    turn.record_deadline(id, next);
 }
 
 /// Makes an enrolment whose step failed runnable again.
-pub(crate) fn try_again(turn: &mut Turn<'_>, id: EnrolmentId) {
+pub(crate) fn retry_step(turn: &mut Turn<'_>, id: EnrolmentId) {
     if let Some(enrolment) = turn.enrolment_mut(id) {
         enrolment.position.tries = enrolment.position.tries.saturating_add(1);
-        enrolment.position.waiting = Waiting::Arriving;
+        enrolment.position.waiting = WaitState::Arriving;
     }
 }
 
-/// The way on of a step that ended by its deadline: lateness is not handed on, and a deadline before the base is none.
-pub(crate) fn elapsed(visiting: Visiting<'_>, by: &str, deadline: Timestamp) -> Transition {
-    Transition::to(visiting.step.next, by, deadline.max(visiting.position.base))
+/// Returns the transition after a deadline. The next step counts from that deadline, so that lateness does not
+/// accumulate, but never from before this step's base.
+pub(crate) fn elapsed(step_visit: StepVisit<'_>, by: &str, deadline: Timestamp) -> Transition {
+    Transition::to(step_visit.step.next, by, deadline.max(step_visit.position.base))
 }
 
-/// Whether a deadline ends a step on arrival: it lies before what is `due` just now, or adds nothing to the base. At the very instant
-/// an event may still come first.
+/// Whether a deadline has passed on arrival: it is not after `base`, or is before the current time `due`. At exactly
+/// `due`, an event may still come first.
 pub(crate) fn is_past(deadline: Timestamp, base: Timestamp, due: Timestamp) -> bool {
     deadline <= base || deadline < due
 }
 
-/// What an expression gives, if that is a text or a number.
-fn text_of(turn: &mut Turn<'_>, visiting: Visiting<'_>, expression: &Expression) -> Option<String> {
-    match turn.value(expression, View::of(visiting.journey, visiting.id))? {
+/// Evaluates an expression. Returns `None` unless it gives a string or a number.
+fn evaluate_to_string(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, expression: &Expression) -> Option<String> {
+    match turn.value(expression, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))? {
         Value::String(text) => Some(text),
         number @ (Value::Int(_) | Value::Double(_)) => Some(number.to_string()),
         _ => None,
     }
 }
 
-fn on_error(turn: &Turn<'_>, visiting: Visiting<'_>, why: &str) -> Outcome {
-    let step = visiting.step;
-    let position = visiting.position;
+fn on_error(turn: &Turn<'_>, step_visit: StepVisit<'_>, why: &str) -> StepOutcome {
+    let step = step_visit.step;
+    let position = step_visit.position;
     match &step.on_error {
-        OnError::Continue => Outcome::Go(Transition::to(step.next, format!("error: {why}"), position.base)),
-        OnError::Goto(target) => Outcome::Go(Transition::to(*target, format!("error: {why}"), position.base)),
+        OnError::Continue => StepOutcome::Advance(Transition::to(step.next, format!("error: {why}"), position.base)),
+        OnError::Goto(target) => StepOutcome::Advance(Transition::to(*target, format!("error: {why}"), position.base)),
         OnError::Retry(retry) if position.tries < retry.max => {
             let deadline = saturating_add(turn.at, backoff(retry, position.tries));
-            Outcome::Wait(Waiting::Retry { deadline }, Some(deadline))
+            StepOutcome::Wait(WaitState::Retry { deadline }, Some(deadline))
         }
-        OnError::Retry(_) | OnError::Exit => Outcome::Error(why.to_owned()),
+        OnError::Retry(_) | OnError::Exit => StepOutcome::Error(why.to_owned()),
     }
 }
 
@@ -176,15 +183,15 @@ fn backoff(retry: &Retry, tries: u32) -> SignedDuration {
     SignedDuration::try_from_secs_f64(seconds).unwrap_or(SignedDuration::MAX)
 }
 
-/// Parks an enrolment that cannot be run; a publish or an operator tries again.
-pub(crate) fn park(turn: &mut Turn<'_>, id: EnrolmentId, why: &str) {
+/// Marks an enrolment whose step cannot be run. A publish or an operator retries it.
+pub(crate) fn mark_faulted(turn: &mut Turn<'_>, id: EnrolmentId, why: &str) {
     let dead_letter = why.to_owned();
-    wait(turn, id, Waiting::Faulted { dead_letter }, None);
+    wait(turn, id, WaitState::Faulted { dead_letter }, None);
     let Some(enrolment) = turn.enrolment(id) else {
         return;
     };
     let enrolled = enrolment.enrolled();
     let step = enrolment.position.step.clone();
     let detail = format!("{} at {step}: {why}", enrolled.journey);
-    turn.record_bound(Reason::new(ReasonCode::Internal, detail));
+    turn.record_limit_reached(Reason::new(ReasonCode::Internal, detail));
 }

@@ -1,4 +1,4 @@
-//! What a pass over the enrolments is about.
+//! The inputs to which a customer's journeys react.
 
 use std::sync::Arc;
 
@@ -7,24 +7,24 @@ use baton_model::text_id::SegmentId;
 
 use crate::TimerKey;
 
-/// One input, or one inner input of a decision.
+/// The cause of one pass over the enrolments: an external input, or a consequence of it in the same decision.
 #[derive(Debug, Clone)]
 pub(crate) enum Stimulus {
-    /// An event that may trigger.
+    /// An event that can trigger journeys.
     Event(Arc<StoredEvent>),
     /// A timer became due.
     Timer(TimerKey),
     /// The customer entered or left a segment.
     Segment {
-        /// Which.
+        /// The segment.
         segment: SegmentId,
-        /// In or out.
+        /// `true` if the customer entered it, `false` if they left it.
         entered: bool,
     },
-    /// Some fact changed; which, [`Touched`](crate::phases::pass::touched::Touched) says.
+    /// The facts in [`ChangedFacts`](crate::phases::pass::changed_facts::ChangedFacts) have changed.
     Fact,
-    /// The same of facts that happened long ago: what waits for something to happen has not seen it happen.
-    Past,
+    /// Historical events have changed facts. Rules are evaluated again, but `edge: new` branches do not fire.
+    Historical,
 }
 
 impl Stimulus {

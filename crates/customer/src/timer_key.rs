@@ -1,4 +1,5 @@
-//! The timers of a customer. A row is (due, customer, key); at one instant keys fire in their order here.
+//! The timers of a customer. A timer row is keyed by (due time, customer, key), and timers of the same instant fire in
+//! the order of the variants.
 
 use baton_model::ids::EnrolmentId;
 use baton_model::time::saturating_add;
@@ -7,29 +8,29 @@ use jiff::{SignedDuration, Timestamp};
 /// One timer of a customer. Each key is armed at most once.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum TimerKey {
-    /// The customer's pause ends.
+    /// The customer's pause ends, or a kill switch on one of their journeys.
     PauseEnd,
-    /// A segment changes by itself.
+    /// Time alone may have changed a segment membership.
     Segments,
-    /// The deadline of the step an enrolment stands on, one millisecond after it.
+    /// An enrolment's step reached its deadline one millisecond ago.
     Step(EnrolmentId),
-    /// The rules an enrolment waits on change by themselves.
+    /// Time alone may have changed a rule that an enrolment waits for.
     WaitFlip(EnrolmentId),
-    /// The exit rules of an enrolment change by themselves.
+    /// Time alone may have changed an enrolment's exit rules.
     ExitFlip(EnrolmentId),
     /// An enrolment reaches `limits.max_age`.
     MaxAge(EnrolmentId),
     /// A deferred send wakes, expires, or may be attempted again.
     Sends,
-    /// Nothing happened for long: rows that are too old are removed.
+    /// Expired rows are to be removed.
     Retention,
-    /// A journey lets the customer in by itself.
+    /// A scheduled entry into a journey is due.
     Invitations,
 }
 
 impl TimerKey {
-    /// The instant that people and records know a timer by which is due at `due`. A step's deadline D is due one millisecond
-    /// after it, so that an event of that very millisecond is seen first; it is still D that was waited for.
+    /// Returns the time to show for a timer that is due at `due`. For a step this is its deadline: the timer fires one
+    /// millisecond later, so that an event in the same millisecond comes first.
     pub fn instant(self, due: Timestamp) -> Timestamp {
         match self {
             Self::Step(_) => saturating_add(due, SignedDuration::from_millis(-1)),

@@ -1,6 +1,7 @@
-//! One decision in the making: the customer as it will be, and what is to be written.
+//! A *turn* is a decision in progress: a draft of the customer's next state, and the rows to write. An aborted turn is
+//! dropped, and leaves the state unchanged.
 //!
-//! Nothing here touches the customer: a turn that is given up is dropped.
+//! One turn can handle several *inputs*, such as due timers and then an event. Each becomes a row of the history.
 
 pub(crate) mod evaluate;
 pub(crate) mod governance;
@@ -21,111 +22,113 @@ use baton_rules::DecisionBudget;
 use jiff::Timestamp;
 
 use crate::event_log::EventLog;
-use crate::failures::Failures;
-use crate::phases::pass::Inner;
-use crate::phases::pass::touched::Touched;
-use crate::state::State;
+use crate::failures::DecisionFailures;
+use crate::phases::pass::InternalInput;
+use crate::phases::pass::changed_facts::ChangedFacts;
+use crate::state::CustomerState;
 use crate::step_messages::StepMessages;
-use crate::{Enrolment, Environment, HistoryRow, Input, Membership, Permitted, Rejection};
+use crate::{
+    DecisionEnvironment, DeliveryPermit, Enrolment, EventRejection, HistoryInput, HistoryRow, SegmentMemberChange,
+};
 
-/// One decision in the making.
+/// A decision in progress.
 pub(crate) struct Turn<'a> {
-    /// Who.
+    /// The customer's id.
     pub id: &'a CustomerId,
-    /// The world.
-    pub environment: &'a Environment<'a>,
-    /// The instant of it: what it records, and what it decides about messages.
+    /// The documents and settings.
+    pub environment: &'a DecisionEnvironment<'a>,
+    /// The time of the decision, used for records and for decisions about messages.
     pub at: Timestamp,
-    /// How far time has come for whatever waits for an instant: to the last decision at first, then to each timer that is due, and from
-    /// then on to `at`. So what became due while nobody decided takes effect in the order in which it was due.
+    /// The time that waits and timers see. It starts at the previous decision, advances to each due timer, and ends at
+    /// `at`. Late timers therefore take effect in the order in which they were due.
     pub due: Timestamp,
     /// The message steps of all versions.
     pub messages: StepMessages<'a>,
     /// The newest documents.
     pub current: Arc<Definitions>,
-    /// The customer as it will be.
-    pub state: State,
-    /// The events; those added in this turn are removed again if it is given up.
+    /// The customer's next state.
+    pub state: CustomerState,
+    /// The events. Those added in this turn are removed again if it is aborted.
     pub log: &'a mut EventLog,
-    /// The work of rules, and which of them had no value.
+    /// Limits the work of rules, and tracks those that were too expensive to evaluate.
     pub budget: DecisionBudget,
     /// The current input.
     pub input: InputNumber,
-    /// What the current input is.
+    /// The current input, as decision records describe it.
     pub cause: DecisionCause,
-    /// The documents are others than those of the last decision.
+    /// Whether this turn has moved the customer to new documents.
     pub adopted: bool,
-    /// The segments that came with them. They are looked at as of now, whatever is `due`.
+    /// The segments that those documents add or change. They are evaluated as of `at`, not `due`.
     pub new_segments: BTreeSet<SegmentId>,
     /// The current event begins a merge.
-    pub is_claiming: bool,
+    pub starts_merge: bool,
     /// This is a step of a catch-up after a restore.
     pub is_catch_up: bool,
-    /// Facts that changed since everybody was last asked.
-    pub touched: Touched,
-    /// Inner inputs that wait for the current input.
-    pub inner: VecDeque<Inner>,
-    /// Where the events of this decision come from, unless that is the default.
+    /// The facts that have changed since rules were last evaluated.
+    pub changed_facts: ChangedFacts,
+    /// Segment changes and emitted events, queued behind the current input.
+    pub internal_inputs: VecDeque<InternalInput>,
+    /// The addresses and trust of this decision's events, where they differ from the default.
     pub provenances: Vec<(InputNumber, Provenance)>,
     /// Steps that each enrolment took in this decision.
     pub steps_taken: BTreeMap<EnrolmentId, u32>,
-    /// Message steps that were come to and not yet decided.
+    /// The messages that steps have requested, and that are not yet decided.
     pub intents: Vec<Intent>,
-    /// Why message steps of this decision found no send to make.
-    pub no_send: BTreeMap<EnrolmentId, Reason>,
-    /// What is to be written.
-    pub output: Output,
+    /// Why message steps in this decision created no send.
+    pub no_send_reasons: BTreeMap<EnrolmentId, Reason>,
+    /// The rows to write.
+    pub output: TurnOutput,
 }
 
-/// What a turn is to write, beside the sections.
+/// The rows and statistics that a turn produces, besides the new state.
 #[derive(Debug, Default)]
-pub(crate) struct Output {
+pub(crate) struct TurnOutput {
     pub rows: Vec<HistoryRow>,
     pub records: Vec<baton_model::decision::DecisionRecord>,
-    pub memberships: Vec<Membership>,
+    pub memberships: Vec<SegmentMemberChange>,
     pub outbox: Vec<OutboxChange>,
     pub with_attachments: Vec<SendId>,
-    pub suppressed: Vec<Permitted>,
+    pub suppressed: Vec<DeliveryPermit>,
     pub counted: Vec<baton_stats::Fact>,
 }
 
-/// Why a turn is given up, and the customer left as it was.
+/// Why a turn is aborted, leaving the customer unchanged.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum GivenUp {
-    /// The event is refused.
-    Rejected(Rejection),
-    /// The event was taken before.
-    Repeat,
-    /// The command makes no sense as things stand.
+pub(crate) enum AbortReason {
+    /// The event is rejected.
+    Rejected(EventRejection),
+    /// The event was accepted earlier.
+    Duplicate,
+    /// The command is invalid in the current state, for this reason.
     Refused(String),
-    /// It is about something the customer does not know.
+    /// The command refers to something that the customer does not have.
     Unknown,
     /// There is nothing to do.
-    Nothing,
+    NoChange,
     /// Building the state of new rules needs another slice of work.
     Unfinished,
-    /// The customer is parked.
+    /// Repeated failures have suspended the customer's decisions.
     Parked,
-    /// It looked at events that are only on disk.
+    /// The decision needs events that are only on disk.
     EventsNeeded,
-    /// The answer changes nothing.
-    Answered(crate::Answer),
+    /// The command needs only this response.
+    Respond(crate::CommandResponse),
 }
 
 impl Turn<'_> {
-    /// Opens the next input: it gets a number and a row, and records name it until the next one.
-    pub fn open_input(&mut self, cause: DecisionCause, input: impl FnOnce(InputNumber) -> Input) {
+    /// Adds the next input to the history. Later decision records refer to it, until another input is opened.
+    pub fn open_input(&mut self, cause: DecisionCause, input: impl FnOnce(InputNumber) -> HistoryInput) {
         let number = self.state.head.next_input;
         self.state.head.next_input = InputNumber(number.0 + 1);
         self.input = number;
         self.cause = cause;
         let input = input(number);
         let row = HistoryRow { number, at: self.at, version: self.current.version, input };
-        Failures::note(&mut self.state.failures, &row);
+        DecisionFailures::observe_input(&mut self.state.failures, &row);
         self.output.rows.push(row);
     }
 
-    /// The documents of an enrolment; `None` if its version or journey is gone, which parks it.
+    /// Returns the journey in the enrolment's version, or `None` if that is no longer available.
     pub fn journey_of(&self, enrolment: &Enrolment) -> Option<Arc<Journey>> {
         let version = self.environment.library.version(enrolment.version)?;
         version.journeys.get(&enrolment.journey).cloned()
@@ -146,11 +149,12 @@ impl Turn<'_> {
         self.state.failures.parked_under(self.current.version).is_some()
     }
 
-    /// Whether somebody holds the step changes of an enrolment. The kill switch of the cluster holds sends only.
-    pub fn is_held(&self, enrolment: &Enrolment) -> bool {
+    /// Whether the customer's pause or the journey's kill switch stops the enrolment from changing steps. The cluster's
+    /// kill switch pauses only sends.
+    pub fn is_paused(&self, enrolment: &Enrolment) -> bool {
         let settings = self.environment.settings;
-        let journey = settings.journey_holds.get(&enrolment.journey);
-        let holds = [self.state.profile.pause.as_ref(), journey];
-        holds.into_iter().flatten().any(|hold| hold.until.is_none_or(|until| self.due < until))
+        let journey = settings.journey_pauses.get(&enrolment.journey);
+        let pauses = [self.state.profile.pause.as_ref(), journey];
+        pauses.into_iter().flatten().any(|pause| pause.until.is_none_or(|until| self.due < until))
     }
 }

@@ -1,8 +1,8 @@
 //! Unsigned events: those with a browser key and without the site's signature, which anyone may have sent.
 //!
-//! Such an event is history. Rules see it, but it triggers nothing and never changes an address. The node that receives it marks it and
-//! removes what it can already tell is an address, so that it can warn the site. The customer's decision enforces the rule, by comparing
-//! the addresses before and after the event.
+//! Such an event is treated as historical. Rules see it, but it triggers nothing and never changes an address. The
+//! receiving node marks it and removes the obvious addresses, so that it can warn the site. The customer's decision
+//! enforces the rule, by comparing the addresses before and after the event.
 
 use std::sync::LazyLock;
 
@@ -19,12 +19,12 @@ use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{ChannelId, MessageId};
 use baton_model::value::{Fields, Value};
 
-use crate::Rejection;
-use crate::profile::{self, Moment, consent, device, subscription, ticket};
+use crate::EventRejection;
+use crate::profile::{self, EventTimes, consent, device, subscription, ticket};
 use crate::steps::emit::{JOURNEY_SCHEDULED, SEGMENT_ENTERED, SEGMENT_LEFT};
 use crate::turn::Turn;
 
-/// The events that Baton understands, and those that it adds itself.
+/// The events that have a built-in effect, or that Baton generates. They are rejected if unsigned.
 const RESERVED: [&str; 15] = [
     baton_model::survey::SURVEY_ANSWERED,
     baton_model::identity::CUSTOMER_MERGED,
@@ -49,29 +49,35 @@ const GUARDED_TRAITS: [&str; 2] = ["preferred_channel", LISTS];
 /// The traits that can complete a national phone number, each with the path to the country within it.
 const COUNTRY_TRAITS: [(&str, &[&str]); 3] = [("address", &["country"]), ("country", &[]), ("locale", &[])];
 
-/// The prefix of the message id. It keeps a stranger from making a service's event a duplicate by using its id first. It also marks the
-/// event wherever it goes: to another node, into the backlog of a parked customer, and into the history that is replayed.
+/// The prefix of the message id. It keeps a stranger from making a service's event a duplicate by using its id first.
+/// It also marks the event wherever it goes: to another node, into the backlog of a parked customer, and into the
+/// history that is replayed.
 const ID_PREFIX: &str = "unsigned:";
 
-/// One channel of each type whose address is known without a document. These addresses are protected before a channel is published.
+/// One channel of each type whose address is known without a document. These addresses are protected before a channel
+/// is published.
 static BUILT_IN: LazyLock<[Channel; 3]> = LazyLock::new(|| {
     [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Push]
         .map(|kind| Channel::new(ChannelId::new(kind.name()).expect("the name of a type is a valid id"), kind))
 });
 
 /// Marks the event as unsigned and removes what a stranger may not set. Returns the removed fields.
-pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<String>, Rejection> {
-    let refuse = |field: &str, detail| Rejection { reason: ReasonCode::InvalidEvent, field: field.to_owned(), detail };
-    if event.kind == EventKind::Alias || RESERVED.contains(&event.name.as_str()) || profile::reserved(event).is_some() {
+pub fn restrict_unsigned(event: &mut Event, taxonomy: &Taxonomy) -> Result<Vec<String>, EventRejection> {
+    let refuse =
+        |field: &str, detail| EventRejection { reason: ReasonCode::InvalidEvent, field: field.to_owned(), detail };
+    if event.kind == EventKind::Alias
+        || RESERVED.contains(&event.name.as_str())
+        || profile::reserved_handler(event).is_some()
+    {
         let advice = "set `context.userHash` to the signature of the user id, or send the event from a server";
         return Err(refuse("name", format!("`{}` is not accepted unsigned from a browser: {advice}", event.name)));
     }
     event.message_id = MessageId::new(&format!("{ID_PREFIX}{}", event.message_id.as_str()))
         .map_err(|error| refuse("message_id", error.to_string()))?;
     event.historical = true;
-    let mut left_out = remove_guarded_traits(event, taxonomy);
-    left_out.extend(device::remove_token(&mut event.context));
-    Ok(left_out)
+    let mut removed = remove_guarded_traits(event, taxonomy);
+    removed.extend(device::remove_token(&mut event.context));
+    Ok(removed)
 }
 
 /// Whether [`restrict_unsigned`] has marked the event.
@@ -79,24 +85,29 @@ pub(crate) fn is_unsigned(event: &Event) -> bool {
     event.historical && event.message_id.as_str().starts_with(ID_PREFIX)
 }
 
-/// The same for an event of the history.
+/// Whether a stored event was unsigned.
 pub fn was_unsigned(event: &StoredEvent) -> bool {
     event.historical && event.message_id.as_str().starts_with(ID_PREFIX)
 }
 
-/// The profile after an unsigned event; `None` if it stays the same. Whatever would change an address is removed from the event, so that
-/// the history records only what was applied.
-pub(crate) fn profile_after(turn: &Turn<'_>, event: &mut Event, moment: Moment) -> Result<Option<Profile>, Rejection> {
-    restricted(turn, event, moment, |before, after| mark_and_compare(turn, before, after))
-}
-
-/// The same for any event that may change only what `is_allowed` accepts.
-pub(crate) fn restricted(
+/// The profile after an unsigned event; `None` if it stays the same. Whatever would change an address is removed from
+/// the event, so that the history records only what was applied.
+pub(crate) fn profile_after(
     turn: &Turn<'_>,
     event: &mut Event,
-    moment: Moment,
+    times: EventTimes,
+) -> Result<Option<Profile>, EventRejection> {
+    restricted_profile_after(turn, event, times, |before, after| mark_and_compare(turn, before, after))
+}
+
+/// Returns the profile after an event, removing more and more of its fields until `is_allowed` accepts the change.
+/// Returns `None` if nothing changes.
+pub(crate) fn restricted_profile_after(
+    turn: &Turn<'_>,
+    event: &mut Event,
+    times: EventTimes,
     is_allowed: impl Fn(&Profile, &mut Profile) -> bool,
-) -> Result<Option<Profile>, Rejection> {
+) -> Result<Option<Profile>, EventRejection> {
     let before = &*turn.state.profile;
     let removals: [fn(&mut Event, &Taxonomy); 3] = [
         |event, taxonomy| drop(remove_guarded_traits(event, taxonomy)),
@@ -105,7 +116,7 @@ pub(crate) fn restricted(
     ];
     for remove in removals {
         remove(event, &turn.current.taxonomy);
-        let Some(mut after) = profile::after(before, event, moment, turn.log)? else { break };
+        let Some(mut after) = profile::after_event(before, event, times, turn.log)? else { break };
         if is_allowed(before, &mut after) {
             return Ok((after != *before).then_some(after));
         }
@@ -129,7 +140,7 @@ pub(crate) fn same_addresses(before: &Profile, after: &Profile, taxonomy: &Taxon
         && keeps_stated_country(before, after)
 }
 
-/// A country from a trusted sender completes a national phone number that arrives later.
+/// Whether a country from a trusted sender is unchanged. It completes a national phone number that may arrive later.
 fn keeps_stated_country(before: &Profile, after: &Profile) -> bool {
     COUNTRY_TRAITS.iter().filter(|(name, _)| *name != "locale").all(|(name, path)| {
         let [old, new] = [before, after].map(|profile| profile.trusted_trait(name)?.at(path.iter().copied()));
@@ -146,8 +157,8 @@ pub(crate) fn same_country(before: &Profile, after: &Profile) -> bool {
     COUNTRY_TRAITS.iter().all(is_same) && country_of(before) == country_of(after)
 }
 
-/// Removes the traits from which a channel reads its address, whatever their values are: even repeating the current address would make
-/// it the newest statement, and a trusted change that arrives late would be ignored.
+/// Removes the traits from which a channel reads its address, whatever their values are: even repeating the current
+/// address would make it the newest statement, and a trusted change that arrives late would be ignored.
 fn remove_guarded_traits(event: &mut Event, taxonomy: &Taxonomy) -> Vec<String> {
     // The traits of a group call describe the group.
     if event.kind == EventKind::Group {
@@ -211,12 +222,12 @@ mod tests {
     }
 
     #[test]
-    fn no_kind_of_call_says_where_messages_go() {
+    fn addresses_are_removed_from_unsigned_events() {
         for kind in [EventKind::Identify, EventKind::Track, EventKind::Page, EventKind::Screen] {
             let mut event = event(kind, "Seen");
-            let left_out = restrict_unsigned(&mut event, &Taxonomy::default()).unwrap();
-            assert_eq!(left_out[..3], ["traits.email", "traits.lists", "traits.phone"]);
-            assert_eq!(left_out[3..], DEVICE);
+            let removed = restrict_unsigned(&mut event, &Taxonomy::default()).unwrap();
+            assert_eq!(removed[..3], ["traits.email", "traits.lists", "traits.phone"]);
+            assert_eq!(removed[3..], DEVICE);
             assert_eq!(event.traits, fields(r#"{"plan": "pro"}"#));
             assert_eq!(event.context.to_fields(), fields(r#"{"locale": "de", "device": {"type": "ios"}}"#));
             assert_eq!((event.historical, event.message_id.as_str()), (true, "unsigned:order-1"));
@@ -225,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn what_baton_acts_on_is_refused() {
+    fn unsigned_special_events_are_rejected() {
         for (kind, name) in [
             (EventKind::Alias, "alias"),
             (EventKind::Track, "Consent Changed"),

@@ -1,5 +1,4 @@
-//! What is odd about an event that is taken all the same: it looks like one that Baton understands, and is none, or it names what is not
-//! published.
+//! Warnings about accepted events that are probably mistakes, such as a misspelt special event or an unpublished topic.
 
 use std::borrow::Cow;
 use std::fmt::Display;
@@ -12,7 +11,7 @@ use baton_model::value::{EncodedFields, Value};
 
 use crate::profile::{consent, device, subscription, ticket};
 
-/// The names that Baton understands, in small letters without spaces.
+/// The special events, as (lower case without spaces, exact name).
 const SPECIAL: [(&str, &str); 8] = [
     ("consentchanged", consent::CHANGED),
     ("subscriptionchanged", subscription::CHANGED),
@@ -24,14 +23,14 @@ const SPECIAL: [(&str, &str); 8] = [
     ("journeystarted", JOURNEY_STARTED),
 ];
 
-/// The longest name that is compared: no special one is nearly so long.
+/// The longest name that is compared. Special names are much shorter.
 const NAME_BYTES_MAX: usize = 40;
 
-/// What its sender should look at, if anything.
+/// Returns the warnings for an event's sender.
 pub fn warnings(event: &Event, taxonomy: &Taxonomy) -> Vec<EventWarning> {
     let mut warnings = Vec::new();
     if event.kind == EventKind::Track {
-        warnings.extend(name(event.name.as_str()));
+        warnings.extend(near_special_name(event.name.as_str()));
         match event.name.as_str() {
             consent::CHANGED => warnings.extend(unpublished(&event.properties, "purpose", taxonomy.purposes.keys())),
             subscription::CHANGED
@@ -49,7 +48,8 @@ pub fn warnings(event: &Event, taxonomy: &Taxonomy) -> Vec<EventWarning> {
     warnings
 }
 
-/// A removal that names no token. It is accepted, because a sender may use the name for devices of another kind.
+/// Warns about a device removal without a token. It is accepted, because a sender may use the name for devices of
+/// another kind.
 fn no_token(event: &Event) -> Option<EventWarning> {
     device::removed_token(event).is_none().then(|| {
         let message =
@@ -58,20 +58,20 @@ fn no_token(event: &Event) -> Option<EventWarning> {
     })
 }
 
-/// A name that is almost one that Baton understands.
-fn name(name: &str) -> Option<EventWarning> {
+/// Warns about a name that resembles a special event.
+fn near_special_name(name: &str) -> Option<EventWarning> {
     if name.len() > NAME_BYTES_MAX || SPECIAL.iter().any(|(_, special)| *special == name) {
         return None;
     }
     let mut folded = name.to_ascii_lowercase();
     folded.retain(|c| c.is_ascii_alphanumeric());
-    let meant = other_name(&folded).or_else(|| misspelt(&folded))?;
+    let meant = synonym(&folded).or_else(|| misspelt(&folded))?;
     let message = format!("`{name}` is treated as a custom event with no built-in effect: did you mean `{meant}`?");
     Some(EventWarning::new("near_special_event", "name", message))
 }
 
-/// What others call the same thing.
-fn other_name(folded: &str) -> Option<&'static str> {
+/// Returns the special event for a name that other products commonly use.
+fn synonym(folded: &str) -> Option<&'static str> {
     match folded {
         "consentgiven" | "consentgranted" | "consentdenied" | "consentrevoked" | "consentwithdrawn"
         | "consentupdated" => Some(consent::CHANGED),
@@ -82,29 +82,29 @@ fn other_name(folded: &str) -> Option<&'static str> {
     }
 }
 
-/// The special name that differs by case, signs, its ending or one letter.
+/// Returns the special name that differs only by case, punctuation, its ending or one letter.
 fn misspelt(folded: &str) -> Option<&'static str> {
-    // A payment.
-    const NOT_MEANT: &str = "subscriptioncharged";
+    // One letter away from `Subscription Changed`, but a payment event.
+    const UNRELATED_NAME: &str = "subscriptioncharged";
     let is_near = |special: &str| {
-        // Few names begin so, and only those are compared letter by letter.
-        let begins_so = folded.get(..3) == special.get(..3);
-        begins_so
+        // Few names share the prefix, so the edit distance is rarely computed.
+        let has_same_prefix = folded.get(..3) == special.get(..3);
+        has_same_prefix
             && (special.strip_suffix("ed") == Some(folded)
                 || special.strip_suffix('d') == Some(folded)
                 || edits(folded, special) <= 1)
     };
-    let near = SPECIAL.into_iter().find(|(special, _)| folded != NOT_MEANT && is_near(special));
+    let near = SPECIAL.into_iter().find(|(special, _)| folded != UNRELATED_NAME && is_near(special));
     near.map(|(_, name)| name)
 }
 
-/// An id that no published document has. The statement is kept, and counts once there is one.
+/// Warns about a purpose or topic that is not published. The preference is still stored, and applies once it is.
 fn unpublished<'a, Id: Display + 'a>(
     properties: &EncodedFields,
-    what: &str,
+    property: &str,
     known: impl Iterator<Item = &'a Id>,
 ) -> Option<EventWarning> {
-    let id = match properties.get(what)? {
+    let id = match properties.get(property)? {
         Value::Int(number) => number.to_string(),
         value => value.as_str()?.trim().to_owned(),
     };
@@ -115,11 +115,11 @@ fn unpublished<'a, Id: Display + 'a>(
     }
     let advice = match nearest(&id, &known) {
         Some(meant) => format!("did you mean `{meant}`?"),
-        None if known.is_empty() => format!("no {what}s are published"),
+        None if known.is_empty() => format!("no {property}s are published"),
         None => format!("expected one of {}", known.join(", ")),
     };
-    let message = format!("unknown {what} `{id}`: {advice}");
-    Some(EventWarning::new("not_published", &format!("properties.{what}"), message))
+    let message = format!("unknown {property} `{id}`: {advice}");
+    Some(EventWarning::new("not_published", &format!("properties.{property}"), message))
 }
 
 fn unknown_zone(object: &str, zone: &Value) -> Option<EventWarning> {

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_customer::{Before, Customer, Decision};
+use baton_customer::{Customer, Decision, StatsBaseline};
 use baton_journey::library::Library;
 use baton_journey::step::call::CALL;
 use baton_model::decision::DecisionOutcome;
@@ -23,7 +23,7 @@ pub(super) struct Books {
 }
 
 impl Books {
-    pub(super) fn take(&mut self, before: &Before, customer: &Customer, decision: &Decision, library: &Library) {
+    pub(super) fn take(&mut self, before: &StatsBaseline, customer: &Customer, decision: &Decision, library: &Library) {
         self.facts.extend(customer.facts(before, decision, library));
         let sends = customer.sections().ledger.sends().iter();
         self.messages.extend(sends.filter(|send| send.kind.channel.as_str() != CALL).map(|send| (send.id, send)));

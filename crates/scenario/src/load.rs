@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use baton_customer::Permitted;
+use baton_customer::DeliveryPermit;
 use baton_journey::document::Document;
 use baton_journey::library::Library;
 use baton_journey::text::Source;
@@ -37,7 +37,7 @@ pub struct Project {
 }
 
 /// Renders a message, or returns why it cannot.
-pub(crate) type Render = fn(&CustomerId, Permitted, &Library) -> Result<Content, String>;
+pub(crate) type Render = fn(&CustomerId, DeliveryPermit, &Library) -> Result<Content, String>;
 
 /// A rendered message.
 #[derive(Debug, Clone, Default)]

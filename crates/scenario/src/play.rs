@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, bail, ensure};
-use baton_customer::{Choice, Command, Enrolment, Waiting, was_attempted};
+use baton_customer::{CustomerCommand, Enrolment, ModelChoice, WaitState, was_attempted};
 use baton_journey::document::{Document, overlay};
 use baton_journey::step::recommend::thousandths;
 use baton_journey::text::Source;
@@ -78,7 +78,7 @@ pub fn decisions(scenario: &Scenario) -> Result<Vec<String>, Failure> {
 /// The same, where every input has every rule evaluated, whatever changed.
 pub fn decisions_asking_everybody(scenario: &Scenario) -> Result<Vec<String>, Failure> {
     let mut stage = Stage::new(scenario).map_err(|error| failure(scenario, None, &error))?;
-    stage.shard.settings.asks_everybody = true;
+    stage.shard.settings.evaluates_all_rules = true;
     play_lines(stage).map(|stage| stage.decisions())
 }
 
@@ -192,10 +192,12 @@ impl<'s> Stage<'s> {
         }
         self.advance(self.at)?;
         let command = match line.verb.as_str() {
-            "event" => Command::Ingest(Box::new(event::read(line, EventKind::Track, self.at, &self.zone)?)),
-            "identify" => Command::Ingest(Box::new(event::read(line, EventKind::Identify, self.at, &self.zone)?)),
+            "event" => CustomerCommand::Ingest(Box::new(event::read(line, EventKind::Track, self.at, &self.zone)?)),
+            "identify" => {
+                CustomerCommand::Ingest(Box::new(event::read(line, EventKind::Identify, self.at, &self.zone)?))
+            }
             "pause" => self.pause(line)?,
-            "resume" => Command::Resume { by: Owner::new("operator")?, reason: line.phrase() },
+            "resume" => CustomerCommand::Resume { by: Owner::new("operator")?, reason: line.phrase() },
             "report" => self.report(line)?,
             "operator" => self.operator(line)?,
             "resend" => support::resend(&self.shard, line)?,
@@ -221,7 +223,7 @@ impl<'s> Stage<'s> {
         };
         self.advance(self.at)?;
         let asks = |one: &Enrolment| {
-            let waits = matches!(one.position.waiting, Waiting::Approval { .. }) && one.held.is_none();
+            let waits = matches!(one.position.waiting, WaitState::Approval { .. }) && one.paused_departure.is_none();
             waits && one.position.step.as_str() == step
         };
         let is_so = match line.verb.as_str() {
@@ -240,36 +242,36 @@ impl<'s> Stage<'s> {
         self.shard.advance(to).map_err(|fault| anyhow!(fault))
     }
 
-    fn pause(&self, line: &Line) -> Result<Command> {
+    fn pause(&self, line: &Line) -> Result<CustomerCommand> {
         let until = line.named.get("until").map(|until| moment::read(until, self.at, &self.zone)).transpose()?;
         let by = Owner::new("operator")?;
-        Ok(Command::Pause(SendingPause { by, reason: line.phrase(), since: self.at, until }))
+        Ok(CustomerCommand::Pause(SendingPause { by, reason: line.phrase(), since: self.at, until }))
     }
 
     /// Turns a kill switch on, or all of them off. Whoever is held hears of it as the shard would tell them.
-    fn kill_switch(&mut self, line: &Line) -> Result<Command> {
+    fn kill_switch(&mut self, line: &Line) -> Result<CustomerCommand> {
         let (what, words) = line.words.split_first().context("write `kill-switch everything`, or `off`")?;
         let until = line.named.get("until").map(|until| moment::read(until, self.at, &self.zone)).transpose()?;
         let hold = SendingPause { by: Owner::new("operator")?, reason: words.join(" "), since: self.at, until };
         self.shard.was_held = true;
         let settings = &mut self.shard.settings;
         match (what.as_str(), words) {
-            ("everything", _) => settings.cluster_hold = Some(hold),
-            ("journey", [id, ..]) => drop(settings.journey_holds.insert(JourneyId::new(id)?, hold)),
-            ("channel", [id, ..]) => drop(settings.channel_holds.insert(ChannelId::new(id)?, hold)),
+            ("everything", _) => settings.cluster_pause = Some(hold),
+            ("journey", [id, ..]) => drop(settings.journey_pauses.insert(JourneyId::new(id)?, hold)),
+            ("channel", [id, ..]) => drop(settings.channel_pauses.insert(ChannelId::new(id)?, hold)),
             ("off", _) => {
-                settings.cluster_hold = None;
-                settings.journey_holds.clear();
-                settings.channel_holds.clear();
+                settings.cluster_pause = None;
+                settings.journey_pauses.clear();
+                settings.channel_pauses.clear();
             }
             (other, _) => {
                 bail!("unknown kill switch `{other}`: expected `everything`, `journey ID`, `channel ID` or `off`")
             }
         }
-        Ok(Command::Unhold)
+        Ok(CustomerCommand::Unhold)
     }
 
-    fn report(&self, line: &Line) -> Result<Command> {
+    fn report(&self, line: &Line) -> Result<CustomerCommand> {
         let [status, step] = line.words.as_slice() else {
             bail!("write `report opened email`: a status and a step");
         };
@@ -279,30 +281,32 @@ impl<'s> Stage<'s> {
             MessageStatus::deserialize(reader).with_context(|| format!("unknown message status `{status}`"))?;
         let sends = sends_of(&self.shard.customer, step);
         let send = sends.first().with_context(|| format!("step `{step}` sent nothing"))?.id;
-        Ok(Command::Report { send, status, at: self.at, detail: String::new(), attempted: false })
+        Ok(CustomerCommand::Report { send, status, at: self.at, detail: String::new(), attempted: false })
     }
 
-    fn operator(&self, line: &Line) -> Result<Command> {
+    fn operator(&self, line: &Line) -> Result<CustomerCommand> {
         let [what, step] = line.words.as_slice() else {
             bail!("write `operator retry email` or `operator drop email`: what, and a step");
         };
         let sends = sends_of(&self.shard.customer, step);
         let send = sends.first().with_context(|| format!("step `{step}` sent nothing"))?.id;
         ensure!(what == "retry" || what == "drop", "unknown action `{what}`: expected retry or drop");
-        Ok(Command::Redeliver { send, retry: what == "retry", by: Owner::new("operator")? })
+        Ok(CustomerCommand::Redeliver { send, retry: what == "retry", by: Owner::new("operator")? })
     }
 
-    fn approve(&self, line: &Line) -> Result<Command> {
+    fn approve(&self, line: &Line) -> Result<CustomerCommand> {
         let (step, reason) = line.words.split_first().context("write `approve check`: a step, and why")?;
         let mut live = self.shard.customer.sections().enrolments.live.values();
-        let asks = |one: &&Enrolment| matches!(one.position.waiting, Waiting::Approval { .. }) && one.held.is_none();
+        let asks = |one: &&Enrolment| {
+            matches!(one.position.waiting, WaitState::Approval { .. }) && one.paused_departure.is_none()
+        };
         let waits = live.find(|enrolment| asks(enrolment) && enrolment.position.step.as_str() == step);
         let enrolment = waits.with_context(|| format!("no approval is waiting at step `{step}`"))?.id;
         let approved = line.verb == "approve";
         let reason = reason.join(" ");
         let confidence = thousandths(line.named.get("confidence").map_or(Ok(1.0), |confidence| confidence.parse())?);
-        let choice = line.named.get("choice").map(|value| Choice { value: value.clone(), confidence });
-        Ok(Command::Approve { enrolment, approved, by: Owner::new("operator")?, reason, choice })
+        let choice = line.named.get("choice").map(|value| ModelChoice { value: value.clone(), confidence });
+        Ok(CustomerCommand::Approve { enrolment, approved, by: Owner::new("operator")?, reason, choice })
     }
 
     fn provider(&mut self, line: &Line) -> Result<()> {
@@ -377,7 +381,7 @@ impl<'s> Stage<'s> {
     fn publish_again(&mut self, line: &Line) -> Result<()> {
         self.read_documents(line)?;
         self.publish()?;
-        self.shard.command(Command::Adopt).map(drop).map_err(|fault| anyhow!(fault))
+        self.shard.command(CustomerCommand::Adopt).map(drop).map_err(|fault| anyhow!(fault))
     }
 }
 

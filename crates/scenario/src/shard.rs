@@ -6,10 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_customer::replay::{Documents, PermitThen, Recorded, carried, permit_then, replay};
+use baton_customer::replay::{
+    RecordedHistory, ReplayDocuments, ReplayedPermit, recover_enrolment_data, replay, replay_permit,
+};
 use baton_customer::{
-    Answer, Asked, AttemptOutcome, Carried, Command, Customer, Decision, Environment, EventAtRest, HistoryRow,
-    IngestAnswer, PermitAnswer, Permitted, SectionSet, Seen, Settings, Stored, StoredSections, TimerChange, TimerKey,
+    Asked, AttemptOutcome, Carried, CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment,
+    DecisionSettings, DedupEntry, DeliveryPermit, EventEntry, HistoryRow, IngestVerdict, PermitResponse, SectionSet,
+    StoredCustomer, StoredSections, TimerChange, TimerKey,
 };
 use baton_journey::library::Library;
 use baton_model::decision::{DecisionOutcome, DecisionRecord};
@@ -36,7 +39,7 @@ const PERMITS_MAX: usize = 5;
 pub(crate) struct Shard {
     pub customer: Customer,
     pub library: Library,
-    pub settings: Settings,
+    pub settings: DecisionSettings,
     pub now: Timestamp,
     pub delivery: Delivery,
     pub happenings: Vec<Happening>,
@@ -47,7 +50,7 @@ pub(crate) struct Shard {
     contents: BTreeMap<SendId, (String, Option<Content>)>,
     timers: BTreeSet<(Timestamp, TimerKey)>,
     history: Vec<HistoryRow>,
-    seen: Vec<Seen>,
+    seen: Vec<DedupEntry>,
     records: Vec<DecisionRecord>,
     permits: Permits,
     books: Books,
@@ -57,9 +60,9 @@ pub(crate) struct Shard {
 #[derive(Default)]
 struct Permits {
     /// By those who have not told what came of it.
-    in_use: BTreeMap<SendId, Permitted>,
+    in_use: BTreeMap<SendId, DeliveryPermit>,
     /// By those who got the message through, or tried last.
-    used: BTreeMap<SendId, Permitted>,
+    used: BTreeMap<SendId, DeliveryPermit>,
     accepted: BTreeSet<SendId>,
 }
 
@@ -83,7 +86,7 @@ impl Shard {
         Self {
             customer: Customer::new(customer),
             library: Library::new(),
-            settings: Settings::default(),
+            settings: DecisionSettings::default(),
             now,
             delivery: Delivery::default(),
             happenings: Vec::new(),
@@ -112,7 +115,7 @@ impl Shard {
                 return Ok(());
             };
             self.now = self.now.max(due);
-            self.decide(Command::Wake)?;
+            self.decide(CustomerCommand::Wake)?;
             if self.timers.first().is_some_and(|(still, _)| *still <= self.now) {
                 return Err("a timer that is due stays armed after it fired".to_owned());
             }
@@ -122,7 +125,7 @@ impl Shard {
     }
 
     /// Decides about a command, then lets senders work until nothing is left for them at this instant.
-    pub fn command(&mut self, command: Command) -> Result<Answer, String> {
+    pub fn command(&mut self, command: CustomerCommand) -> Result<CommandResponse, String> {
         let answer = self.decide(command)?;
         self.deliver()?;
         Ok(answer)
@@ -146,12 +149,12 @@ impl Shard {
     fn settle(&mut self, send: SendId, outcome: AttemptOutcome) -> Result<(), String> {
         self.delivery.end(send);
         self.permits.end(send, &outcome);
-        self.decide(Command::Settle { send, attempt: None, outcome, asked: Asked::default() }).map(drop)
+        self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() }).map(drop)
     }
 
     fn ask(&mut self, send: SendId) -> Result<(), String> {
-        match self.decide(Command::Permit { send, epoch: Epoch(1) })? {
-            Answer::Permit(PermitAnswer::Given(permitted)) if permitted.send == send => {
+        match self.decide(CustomerCommand::Permit { send, epoch: Epoch(1) })? {
+            CommandResponse::Permit(PermitResponse::Given(permitted)) if permitted.send == send => {
                 if let Some(items) = items::for_guard(&permitted, &self.library) {
                     self.settle(send, AttemptOutcome::Prepared(items))?;
                     return self.ask(send);
@@ -172,17 +175,19 @@ impl Shard {
                     }
                 }
             }
-            Answer::Permit(PermitAnswer::Given(other)) => return Err(format!("asked for {send}, got {}", other.send)),
+            CommandResponse::Permit(PermitResponse::Given(other)) => {
+                return Err(format!("asked for {send}, got {}", other.send));
+            }
             _ => self.delivery.end(send),
         }
         Ok(())
     }
 
     /// Decides about a command and follows what was decided.
-    pub fn decide(&mut self, command: Command) -> Result<Answer, String> {
+    pub fn decide(&mut self, command: CustomerCommand) -> Result<CommandResponse, String> {
         let before = self.stored().sections;
-        let counted_from = self.customer.before();
-        let environment = Environment {
+        let counted_from = self.customer.stats_baseline();
+        let environment = DecisionEnvironment {
             library: &self.library,
             cluster: ClusterId(1),
             epoch: Epoch(1),
@@ -190,10 +195,10 @@ impl Shard {
             at: self.now,
         };
         let mut decision = self.customer.apply(command.clone(), &environment);
-        if decision.answer == Answer::EventsNeeded {
+        if decision.response == CommandResponse::EventsNeeded {
             let on_disk = self.customer.events_on_disk();
             let events = self.events().filter(|event| on_disk.contains(&event.number.0)).collect();
-            self.customer.take_events(events).map_err(|error| error.to_string())?;
+            self.customer.load_events(events).map_err(|error| error.to_string())?;
             decision = self.customer.apply(command, &environment);
         }
         self.books.take(&counted_from, &self.customer, &decision, &self.library);
@@ -202,7 +207,7 @@ impl Shard {
         self.happenings.extend(ignored.map(|record| of_record(&record, |_| None)));
         self.follow(&decision)?;
         self.check_sections(&before, decision.sections)?;
-        Ok(decision.answer)
+        Ok(decision.response)
     }
 
     fn follow(&mut self, decision: &Decision) -> Result<(), String> {
@@ -226,8 +231,8 @@ impl Shard {
         }
         self.history.extend(decision.history.iter().cloned());
         self.history.retain(|row| !decision.history_removed.contains(&row.number.0));
-        self.seen.extend(decision.seen.iter().cloned());
-        self.seen.retain(|seen| !decision.seen_removed.contains(&seen.number));
+        self.seen.extend(decision.dedup_entries.iter().cloned());
+        self.seen.retain(|seen| !decision.dedup_entries_removed.contains(&seen.number));
         self.records.extend(decision.records.iter().cloned());
         self.note_happenings(decision);
         self.check_restored()
@@ -243,8 +248,8 @@ impl Shard {
         if self.was_held || self.history.first().is_some_and(|oldest| oldest.number > InputNumber(1)) {
             return Ok(());
         }
-        let recorded = Recorded { customer: self.customer.id().clone(), inputs: self.history.clone() };
-        let documents = Documents::OfThen(Arc::new(self.library.clone()));
+        let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
+        let documents = ReplayDocuments::Original(Arc::new(self.library.clone()));
         let until = self.history.last().map_or(self.now, |newest| newest.at);
         let mut again =
             replay(recorded, documents, ClusterId(1), &self.settings, until).map_err(|error| error.to_string())?;
@@ -259,19 +264,19 @@ impl Shard {
 
     /// What a message was written from.
     pub fn carried(&self, send: &OutboundMessage) -> Result<Option<Carried>, String> {
-        let recorded = Recorded { customer: self.customer.id().clone(), inputs: self.history.clone() };
+        let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
         let library = Arc::new(self.library.clone());
-        carried(&self.customer, send, recorded, library, ClusterId(1), &self.settings)
+        recover_enrolment_data(&self.customer, send, recorded, library, ClusterId(1), &self.settings)
             .map_err(|error| error.to_string())
     }
 
     /// Whoever asks what a message was written from is told what its sender was told.
     fn check_permits(&self) -> Result<(), String> {
         for (send, used) in self.permits.used.iter().rev().take(PERMITS_MAX) {
-            let recorded = Recorded { customer: self.customer.id().clone(), inputs: self.history.clone() };
-            let again = permit_then(recorded, *send, Arc::new(self.library.clone()), ClusterId(1), &self.settings);
+            let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
+            let again = replay_permit(recorded, *send, Arc::new(self.library.clone()), ClusterId(1), &self.settings);
             match again.map_err(|error| error.to_string())? {
-                PermitThen::Given { permitted, .. } if *permitted == *used => {}
+                ReplayedPermit::Given { permitted, .. } if *permitted == *used => {}
                 other => {
                     return Err(format!("permitted again, {send} is written from\n{other:?}\ninstead of\n{used:?}"));
                 }
@@ -296,11 +301,11 @@ impl Shard {
             }
             self.happenings.push(happening);
         }
-        match &decision.answer {
-            Answer::Ingest(IngestAnswer::Duplicate) => {
+        match &decision.response {
+            CommandResponse::Ingest(IngestVerdict::Duplicate) => {
                 self.happenings.push(Happening::new(decision.at, "duplicate", &[]));
             }
-            Answer::Ingest(IngestAnswer::Rejected(rejection)) => {
+            CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) => {
                 let words = [rejection.reason.as_str(), rejection.field.as_str()];
                 self.happenings.push(Happening::new(decision.at, "reject", &words).with("detail", &rejection.detail));
             }
@@ -313,11 +318,14 @@ impl Shard {
         let mut stored = self.stored();
         let restored = Customer::restore(self.customer.id().clone(), stored.clone());
         let known = |customer: &Customer| -> Vec<_> {
-            customer.events_at_rest(0..u64::MAX).map(|event| (event.number, event.message, event.counts)).collect()
+            customer
+                .event_entries(0..u64::MAX)
+                .map(|event| (event.number, event.message_id_hash, event.is_visible_to_rules))
+                .collect()
         };
         let same = sections(&restored) == stored.sections && known(&restored) == known(&self.customer);
         let armed: BTreeSet<_> = stored.sections.timers.armed.iter().map(|(timer, due)| (*due, *timer)).collect();
-        stored.events = restored.events_at_rest(0..u64::MAX).collect();
+        stored.events = restored.event_entries(0..u64::MAX).collect();
         self.customer = Customer::restore(self.customer.id().clone(), stored);
         match (same, armed == self.timers) {
             (true, true) => Ok(()),
@@ -343,18 +351,18 @@ impl Shard {
         silent.map_or(Ok(()), |(_, _, name)| Err(format!("section {name} changed and would not be written")))
     }
 
-    fn stored(&self) -> Stored {
-        Stored {
+    fn stored(&self) -> StoredCustomer {
+        StoredCustomer {
             sections: sections(&self.customer),
             events: self.events().collect(),
-            seen: self.seen.clone(),
-            ..Stored::default()
+            dedup_entries: self.seen.clone(),
+            ..StoredCustomer::default()
         }
     }
 
     /// The events that are kept.
-    fn events(&self) -> impl Iterator<Item = EventAtRest> {
-        self.history.iter().filter_map(EventAtRest::of_input)
+    fn events(&self) -> impl Iterator<Item = EventEntry> {
+        self.history.iter().filter_map(EventEntry::from_input)
     }
 }
 

@@ -1,7 +1,7 @@
 //! What people do for one customer: they end a journey, and have a message sent again.
 
 use anyhow::{Context, Result, anyhow, bail};
-use baton_customer::{Answer, Command};
+use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 
@@ -9,18 +9,18 @@ use super::line::Line;
 use super::shard::{Shard, sends_of};
 
 /// `resend bill it never came`: the newest message of a step. `request=2` tells a further wish from a repeat.
-pub(super) fn resend(shard: &Shard, line: &Line) -> Result<Command> {
+pub(super) fn resend(shard: &Shard, line: &Line) -> Result<CustomerCommand> {
     let (step, reason) = line.words.split_first().context("write `resend bill it never came`: a step, and why")?;
     let sends = sends_of(&shard.customer, step);
     let send = sends.iter().find(|send| !shard.customer.sections().ledger.is_resend(send.id));
     let send = send.with_context(|| format!("step `{step}` sent nothing"))?;
     let carried = shard.carried(send).map_err(|error| anyhow!(error))?;
     let again = send.id.for_resend(line.named.get("request").map_or("1", String::as_str));
-    Ok(Command::Resend { send: send.id, again, carried, by: Owner::new("operator")?, reason: reason.join(" ") })
+    Ok(CustomerCommand::Resend { send: send.id, again, carried, by: Owner::new("operator")?, reason: reason.join(" ") })
 }
 
 /// `retry bill`: the newest message of a step, or its last retry.
-pub(super) fn retry(shard: &Shard, line: &Line) -> Result<Command> {
+pub(super) fn retry(shard: &Shard, line: &Line) -> Result<CustomerCommand> {
     let step = line.words.first().context("write `retry bill`: a step")?;
     let sends = sends_of(&shard.customer, step);
     let ledger = shard.customer.sections().ledger;
@@ -31,14 +31,14 @@ pub(super) fn retry(shard: &Shard, line: &Line) -> Result<Command> {
     let send = ledger.last_retry(first.id).unwrap_or_else(|| first.clone());
     let carried = shard.carried(&send).map_err(|error| anyhow!(error))?;
     let by = Owner::new("operator")?;
-    Ok(Command::Resend { send: send.id, again: send.id.retry(), carried, by, reason: String::new() })
+    Ok(CustomerCommand::Resend { send: send.id, again: send.id.retry(), carried, by, reason: String::new() })
 }
 
 /// `end receipt was a test`: a journey, and why; `key=…` for one of several.
-pub(super) fn end(line: &Line) -> Result<Command> {
+pub(super) fn end(line: &Line) -> Result<CustomerCommand> {
     let (journey, reason) = line.words.split_first().context("write `end receipt was a test`: a journey, and why")?;
     let key = line.named.get("key").map(|key| CorrelationKey::new(key)).transpose()?;
-    Ok(Command::EndJourney {
+    Ok(CustomerCommand::EndJourney {
         journey: JourneyId::new(journey)?,
         key,
         by: Owner::new("operator")?,
@@ -47,11 +47,11 @@ pub(super) fn end(line: &Line) -> Result<Command> {
 }
 
 /// What is refused has to be expected: `report opened bill refused="never sent"`.
-pub(super) fn check(line: &Line, answer: &Answer) -> Result<()> {
+pub(super) fn check(line: &Line, answer: &CommandResponse) -> Result<()> {
     let expected = line.named.get("refused").filter(|_| ["report", "resend", "retry"].contains(&line.verb.as_str()));
     match (answer, expected) {
-        (Answer::Refused(why), Some(expected)) if why.contains(expected) => Ok(()),
-        (Answer::Refused(why), _) => bail!("it is refused: {why}"),
+        (CommandResponse::Refused(why), Some(expected)) if why.contains(expected) => Ok(()),
+        (CommandResponse::Refused(why), _) => bail!("it is refused: {why}"),
         (_, Some(expected)) => bail!("it is not refused: {expected}"),
         (_, None) => Ok(()),
     }

@@ -8,7 +8,7 @@ use baton_consensus::group::leadership::Leadership;
 use baton_control::definitions::DefinitionStore;
 use baton_control::settings::SettingsKeeper;
 use baton_control::system::SystemGroup;
-use baton_customer::{Answer, Command, Customer, Environment, Settings};
+use baton_customer::{CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings};
 use baton_journey::library::Library;
 use baton_model::erasure::Tombstone;
 use baton_model::ids::{ClusterId, Epoch, ShardId};
@@ -60,7 +60,7 @@ pub struct World {
     /// The documents.
     pub library: Arc<Library>,
     /// The settings of decisions.
-    pub settings: Settings,
+    pub settings: DecisionSettings,
     /// The cluster.
     pub cluster: ClusterId,
     /// Customer time.
@@ -69,9 +69,9 @@ pub struct World {
 
 impl World {
     /// For looking at a customer, outside any epoch.
-    pub fn environment(&self) -> Environment<'_> {
+    pub fn environment(&self) -> DecisionEnvironment<'_> {
         let Self { library, settings, cluster, at } = self;
-        Environment { library, cluster: *cluster, settings, epoch: Epoch(0), at: *at }
+        DecisionEnvironment { library, cluster: *cluster, settings, epoch: Epoch(0), at: *at }
     }
 }
 
@@ -96,7 +96,7 @@ pub struct LocalCustomers {
 
 impl LocalCustomers {
     /// The settings of decisions.
-    pub fn settings(&self) -> Settings {
+    pub fn settings(&self) -> DecisionSettings {
         self.settings.current()
     }
 
@@ -197,14 +197,14 @@ impl LocalCustomers {
     }
 
     /// Has a customer carry a command out.
-    pub async fn command(&self, customer: CustomerId, command: Command) -> Result<Answer, AskError> {
+    pub async fn command(&self, customer: CustomerId, command: CustomerCommand) -> Result<CommandResponse, AskError> {
         let shard = self.shard_of(&customer);
         if self.readiness.disk_is_low() {
             return Err(AskError::unavailable(shard, "the disk is almost full"));
         }
         let answer = self.served(shard)?.handle.command(customer, command).await;
         match answer.map_err(|error| not_carried_out(shard, error))? {
-            (Answer::Moved(into), _) => Err(AskError::Merged { into }),
+            (CommandResponse::Moved(into), _) => Err(AskError::Merged { into }),
             (answer, _) => Ok(answer),
         }
     }
@@ -225,11 +225,11 @@ impl LocalCustomers {
     }
 
     /// Has a command carried out that answers nothing else.
-    pub async fn done(&self, customer: CustomerId, command: Command) -> Result<(), AskError> {
+    pub async fn done(&self, customer: CustomerId, command: CustomerCommand) -> Result<(), AskError> {
         match self.command(customer, command).await? {
-            Answer::Done | Answer::Unknown => Ok(()),
+            CommandResponse::Done | CommandResponse::Unknown => Ok(()),
             // Only what is asked about a message.
-            Answer::Refused(message) => Err(AskError::Invalid { field: "message_id", message }),
+            CommandResponse::Refused(message) => Err(AskError::Invalid { field: "message_id", message }),
             other => Err(AskError::Internal { detail: format!("unexpected response to the command: {other:?}") }),
         }
     }

@@ -57,7 +57,7 @@ struct Known {
     adoption: Adoption,
     backlogs: Backlogs,
     erasures: Erasures,
-    requests: Vec<baton_customer::Request>,
+    requests: Vec<baton_customer::CrossCustomerRequest>,
     caught_up_at: Option<jiff::Timestamp>,
     indexed: Option<Indexed>,
     is_converted: bool,

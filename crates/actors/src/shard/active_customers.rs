@@ -9,7 +9,7 @@ use std::mem;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
@@ -106,7 +106,7 @@ impl ActiveCustomers {
         &self,
         customer: Rc<ActiveCustomer>,
         number: CommandNumber,
-        command: Command,
+        command: CustomerCommand,
         at: Option<Timestamp>,
     ) {
         let alone = customer.in_flight() == 1;

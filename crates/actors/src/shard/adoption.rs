@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_journey::concerned::Concerned;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
@@ -186,7 +186,7 @@ impl ShardActor {
                     actor.have_looked(&asked_in, &asked, ctx);
                 }
             });
-            self.send(context, customer, Command::Adopt, reply, ctx);
+            self.send(context, customer, CustomerCommand::Adopt, reply, ctx);
         }
     }
 

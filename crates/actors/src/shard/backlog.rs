@@ -13,7 +13,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::{Answer, Command, IngestAnswer, Rejection};
+use baton_customer::{CommandResponse, CustomerCommand, EventRejection, IngestVerdict};
 use baton_model::event::Event;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -161,13 +161,19 @@ impl ShardActor {
                 ", who is parked: resume the customer"
             };
             let detail = format!("{EVENTS_MAX} events are already queued for this customer{advice}");
-            let rejection = Rejection { reason: ReasonCode::CustomerTooLarge, field: String::new(), detail };
+            let rejection = EventRejection { reason: ReasonCode::CustomerTooLarge, field: String::new(), detail };
             let position = self.position(context, self.writer.applied());
-            return reply(self, ctx, Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(rejection)), position));
+            return reply(
+                self,
+                ctx,
+                Fate::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), position),
+            );
         };
         let row = records::deferred_write(customer, number, Some(&Deferred { received_at: context.now(), event }));
         let stored: Reply = Box::new(move |actor, ctx, fate| match fate {
-            Fate::Applied(_, at) => reply(actor, ctx, Fate::Applied(Answer::Ingest(IngestAnswer::Accepted), at)),
+            Fate::Applied(_, at) => {
+                reply(actor, ctx, Fate::Applied(CommandResponse::Ingest(IngestVerdict::Accepted), at))
+            }
             other => reply(actor, ctx, other),
         });
         self.push_rows(vec![row], stored);
@@ -210,11 +216,11 @@ impl ShardActor {
             let customer = id.clone();
             let stored = event.clone();
             let reply: Reply = Box::new(move |actor, ctx, fate| {
-                if let Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(rejection)), _) = &fate
-                    && let Some(notice) = rejection.notice(&stored)
+                if let Fate::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), _) = &fate
+                    && let Some(notice) = rejection.to_history_event(&stored)
                     && actor.leads_with(&sent_in)
                 {
-                    let command = Command::Ingest(Box::new(Event { timestamp: None, ..notice }));
+                    let command = CustomerCommand::Ingest(Box::new(Event { timestamp: None, ..notice }));
                     actor.send_at(&sent_in, &customer, (command, Some(received_at)), Box::new(|_, _, _| {}), ctx);
                 }
                 fates.borrow_mut()[place] = Some(fate);
@@ -225,7 +231,7 @@ impl ShardActor {
             self.send_at(
                 context,
                 id,
-                (Command::Ingest(Box::new(event.stamped(received_at))), Some(received_at)),
+                (CustomerCommand::Ingest(Box::new(event.stamped(received_at))), Some(received_at)),
                 reply,
                 ctx,
             );
@@ -238,7 +244,10 @@ impl ShardActor {
         let mut stopped_by = None;
         for fate in fates {
             stopped_by = match fate {
-                Fate::Applied(Answer::Ingest(IngestAnswer::Rejected(Rejection { reason, field, .. })), _) => {
+                Fate::Applied(
+                    CommandResponse::Ingest(IngestVerdict::Rejected(EventRejection { reason, field, .. })),
+                    _,
+                ) => {
                     let customer = customer.pseudonym();
                     let reason = reason.as_str();
                     tracing::warn!(%customer, reason, field, "a queued event was rejected");

@@ -1,9 +1,11 @@
-//! A restored or rebuilt shard that catches up: it stores events until the operator finishes, then applies them in time order with overdue timers.
+//! A restored or rebuilt shard that catches up: it stores events until the operator finishes, then applies them in time
+//! order with overdue timers.
 //!
-//! Invariant: until a row says that the shard has caught up, no attempt begins and no customer's time moves except by [`Command::CatchUp`].
-//! Progress is not stored: the next leader goes through the customers again, and finds nothing to do for those who are done. A customer's
-//! stored events are deleted together after the last step, so a repeated event is a duplicate. What cannot be applied here, such as the
-//! events of a parked customer, remains an ordinary backlog.
+//! Invariant: until a row says that the shard has caught up, no attempt begins and no customer's time moves except by
+//! [`CustomerCommand::CatchUp`]. Progress is not stored: the next leader goes through the customers again, and finds
+//! nothing to do for those who are done. A customer's stored events are deleted together after the last step, so a
+//! repeated event is a duplicate. What cannot be applied here, such as the events of a parked customer, remains an
+//! ordinary backlog.
 
 mod page;
 
@@ -14,8 +16,8 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::catch_up::{STEPS_MAX, addresses, earliest, in_order, is_behind};
-use baton_customer::{Answer, Command, IngestAnswer, Rejection};
+use baton_customer::catch_up::{STEPS_MAX, addresses, earliest, is_behind, sort_by_occurrence};
+use baton_customer::{CommandResponse, CustomerCommand, EventRejection, IngestVerdict};
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::event::Event;
 use baton_model::text_id::CustomerId;
@@ -126,10 +128,10 @@ impl ShardActor {
     ) {
         let hash = self.catching_up.hasher.hash_one((customer.as_str(), event.message_id.as_str()));
         let stored: Reply = Box::new(move |actor, ctx, mut fate| {
-            if let Fate::Applied(Answer::Ingest(answer @ IngestAnswer::Accepted), _) = &mut fate
+            if let Fate::Applied(CommandResponse::Ingest(answer @ IngestVerdict::Accepted), _) = &mut fate
                 && actor.catching_up.remember(hash)
             {
-                *answer = IngestAnswer::Duplicate;
+                *answer = IngestVerdict::Duplicate;
             }
             reply(actor, ctx, fate);
         });
@@ -148,7 +150,7 @@ impl ShardActor {
             Fate::Retry(RetryReason::CustomerParked) => stored(actor, ctx, Fate::Retry(RetryReason::NoLeader)),
             fate => stored(actor, ctx, fate),
         });
-        self.send_at(context, customer, (Command::Screen(Box::new(event)), Some(context.now())), screened, ctx);
+        self.send_at(context, customer, (CustomerCommand::Screen(Box::new(event)), Some(context.now())), screened, ctx);
     }
 
     /// Once the operator has finished: reads more customers if there is room, and ends the catch-up after the last one.
@@ -197,7 +199,8 @@ impl ShardActor {
     fn begin_page(&mut self, context: &Rc<ShardContext>, page: Page, ctx: &mut Context<Self>) {
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         for (customer, stored) in page.customers {
-            let events = in_order(stored.into_iter().map(|stored| (stored.event, stored.received_at)), &settings);
+            let events =
+                sort_by_occurrence(stored.into_iter().map(|stored| (stored.event, stored.received_at)), &settings);
             let stored = events.len() as u64;
             self.catching_up.customers += 1;
             self.catching_up.events += stored;
@@ -219,15 +222,15 @@ impl ShardActor {
                 actor.stepped(&sent_in, job, fate, ctx);
             }
         });
-        self.send_at(context, &customer, (Command::CatchUp { next }, Some(context.now())), reply, ctx);
+        self.send_at(context, &customer, (CustomerCommand::CatchUp { next }, Some(context.now())), reply, ctx);
     }
 
     fn stepped(&mut self, context: &Rc<ShardContext>, mut job: Job, fate: Fate, ctx: &mut Context<Self>) {
         match fate {
-            Fate::Applied(Answer::Ingest(answer), _) => {
+            Fate::Applied(CommandResponse::Ingest(answer), _) => {
                 let event = job.events.pop_front();
-                if let IngestAnswer::Rejected(rejection @ Rejection { reason, field, .. }) = &answer {
-                    if let Some(notice) = event.and_then(|event| rejection.notice(&event)) {
+                if let IngestVerdict::Rejected(rejection @ EventRejection { reason, field, .. }) = &answer {
+                    if let Some(notice) = event.and_then(|event| rejection.to_history_event(&event)) {
                         job.events.push_front(notice);
                     }
                     let customer = job.customer.pseudonym();
@@ -237,7 +240,9 @@ impl ShardActor {
                 job.steps = 0;
                 job.tries = 0;
             }
-            Fate::Applied(Answer::Unknown, _) | Fate::Retry(RetryReason::CustomerParked) => return self.end_job(&job),
+            Fate::Applied(CommandResponse::Unknown, _) | Fate::Retry(RetryReason::CustomerParked) => {
+                return self.end_job(&job);
+            }
             Fate::Applied(..) if job.steps < STEPS_MAX => (job.steps, job.tries) = (job.steps + 1, 0),
             Fate::Failed(_) | Fate::Retry(_) | Fate::Unknown(_) if job.tries < TRIES_MAX => {
                 job.tries += 1;

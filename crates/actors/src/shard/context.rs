@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::{Arc, PoisonError};
 
 use actix::Addr;
-use baton_customer::{EmptySections, Environment};
+use baton_customer::{DecisionEnvironment, EmptySections};
 use baton_journey::library::Library;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
@@ -141,10 +141,10 @@ impl ShardContext {
     }
 
     /// Asks the core, in the world of this shard, at that instant or now.
-    pub(crate) fn decide<T>(&self, at: Option<Timestamp>, ask: impl FnOnce(&Environment<'_>) -> T) -> T {
+    pub(crate) fn decide<T>(&self, at: Option<Timestamp>, ask: impl FnOnce(&DecisionEnvironment<'_>) -> T) -> T {
         let library = Arc::clone(&self.library.borrow());
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
-        ask(&Environment {
+        ask(&DecisionEnvironment {
             library: &library,
             cluster: self.ports.cluster,
             settings: &settings,

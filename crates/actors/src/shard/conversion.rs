@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows_ahead;
@@ -103,7 +103,7 @@ Self::convert_later(&context, pass, RETRY_AFTER, ctx); } } }));
         let results = join_all(customers.iter().map(|customer| {
             let (done, result) = oneshot::channel();
             let reply: Reply = Box::new(|_, _, fate| done.send(matches!(fate, Fate::Applied(..))).unwrap_or_default());
-            self.send(&context, customer, Command::Load, reply, ctx);
+            self.send(&context, customer, CustomerCommand::Load, reply, ctx);
             result
         }));
         ctx.spawn(results.into_actor(self).map(move |results, actor, ctx| {

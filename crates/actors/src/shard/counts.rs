@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_customer::{Decision, Membership};
+use baton_customer::{Decision, SegmentMemberChange};
 use baton_journey::library::Library;
 use baton_model::decision::JourneyCounts;
 use baton_model::ids::DefinitionsVersion;
@@ -14,7 +14,7 @@ use baton_storage::records::{ReadError, Tallies, segment_size_write, segment_siz
 /// What a decision changes of what is counted.
 pub(crate) enum Change {
     /// The customer entered or left a segment.
-    Member(Membership),
+    Member(SegmentMemberChange),
     /// Something became of an enrolment of that journey and version.
     Enrolment(JourneyId, DefinitionsVersion, JourneyCounts),
 }
@@ -49,7 +49,7 @@ impl Counts {
         let mut journeys = BTreeSet::new();
         for change in changes {
             match change {
-                Change::Member(Membership { segment, entered }) => {
+                Change::Member(SegmentMemberChange { segment, entered }) => {
                     let size = self.sizes.entry(segment.clone()).or_default();
                     *size = if entered { *size + 1 } else { size.saturating_sub(1) };
                     segments.insert(segment);

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{AsyncContext, Context};
-use baton_customer::{Answer, Command};
+use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
 
@@ -33,7 +33,7 @@ pub(crate) enum Failure {
     /// Its decision failed.
     Failed {
         /// The command.
-        command: Box<Command>,
+        command: Box<CustomerCommand>,
         /// What went wrong.
         reason: String,
     },
@@ -48,7 +48,7 @@ impl ShardActor {
             match failure {
                 Failure::NotDecided => self.answer(number, Fate::Retry(RetryReason::CustomerBusy), ctx),
                 // A dead letter that fails itself is not set aside again.
-                Failure::Failed { command, reason } if matches!(*command, Command::SetAside { .. }) => {
+                Failure::Failed { command, reason } if matches!(*command, CustomerCommand::SetAside { .. }) => {
                     self.answer(number, Fate::Failed(reason), ctx);
                 }
                 Failure::Failed { command, .. } => self.set_aside_when_quiet(context, customer, command, number, ctx),
@@ -60,7 +60,7 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         customer: CustomerId,
-        failed: Box<Command>,
+        failed: Box<CustomerCommand>,
         number: CommandNumber,
         ctx: &mut Context<Self>,
     ) {
@@ -82,7 +82,7 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         customer: &CustomerId,
-        failed: Box<Command>,
+        failed: Box<CustomerCommand>,
         number: CommandNumber,
         ctx: &mut Context<Self>,
     ) {
@@ -93,7 +93,7 @@ impl ShardActor {
         // The caller hears of its own command, whose place the dead letter takes: both end as one.
         let set_aside: Reply = Box::new(move |actor, ctx, fate| {
             let fate = match fate {
-                Fate::Applied(Answer::SetAside { parked: true }, _) => {
+                Fate::Applied(CommandResponse::SetAside { parked: true }, _) => {
                     actor.timers.parked.note(&parked);
                     tracing::error!(customer = %parked.pseudonym(), dead_letter = letter, "too many decisions failed: the customer is parked");
                     Fate::Failed(format!("set aside as dead letter {letter}; the customer is parked"))
@@ -105,6 +105,6 @@ impl ShardActor {
         });
         // From here on the command is in the log's hands if its dead letter is.
         self.in_flight.proposed(number);
-        self.send(context, customer, Command::SetAside { failed, dead_letter }, set_aside, ctx);
+        self.send(context, customer, CustomerCommand::SetAside { failed, dead_letter }, set_aside, ctx);
     }
 }

@@ -5,7 +5,9 @@
 use std::collections::BTreeMap;
 
 use actix::Context;
-use baton_customer::{Answer, Before, Customer, Decision, Environment, OutboxChange, TimerChange};
+use baton_customer::{
+    CommandResponse, Customer, Decision, DecisionEnvironment, OutboxChange, StatsBaseline, TimerChange,
+};
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
@@ -44,20 +46,20 @@ pub(crate) struct Decided {
     /// Sends to release and withdraw.
     pub(crate) outbox: Vec<QueueChange>,
     /// Work on other customers to start.
-    pub(crate) requests: Vec<baton_customer::Request>,
+    pub(crate) requests: Vec<baton_customer::CrossCustomerRequest>,
     /// What to say.
-    pub(crate) answer: Answer,
+    pub(crate) answer: CommandResponse,
     /// The send whose outcome it records, if that was the command.
     pub(crate) settles: Option<SendId>,
     /// Answers to whoever will attempt the sends that it released, as far as they were asked for ahead.
-    pub(crate) permits: Vec<(SendId, Answer)>,
+    pub(crate) permits: Vec<(SendId, CommandResponse)>,
     /// Lasts until the decision is applied. The sends that it released continue its trace.
     pub(crate) commit: Span,
 }
 
 impl Decided {
     /// An answer for which nothing is written. It still waits for what was decided before.
-    pub(crate) fn unwritten(command: CommandNumber, customer: CustomerId, answer: Answer) -> Self {
+    pub(crate) fn unwritten(command: CommandNumber, customer: CustomerId, answer: CommandResponse) -> Self {
         let (writes, changes, facts, timers, outbox, requests, permits, commit) = Default::default();
         Self {
             command,
@@ -86,7 +88,7 @@ impl Decided {
         self.feed.extend(feed);
         self.timers.extend(decision.timers);
         self.outbox.extend(outbox);
-        self.permits.push((send, decision.answer));
+        self.permits.push((send, decision.response));
     }
 }
 
@@ -123,10 +125,10 @@ impl Written {
     /// Adds the figures of the decision, and its row of the index of attention.
     pub(crate) fn count(
         &mut self,
-        before: &Before,
+        before: &StatsBaseline,
         customer: &Customer,
         decision: &Decision,
-        environment: &Environment<'_>,
+        environment: &DecisionEnvironment<'_>,
     ) {
         let facts = customer.facts(before, decision, environment.library).into_iter();
         self.facts = facts.filter_map(|fact| fact.in_format(environment.settings.format)).collect();
@@ -225,21 +227,21 @@ impl CommandsInFlight {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Fate {
     /// Decided, and everything it depends on is applied.
-    Applied(Answer, Position),
+    Applied(CommandResponse, Position),
     /// Certainly nothing of it was applied.
     Retry(RetryReason),
     /// It may have been applied, and then with this answer.
-    Unknown(Answer),
+    Unknown(CommandResponse),
     /// The decision failed; the detail is for logs and for the caller.
     Failed(String),
 }
 
 impl Fate {
     /// How a command ended whose decision, and all that it depends on, is applied.
-    pub(crate) fn of(answer: Answer, position: Position) -> Self {
+    pub(crate) fn of(answer: CommandResponse, position: Position) -> Self {
         match answer {
-            Answer::Parked => Self::Retry(RetryReason::CustomerParked),
-            Answer::Later => Self::Retry(RetryReason::CustomerBusy),
+            CommandResponse::Parked => Self::Retry(RetryReason::CustomerParked),
+            CommandResponse::Later => Self::Retry(RetryReason::CustomerBusy),
             answer => Self::Applied(answer, position),
         }
     }

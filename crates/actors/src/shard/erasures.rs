@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_customer::{Answer, Command};
+use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::erasure::Tombstone;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
@@ -154,12 +154,12 @@ impl ShardActor {
             && let Some(customer) = self.erasures.ready.pop_front()
         {
             let Some(pending) = self.erasures.by_id.get(&customer) else { continue };
-            let command = Command::Erase(Box::new(pending.tombstone.clone()));
+            let command = CustomerCommand::Erase(Box::new(pending.tombstone.clone()));
             let sent_in = Rc::clone(context);
             let erased = customer.clone();
             let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
                 _ if !actor.leads_with(&sent_in) => {}
-                Fate::Applied(Answer::Erased(_), _) => actor.remove_history(&sent_in, erased, ctx),
+                Fate::Applied(CommandResponse::Erased(_), _) => actor.remove_history(&sent_in, erased, ctx),
                 Fate::Applied(..) if !actor.transfers.is_in_progress() => actor.end_declined(&sent_in, erased, ctx),
                 _ => actor.erasures.fail(erased),
             });

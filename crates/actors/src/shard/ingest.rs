@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{Context, Handler, Message};
-use baton_customer::{Answer, Command, IngestAnswer, Rejection};
+use baton_customer::{CommandResponse, CustomerCommand, EventRejection, IngestVerdict};
 use baton_model::event::Event;
 use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
@@ -223,7 +223,7 @@ impl ShardActor {
                 Some(reason) => reply(self, ctx, Fate::Retry(reason)),
                 None => {
                     let reply = if stores { or_defer(context, &customer, &event, reply) } else { reply };
-                    let command = Command::Ingest(Box::new(event));
+                    let command = CustomerCommand::Ingest(Box::new(event));
                     trace.clone().sync_scope(|| self.send(context, &customer, command, reply, ctx));
                 }
             }
@@ -249,13 +249,13 @@ fn or_defer(context: &Rc<ShardContext>, customer: &CustomerId, event: &Event, re
 /// What the client is told.
 fn event_answer(fate: Fate) -> EventAnswer {
     match fate {
-        Fate::Applied(Answer::Ingest(answer), position) => match answer {
-            IngestAnswer::Accepted => EventAnswer::Accepted(position.into()),
-            IngestAnswer::Warned(warning) => EventAnswer::Accepted(Acceptance { position, warnings: vec![warning] }),
-            IngestAnswer::Duplicate => EventAnswer::Duplicate,
-            IngestAnswer::Rejected(rejection) => rejected(rejection),
+        Fate::Applied(CommandResponse::Ingest(answer), position) => match answer {
+            IngestVerdict::Accepted => EventAnswer::Accepted(position.into()),
+            IngestVerdict::Warned(warning) => EventAnswer::Accepted(Acceptance { position, warnings: vec![warning] }),
+            IngestVerdict::Duplicate => EventAnswer::Duplicate,
+            IngestVerdict::Rejected(rejection) => rejected(rejection),
         },
-        Fate::Applied(Answer::Erased(tombstone), _) => rejected(Rejection::after(&tombstone)),
+        Fate::Applied(CommandResponse::Erased(tombstone), _) => rejected(EventRejection::from_tombstone(&tombstone)),
         Fate::Applied(other, _) => internal(format!("unexpected response to an event: {other:?}")),
         Fate::Retry(reason) => retry(reason),
         Fate::Unknown(_) => EventAnswer::Unknown,
@@ -263,8 +263,8 @@ fn event_answer(fate: Fate) -> EventAnswer {
     }
 }
 
-fn rejected(rejection: Rejection) -> EventAnswer {
-    let Rejection { reason, field, detail } = rejection;
+fn rejected(rejection: EventRejection) -> EventAnswer {
+    let EventRejection { reason, field, detail } = rejection;
     EventAnswer::Rejected { reason: Reason::new(reason, detail), field: Some(field).filter(|field| !field.is_empty()) }
 }
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use actix::Context;
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::text_id::CustomerId;
 use baton_storage::records::ArmedTimer;
 
@@ -84,7 +84,7 @@ impl ShardActor {
         for customer in customers {
             // An answer is for nobody. Whoever fails again is parked again.
             let reply: Reply = Box::new(|_, _, _| {});
-            self.send(context, &customer, Command::Adopt, reply, ctx);
+            self.send(context, &customer, CustomerCommand::Adopt, reply, ctx);
             self.lift(context, &customer, ctx);
         }
     }

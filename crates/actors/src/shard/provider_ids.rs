@@ -1,7 +1,7 @@
 //! The rows by which a report finds its send where the provider names it by an id of its own. One is written with the acceptance, and removed
 //! some weeks later.
 
-use baton_customer::{AttemptOutcome, Command};
+use baton_customer::{AttemptOutcome, CustomerCommand};
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_shard_protocol::entry::RowWrite;
@@ -10,8 +10,9 @@ use baton_storage::records;
 use crate::shard::context::ShardContext;
 
 /// The row that goes with a command, if one does.
-pub(crate) fn row(context: &ShardContext, customer: &CustomerId, command: &Command) -> Option<RowWrite> {
-    let (Command::Settle { send, outcome, asked, .. } | Command::NoteOutcome { send, outcome, asked, .. }) = command
+pub(crate) fn row(context: &ShardContext, customer: &CustomerId, command: &CustomerCommand) -> Option<RowWrite> {
+    let (CustomerCommand::Settle { send, outcome, asked, .. }
+    | CustomerCommand::NoteOutcome { send, outcome, asked, .. }) = command
     else {
         return None;
     };

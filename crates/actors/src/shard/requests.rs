@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::{Command, MergeStep, Request, Task};
+use baton_customer::{CrossCustomerRequest, CrossCustomerTask, CustomerCommand, MergeStep};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::merges::request_write;
 use jiff::Timestamp;
@@ -27,15 +27,15 @@ const RETRIED_AT_ONCE: usize = 64;
 /// The requests of a shard that are not done.
 #[derive(Default)]
 pub(super) struct Requests {
-    ready: VecDeque<Request>,
-    failed: VecDeque<Request>,
+    ready: VecDeque<CrossCustomerRequest>,
+    failed: VecDeque<CrossCustomerRequest>,
     running: usize,
     /// How many have been waiting since each instant.
     ages: BTreeMap<Timestamp, usize>,
 }
 
 impl Requests {
-    pub(super) fn add(&mut self, requests: Vec<Request>) {
+    pub(super) fn add(&mut self, requests: Vec<CrossCustomerRequest>) {
         for request in requests {
             *self.ages.entry(request.since()).or_default() += 1;
             self.ready.push_back(request);
@@ -59,7 +59,7 @@ impl Requests {
         self.ready.extend(self.failed.drain(..count.min(self.failed.len())));
     }
 
-    fn finish(&mut self, request: &Request) {
+    fn finish(&mut self, request: &CrossCustomerRequest) {
         if let Some(count) = self.ages.remove(&request.since()).filter(|count| *count > 1) {
             self.ages.insert(request.since(), count - 1);
         }
@@ -69,10 +69,15 @@ impl Requests {
 
 impl ShardActor {
     /// Takes over the stored requests. Customers whom a restored primary has already absorbed are sealed before they can decide anything.
-    pub(super) fn open_requests(&mut self, context: &Rc<ShardContext>, stored: Vec<Request>, ctx: &mut Context<Self>) {
+    pub(super) fn open_requests(
+        &mut self,
+        context: &Rc<ShardContext>,
+        stored: Vec<CrossCustomerRequest>,
+        ctx: &mut Context<Self>,
+    ) {
         self.requests.add(stored);
         let (seals, others): (VecDeque<_>, _) =
-            self.requests.ready.drain(..).partition(|request| matches!(request.task, Task::Seal(_)));
+            self.requests.ready.drain(..).partition(|request| matches!(request.task, CrossCustomerTask::Seal(_)));
         self.requests.ready = others;
         for request in seals {
             self.start_request(context, request, ctx);
@@ -87,10 +92,10 @@ impl ShardActor {
         }
     }
 
-    fn start_request(&mut self, context: &Rc<ShardContext>, request: Request, ctx: &mut Context<Self>) {
+    fn start_request(&mut self, context: &Rc<ShardContext>, request: CrossCustomerRequest, ctx: &mut Context<Self>) {
         self.requests.running += 1;
         let started_in = Rc::clone(context);
-        if let Task::Seal(claim) = &request.task {
+        if let CrossCustomerTask::Seal(claim) = &request.task {
             let step = MergeStep::Seal { into: request.other.clone(), claim: claim.clone(), is_forced: true };
             let customer = request.customer.clone();
             let reply: Reply = Box::new(move |actor, _, fate| {
@@ -100,7 +105,7 @@ impl ShardActor {
             return self.send_at(
                 context,
                 &customer,
-                (Command::Merge(Box::new(step)), self.catch_up_time()),
+                (CustomerCommand::Merge(Box::new(step)), self.catch_up_time()),
                 reply,
                 ctx,
             );
@@ -116,7 +121,7 @@ impl ShardActor {
         }));
     }
 
-    fn end_request(&mut self, context: &Rc<ShardContext>, request: Request, is_done: bool) {
+    fn end_request(&mut self, context: &Rc<ShardContext>, request: CrossCustomerRequest, is_done: bool) {
         if !self.leads_with(context) {
             return;
         }

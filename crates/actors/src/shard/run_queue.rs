@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use baton_customer::{Customer, Watch};
+use baton_customer::{ConversionWatch, Customer};
 use baton_journey::library::Library;
 use baton_model::text_id::CustomerId;
 use baton_ports::erasure::ErasureIds;
@@ -107,7 +107,7 @@ fn load_versions(customer: &Customer, library: &Library) {
     let trials = sections.enrolments.experiments.trials().map(|(_, trial)| trial);
     let trials = trials
         .filter(
-            |trial| matches!(trial.watch, Watch::Goal { until, .. } if until.is_none_or(|it| sections.head.at <= it)),
+            |trial| matches!(trial.watch, ConversionWatch::Goal { until, .. } if until.is_none_or(|it| sections.head.at <= it)),
         )
         .map(|trial| trial.version);
     for version in live.chain(goals).chain(trials).chain([sections.head.version]) {

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use actix::{ActorFutureExt, AsyncContext, Context, SpawnHandle, WrapFuture};
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::text_id::CustomerId;
 use baton_model::time::saturating_add;
 use baton_ports::events::RetryReason;
@@ -102,7 +102,7 @@ impl ShardActor {
         let woken_context = Rc::clone(context);
         let reply: Reply = Box::new(move |actor, _, fate| actor.woken(&woken_context, timer, &fate));
         self.ports.observer.fired(lateness);
-        self.send(context, &customer, Command::Wake, reply, ctx);
+        self.send(context, &customer, CustomerCommand::Wake, reply, ctx);
     }
 
     fn woken(&mut self, context: &Rc<ShardContext>, timer: ArmedTimer, fate: &Fate) {

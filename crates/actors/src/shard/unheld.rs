@@ -10,7 +10,7 @@ use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::{Command, Settings, TimerKey};
+use baton_customer::{CustomerCommand, DecisionSettings, TimerKey};
 use baton_model::kill_switch::LiftedSwitch;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
@@ -35,7 +35,7 @@ const ASKED_FOR: SignedDuration = SignedDuration::from_hours(1);
 #[derive(Default)]
 pub(super) struct Unheld {
     /// Under these everybody was asked whom a hold no longer holds.
-    settings: Option<Arc<Settings>>,
+    settings: Option<Arc<DecisionSettings>>,
 }
 
 /// Customers that were asked together.
@@ -59,14 +59,14 @@ impl ShardActor {
         let known = self.unheld.settings.replace(Arc::clone(&settings));
         let now = context.now();
         // On a test clock, several holds can begin and end at the same instants.
-        let count = |settings: &Settings, one: &LiftedSwitch| {
-            settings.lifted_holds.iter().filter(|other| *other == one).count()
+        let count = |settings: &DecisionSettings, one: &LiftedSwitch| {
+            settings.lifted_kill_switches.iter().filter(|other| *other == one).count()
         };
         let is_new = |lifted: &&LiftedSwitch| match &known {
             Some(known) => count(known, lifted) < count(&settings, lifted),
             None => now.duration_since(lifted.at) < ASKED_FOR,
         };
-        let until = settings.lifted_holds.iter().filter(is_new).map(|lifted| lifted.until).max();
+        let until = settings.lifted_kill_switches.iter().filter(is_new).map(|lifted| lifted.until).max();
         let Some(until) = until.filter(|until| *until > now) else { return };
         // What was decided under the old settings gets its timers first.
         let asked_in = Rc::clone(context);
@@ -130,7 +130,7 @@ impl ShardActor {
                     actor.continue_asking(&asked_in, asked.again.get().then_some(place), next, until, ctx);
                 }
             });
-            self.send(context, customer, Command::Unhold, reply, ctx);
+            self.send(context, customer, CustomerCommand::Unhold, reply, ctx);
         }
     }
 

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_customer::{Answer, TimerChange};
+use baton_customer::{CommandResponse, TimerChange};
 use baton_model::feed::FeedPosition;
 use baton_model::ids::{Epoch, Seq};
 use baton_ports::clock::MachineTime;
@@ -295,7 +295,7 @@ impl ShardActor {
     /// Answers and nothing else: timers and sends are read again with the next epoch.
     fn tell(&mut self, context: &Rc<ShardContext>, told: Vec<(Item, Told)>, ctx: &mut Context<Self>) {
         for (item, told) in told {
-            let fate = |answer: Answer| match told {
+            let fate = |answer: CommandResponse| match told {
                 Told::Applied(seq) => Fate::of(answer, self.position(context, seq)),
                 Told::Retry => Fate::Retry(RetryReason::NoLeader),
                 Told::Unknown => Fate::Unknown(answer),
@@ -313,7 +313,7 @@ impl ShardActor {
                     }
                     self.answer(command, fate_of_command, ctx);
                 }
-                Item::Own(command) => self.answer(command, fate(Answer::Done), ctx),
+                Item::Own(command) => self.answer(command, fate(CommandResponse::Done), ctx),
             }
         }
     }
@@ -324,7 +324,7 @@ impl ShardActor {
         for item in items {
             match item {
                 Item::Decision(decided) => self.decision_applied(context, seq, decided, ctx),
-                Item::Own(number) => self.answer(number, Fate::Applied(Answer::Done, position), ctx),
+                Item::Own(number) => self.answer(number, Fate::Applied(CommandResponse::Done, position), ctx),
             }
         }
     }

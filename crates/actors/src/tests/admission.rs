@@ -1,6 +1,6 @@
 //! A send gets its provider slot first and its permit second.
 
-use baton_customer::Command;
+use baton_customer::CustomerCommand;
 use baton_model::profile::SendingPause;
 use baton_model::text_id::Owner;
 
@@ -91,7 +91,7 @@ fn a_customer_who_is_paused_while_a_send_waits_does_not_get_it() {
         since: START.parse().unwrap(),
         until: None,
     };
-    world.wait(world.shard.command("ana".parse().unwrap(), Command::Pause(pause))).unwrap();
+    world.wait(world.shard.command("ana".parse().unwrap(), CustomerCommand::Pause(pause))).unwrap();
     world.courier.slots.add_permits(1);
     a_while();
     assert_eq!((state(&world, "ana"), world.courier.log().len()), ("deferred", 0));

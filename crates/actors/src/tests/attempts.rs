@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use baton_customer::{Command, Waiting};
+use baton_customer::{CustomerCommand, WaitState};
 use baton_journey::step::StepKind;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::profile::SendingPause;
@@ -55,7 +55,7 @@ fn change_epoch(world: &World) {
     world.until_epoch_after(old);
 }
 
-fn command(world: &World, command: Command) {
+fn command(world: &World, command: CustomerCommand) {
     world.wait(world.shard.command(CustomerId::new("ana").unwrap(), command)).unwrap();
 }
 
@@ -133,7 +133,7 @@ fn a_message_is_not_sent_again_because_the_next_step_panics() {
     let ana = world.stored("ana").unwrap();
     let waiting = ana.sections().enrolments.live.values().map(|live| live.position.waiting.clone()).collect::<Vec<_>>();
     assert!(
-        waiting.iter().all(|waiting| matches!(waiting, Waiting::Faulted { .. })),
+        waiting.iter().all(|waiting| matches!(waiting, WaitState::Faulted { .. })),
         "its own version is damaged: {waiting:?}"
     );
 }
@@ -144,8 +144,11 @@ fn a_send_that_is_held_and_goes_on_has_one_attempt_at_a_time() {
     attempted(&world);
     let by = Owner::new("eve").unwrap();
     let since = "2024-01-08T09:00:00Z".parse().unwrap();
-    command(&world, Command::Pause(SendingPause { by: by.clone(), reason: "a talk".to_owned(), since, until: None }));
-    command(&world, Command::Resume { by, reason: "it is over".to_owned() });
+    command(
+        &world,
+        CustomerCommand::Pause(SendingPause { by: by.clone(), reason: "a talk".to_owned(), since, until: None }),
+    );
+    command(&world, CustomerCommand::Resume { by, reason: "it is over".to_owned() });
     check_sent_once(&world);
 }
 

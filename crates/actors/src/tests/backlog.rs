@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use baton_customer::Input;
+use baton_customer::HistoryInput;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::events::{EventAnswer, RetryReason, WhenParked};
@@ -26,7 +26,7 @@ fn are_accepted(answers: &[EventAnswer]) -> bool {
 fn decided(world: &World, customer: &str) -> Vec<(usize, Timestamp)> {
     let inputs = records::inputs(&world.replica.rows(), &customer.parse().unwrap(), u64::MAX, usize::MAX).unwrap();
     let events = inputs.into_iter().rev().filter_map(|row| match row.input {
-        Input::Event { event, .. } => Some((event.message_id.as_str().parse().ok()?, event.occurred_at)),
+        HistoryInput::Event { event, .. } => Some((event.message_id.as_str().parse().ok()?, event.occurred_at)),
         _ => None,
     });
     events.collect()

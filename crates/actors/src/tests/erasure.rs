@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use baton_customer::{Claim, Command, MergeCause, MergeStep};
+use baton_customer::{CustomerCommand, MergeCause, MergeClaim, MergeStep};
 use baton_model::erasure::{RetainedState, RetentionExpiry, Tombstone};
 use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
@@ -234,8 +234,8 @@ fn an_erasure_is_refused_for_an_id_that_has_become_an_alias() {
     accept(&world, vec![named(FINN, "m1", "Seen")]);
     let at = START.parse().unwrap();
     let cause = MergeCause::Event { is_live: true };
-    let claim = Claim { secondary: id(FINN), number: InputNumber(1), at, cause };
-    let seal = Command::Merge(Box::new(MergeStep::Seal { into: id("gwen"), claim, is_forced: false }));
+    let claim = MergeClaim { secondary: id(FINN), number: InputNumber(1), at, cause };
+    let seal = CustomerCommand::Merge(Box::new(MergeStep::Seal { into: id("gwen"), claim, is_forced: false }));
     let erase = |alias_of| world.shard.erase(id(FINN), alias_of, tombstone(FINN));
     let refused = Err(CommandError::Retry(RetryReason::CustomerBusy));
 
@@ -323,8 +323,9 @@ fn a_customer_is_allowed_again_only_once_the_erasure_is_complete() {
     let world = World::new();
     world.ingest(&[(FINN, "m1")]);
     world.until_settled();
-    let allow =
-        || world.shard.command(id(FINN), Command::Allow { at: START.parse().unwrap(), by: "eve".parse().unwrap() });
+    let allow = || {
+        world.shard.command(id(FINN), CustomerCommand::Allow { at: START.parse().unwrap(), by: "eve".parse().unwrap() })
+    };
     let too_early = async { assert_eq!(allow().await, Err(CommandError::Retry(RetryReason::CustomerBusy))) };
     assert_eq!(erase_during(&world, too_early), Ok(()));
     until_erased(&world);

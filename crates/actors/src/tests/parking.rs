@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use baton_customer::{Answer, Command, Waiting};
+use baton_customer::{CommandResponse, CustomerCommand, WaitState};
 use baton_journey::step::StepKind;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
@@ -87,8 +87,8 @@ fn assert_parked(world: &World, customer: &str) {
     assert_eq!(risk(world, customer, "r4"), retry(RetryReason::CustomerParked));
 }
 
-pub(super) fn resume(world: &World, customer: &str) -> Result<Answer, CommandError> {
-    let command = Command::Resume { by: Owner::new("eve").unwrap(), reason: String::new() };
+pub(super) fn resume(world: &World, customer: &str) -> Result<CommandResponse, CommandError> {
+    let command = CustomerCommand::Resume { by: Owner::new("eve").unwrap(), reason: String::new() };
     let asked = world.shard.command(CustomerId::new(customer).unwrap(), command);
     world.wait(asked).map(|(answer, _)| answer)
 }
@@ -141,7 +141,7 @@ fn timers_of_a_parked_customer_stay_armed_and_nothing_spins() {
     assert_eq!(records::timers_between(&world.replica.rows(), Timestamp::MIN, due, 10).unwrap().len(), 1);
     assert_eq!(world.courier.log().len(), 1);
 
-    assert_eq!(resume(&world, "ana"), Ok(Answer::Done));
+    assert_eq!(resume(&world, "ana"), Ok(CommandResponse::Done));
     world.until_attempts(2);
     world.until_settled();
     assert!(matches!(world.ingest(&[("ana", "m2")])[..], [EventAnswer::Accepted(_)]));
@@ -175,9 +175,9 @@ fn a_parked_customer_takes_what_became_of_a_message_and_goes_on_from_there() {
         let live = ana.sections().enrolments.live.values().next().unwrap();
         (ana.parked(DefinitionsVersion(2)).is_some(), live.position.step.to_string(), live.position.waiting.clone())
     };
-    assert!(matches!(waiting(), (true, step, Waiting::Faulted { .. }) if step == "now"), "{:?}", waiting());
-    assert_eq!(resume(&world, "ana"), Ok(Answer::Done));
-    assert!(matches!(waiting(), (false, step, Waiting::Until { .. }) if step == "wait"), "{:?}", waiting());
+    assert!(matches!(waiting(), (true, step, WaitState::Faulted { .. }) if step == "now"), "{:?}", waiting());
+    assert_eq!(resume(&world, "ana"), Ok(CommandResponse::Done));
+    assert!(matches!(waiting(), (false, step, WaitState::Until { .. }) if step == "wait"), "{:?}", waiting());
     assert_eq!(world.courier.log().len(), 1);
 }
 
@@ -185,7 +185,7 @@ fn a_parked_customer_takes_what_became_of_a_message_and_goes_on_from_there() {
 fn commands_to_a_parked_customer_are_refused_with_the_reason() {
     let world = damaged_world();
     park(&world, "ana");
-    let wake = world.wait(world.shard.command(CustomerId::new("ana").unwrap(), Command::Wake));
+    let wake = world.wait(world.shard.command(CustomerId::new("ana").unwrap(), CustomerCommand::Wake));
     assert_eq!(wake.unwrap_err(), CommandError::Retry(RetryReason::CustomerParked));
 }
 
@@ -200,7 +200,7 @@ fn a_timer_whose_firing_panics_is_gone_and_its_enrolment_is_parked() {
         live.map(|enrolment| enrolment.position.waiting.clone()).collect::<Vec<_>>()
     };
     world.clock.step_to(NEXT_DAY);
-    world.until("it is parked", || matches!(waiting()[..], [Waiting::Faulted { .. }]));
+    world.until("it is parked", || matches!(waiting()[..], [WaitState::Faulted { .. }]));
     world.until_attempts(2);
     let due: Timestamp = NEXT_DAY.parse().unwrap();
     world.until("every due timer's row is gone", || {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, RwLock};
 use std::time::{Duration, Instant};
 
 use baton_customer::Customer;
-use baton_customer::Settings;
+use baton_customer::DecisionSettings;
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
 use baton_journey::text::Source;
@@ -79,7 +79,7 @@ pub(super) struct World {
     pub(super) shard: ShardHandle,
     pub(super) replica: Arc<TestReplica>,
     pub(super) library: Arc<RwLock<Arc<Library>>>,
-    settings: Arc<RwLock<Arc<Settings>>>,
+    settings: Arc<RwLock<Arc<DecisionSettings>>>,
     pub(super) clock: Arc<StepClock>,
     pub(super) courier: Arc<TestCourier>,
     pub(super) observer: Arc<Counts>,
@@ -248,7 +248,7 @@ impl World {
 
     /// The cluster writes that format from now on.
     pub(super) fn set_format(&self, format: DataFormat) {
-        *self.settings.write().unwrap() = Arc::new(Settings { format, ..Settings::default() });
+        *self.settings.write().unwrap() = Arc::new(DecisionSettings { format, ..DecisionSettings::default() });
     }
 
     /// Another leader takes over, with the same rows.

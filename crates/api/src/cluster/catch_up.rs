@@ -8,7 +8,7 @@ use std::sync::Arc;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::audit::Call;
 use baton_customer::catch_up::{add_to_preview, is_behind};
-use baton_customer::{Customer, Environment, Permitted};
+use baton_customer::{Customer, DecisionEnvironment, DeliveryPermit};
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
 use baton_model::text_id::CustomerId;
@@ -81,7 +81,7 @@ impl ClusterService {
 fn add_shard(
     records: &dyn Records,
     list: &SuppressionList,
-    environment: &Environment<'_>,
+    environment: &DecisionEnvironment<'_>,
     preview: &mut CatchUpPreview,
 ) -> Result<(), ReadError> {
     let mut add = |id: &CustomerId, numbers: Range<u64>| -> Result<(), ReadError> {
@@ -110,8 +110,8 @@ fn add_shard(
 fn is_suppressed(
     list: &SuppressionList,
     id: &CustomerId,
-    permitted: &Permitted,
-    environment: &Environment<'_>,
+    permitted: &DeliveryPermit,
+    environment: &DecisionEnvironment<'_>,
 ) -> Option<bool> {
     let taxonomy = &environment.library.current().taxonomy;
     let channel = taxonomy.channels.get(&permitted.channel)?;

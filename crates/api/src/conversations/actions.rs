@@ -1,6 +1,6 @@
 //! Turns an agent's call into the event that the customer's actor takes.
 
-use baton_customer::{Answer, Command, IngestAnswer};
+use baton_customer::{CommandResponse, CustomerCommand, IngestVerdict};
 use baton_model::conversation::{ACTION_MARK, AgentAction};
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::EnrolmentId;
@@ -33,11 +33,11 @@ impl ConversationService {
         properties.insert("agent".to_owned(), by.owner()?.as_str().into());
         let event = event(action, &request, properties);
         let event_id = event.message_id.clone();
-        let duplicate = match customers.command(id.clone(), Command::Ingest(Box::new(event))).await? {
-            Answer::Ingest(IngestAnswer::Accepted) => false,
-            Answer::Ingest(IngestAnswer::Duplicate) => true,
-            Answer::Refused(reason) => return Err(AskError::Conversation { reason }.into()),
-            Answer::Unknown | Answer::Ingest(_) => return Err(no_conversation(&id).into()),
+        let duplicate = match customers.command(id.clone(), CustomerCommand::Ingest(Box::new(event))).await? {
+            CommandResponse::Ingest(IngestVerdict::Accepted) => false,
+            CommandResponse::Ingest(IngestVerdict::Duplicate) => true,
+            CommandResponse::Refused(reason) => return Err(AskError::Conversation { reason }.into()),
+            CommandResponse::Unknown | CommandResponse::Ingest(_) => return Err(no_conversation(&id).into()),
             other => return Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
         };
         let customer = self.view(&id).await?;

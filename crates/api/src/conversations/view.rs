@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_customer::{Customer, Waiting, was_unsigned};
+use baton_customer::{Customer, WaitState, was_unsigned};
 use baton_model::conversation::{AgentAction, Conversation, channel_type_of};
 use baton_model::history::StoredEvent;
 use baton_model::profile::Profile;
@@ -35,7 +35,7 @@ impl ConversationView {
         let mut events: Vec<_> = customer.history().all().filter(is_part).cloned().collect();
         events.sort_by_key(|event| event.number);
         let payload = sections.enrolments.live.values().find_map(|enrolment| match &enrolment.position.waiting {
-            Waiting::Approval { shown, .. } if enrolment.journey == conversation.escalation.as_ref()?.journey => {
+            WaitState::Approval { shown, .. } if enrolment.journey == conversation.escalation.as_ref()?.journey => {
                 Some(shown.to_fields())
             }
             _ => None,

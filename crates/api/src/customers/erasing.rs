@@ -9,7 +9,7 @@ mod list;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use baton_customer::{Command, MergeCause, MergeStep};
+use baton_customer::{CustomerCommand, MergeCause, MergeStep};
 use baton_jobs::rebuilds::copy_tombstone;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::erasure::{HashedAddress, RetainedState, RetentionExpiry, Tombstone};
@@ -94,7 +94,7 @@ impl CustomerService {
             .collect();
         for secondary in visitors {
             let step = MergeStep::Claim { secondary, cause: MergeCause::Event { is_live: false } };
-            self.customers.command(customer.clone(), Command::Merge(Box::new(step))).await?;
+            self.customers.command(customer.clone(), CustomerCommand::Merge(Box::new(step))).await?;
         }
         Ok(())
     }
@@ -255,7 +255,7 @@ impl CustomerService {
         let at = to_millis(self.clock.now());
         let by = by.owner()?;
         self.erasure_of(&customer).await?;
-        self.customers.command(customer.clone(), Command::Allow { at, by }).await?;
+        self.customers.command(customer.clone(), CustomerCommand::Allow { at, by }).await?;
         copy_tombstone(&self.customers, &self.list, &customer).await?;
         self.erasure_of(&customer).await
     }

@@ -1,7 +1,7 @@
 //! Exports all that is stored about a customer: their state, then pages of messages, of the timeline, of stored events, and of the
 //! timelines that their aliases had before they were merged.
 
-use baton_customer::{Claim, Customer, RenderInputs};
+use baton_customer::{Customer, MergeClaim, RenderInputs};
 use baton_journey::library::Library;
 use baton_model::ids::{SendId, ShardId};
 use baton_model::profile::Profile;
@@ -107,7 +107,7 @@ impl CustomerService {
     /// A customer only gains aliases, at the end of the list, so a position stays valid between pages.
     async fn alias_timelines(
         &self,
-        aliases: &[Claim],
+        aliases: &[MergeClaim],
         first: usize,
         mut before: u64,
     ) -> Result<(Vec<pb::TimelineEntry>, Option<Place>), Failure> {

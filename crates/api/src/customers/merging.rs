@@ -7,7 +7,7 @@ pub(crate) mod requests;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_customer::{Command, Customer, MergeCause, MergeStep, Piece, why_not_merged};
+use baton_customer::{Customer, CustomerCommand, MergeBatch, MergeCause, MergeStep, explain_merge_refusal};
 use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
@@ -48,7 +48,7 @@ impl CustomerService {
             if request.dry_run || !preview.reason.is_empty() {
                 return Ok(preview);
             }
-            self.customers.done(primary.clone(), Command::Merge(Box::new(claim))).await?;
+            self.customers.done(primary.clone(), CustomerCommand::Merge(Box::new(claim))).await?;
         }
         self.wait_for_requests(&primary, Some(&secondary)).await?;
         let merged = self.customers.customer(&primary).await?;
@@ -105,7 +105,7 @@ impl CustomerService {
             {
                 return Ok(refused(reason));
             }
-            steps.push(MergeStep::Absorb(Piece { rendered: Vec::new(), ..piece }));
+            steps.push(MergeStep::Absorb(MergeBatch { rendered: Vec::new(), ..piece }));
             from = next;
             if from.is_none() {
                 break;
@@ -113,7 +113,7 @@ impl CustomerService {
         }
         let world = self.customers.world();
         let preview = blocking(move || {
-            let decide = |step| primary.apply(Command::Merge(Box::new(step)), &world.environment()).records;
+            let decide = |step| primary.apply(CustomerCommand::Merge(Box::new(step)), &world.environment()).records;
             let decisions = steps.into_iter().flat_map(decide).map(|record| decision::to_pb(&record)).collect();
             pb::MergeCustomersResponse { decisions, ..response("preview", &primary) }
         });
@@ -126,6 +126,6 @@ fn response(state: &str, customer: &Customer) -> pb::MergeCustomersResponse {
 }
 
 fn refused(reason: ReasonCode) -> pb::MergeCustomersResponse {
-    let (reason, message) = (reason.as_str().to_owned(), why_not_merged(reason).to_owned());
+    let (reason, message) = (reason.as_str().to_owned(), explain_merge_refusal(reason).to_owned());
     pb::MergeCustomersResponse { state: "refused".to_owned(), reason, message, ..Default::default() }
 }

@@ -1,6 +1,6 @@
 //! What is known of a customer now.
 
-use baton_customer::{Claim, Customer, Enrolment, MergeCause, Parked, Waiting};
+use baton_customer::{Customer, Enrolment, MergeCause, MergeClaim, ParkedState, WaitState};
 use baton_model::cap_usage::CapUsage;
 use baton_model::text_id::CustomerId;
 use baton_model::time::zone_name;
@@ -69,7 +69,7 @@ pub(super) fn described(customer: &Customer) -> pb::Customer {
 }
 
 /// Without the number of stored events.
-pub(super) fn parking(parked: &Parked) -> pb::Parking {
+pub(super) fn parking(parked: &ParkedState) -> pb::Parking {
     pb::Parking {
         since: Some(instant::to_pb(parked.since)),
         dead_letter: parked.dead_letter.clone(),
@@ -78,7 +78,7 @@ pub(super) fn parking(parked: &Parked) -> pb::Parking {
     }
 }
 
-fn alias(Claim { secondary, at, cause, .. }: &Claim, in_progress: bool) -> pb::Alias {
+fn alias(MergeClaim { secondary, at, cause, .. }: &MergeClaim, in_progress: bool) -> pb::Alias {
     let (by, reason) = match cause {
         MergeCause::Event { .. } => Default::default(),
         MergeCause::Operator { by, reason } => (by.to_string(), reason.clone()),
@@ -93,11 +93,11 @@ fn cap_use(CapUsage { policy, scope, used, limit }: CapUsage) -> pb::CapUse {
 fn enrolment(enrolment: &Enrolment) -> pb::Enrolment {
     let position = &enrolment.position;
     let deadline = match &position.waiting {
-        Waiting::Until { deadline } | Waiting::Retry { deadline } => Some(*deadline),
-        Waiting::Conditions { deadline, .. } | Waiting::Sends { deadline } | Waiting::Approval { deadline, .. } => {
-            *deadline
-        }
-        Waiting::Arriving | Waiting::Finishing { .. } | Waiting::Faulted { .. } => None,
+        WaitState::Until { deadline } | WaitState::Retry { deadline } => Some(*deadline),
+        WaitState::Conditions { deadline, .. }
+        | WaitState::Sends { deadline }
+        | WaitState::Approval { deadline, .. } => *deadline,
+        WaitState::Arriving | WaitState::Finishing { .. } | WaitState::Faulted { .. } => None,
     };
     pb::Enrolment {
         id: enrolment.id.to_string(),

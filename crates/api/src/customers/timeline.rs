@@ -1,6 +1,6 @@
 //! What happened to a customer and what was decided about it, newest first.
 
-use baton_customer::{Asked, AttemptOutcome, HistoryRow, Input, MergeCause, MergeStep, why_not_merged};
+use baton_customer::{Asked, AttemptOutcome, HistoryInput, HistoryRow, MergeCause, MergeStep, explain_merge_refusal};
 use baton_model::history::StoredEvent;
 use baton_model::identity::merged_from;
 use baton_model::ids::SendId;
@@ -109,42 +109,48 @@ fn list_of(customer: &CustomerId) -> String {
 fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
     let other = |summary| pb::TimelineEntry { summary, ..Default::default() };
     let fact = match row.input {
-        Input::Event { event, traits, .. } | Input::Absorbed { event, traits } => of_event(customer, &event, &traits),
-        Input::Emitted { event } => of_event(customer, &event, &Fields::new()),
-        Input::Timer { timer, due } => routine(format!("a timer was due at {}", timer.instant(due))),
-        Input::Permit { send, .. } => routine(format!("a delivery attempt was requested for {send}")),
-        Input::Outcome { send, outcome } => attempted(send, &outcome, &Asked::default(), false),
-        Input::OutcomeNoted { send, outcome } => attempted(send, &outcome, &Asked::default(), true),
-        Input::Attempted { send, outcome, asked, only_noted } => attempted(send, &outcome, &asked, only_noted),
-        Input::Report { send, status, detail, .. } => {
+        HistoryInput::Event { event, traits, .. } | HistoryInput::Absorbed { event, traits } => {
+            of_event(customer, &event, &traits)
+        }
+        HistoryInput::Emitted { event } => of_event(customer, &event, &Fields::new()),
+        HistoryInput::Timer { timer, due } => routine(format!("a timer was due at {}", timer.instant(due))),
+        HistoryInput::Permit { send, .. } => routine(format!("a delivery attempt was requested for {send}")),
+        HistoryInput::Outcome { send, outcome } => attempted(send, &outcome, &Asked::default(), false),
+        HistoryInput::OutcomeNoted { send, outcome } => attempted(send, &outcome, &Asked::default(), true),
+        HistoryInput::Attempted { send, outcome, asked, only_noted } => attempted(send, &outcome, &asked, only_noted),
+        HistoryInput::Report { send, status, detail, .. } => {
             let mark = MACHINE_MARKS.iter().map(|(_, mark)| *mark).find(|mark| detail.ends_with(mark));
             routine(format!("{send} was reported as {}{}", status.name(), mark.unwrap_or_default()))
         }
-        Input::Redelivered { send, by, .. } => other(format!("{by} retried or dropped {send}")),
-        Input::Resent { send, again, by, .. } if again == send.retry() => {
+        HistoryInput::Redelivered { send, by, .. } => other(format!("{by} retried or dropped {send}")),
+        HistoryInput::Resent { send, again, by, .. } if again == send.retry() => {
             other(format!("{by} retried {send} as {again}"))
         }
-        Input::Resent { send, again, by, reason, .. } => other(format!("{by} resent {send} as {again}: {reason}")),
-        Input::JourneyEnded { journey, key, by, reason } => {
+        HistoryInput::Resent { send, again, by, reason, .. } => {
+            other(format!("{by} resent {send} as {again}: {reason}"))
+        }
+        HistoryInput::JourneyEnded { journey, key, by, reason } => {
             let key = key.map(|key| format!(" with correlation key {key}")).unwrap_or_default();
             other(format!("{by} ended journey {journey}{key}: {reason}"))
         }
-        Input::Approved { enrolment, approved, by, reason, .. } => {
+        HistoryInput::Approved { enrolment, approved, by, reason, .. } => {
             let answer = if approved { "approved" } else { "rejected" };
             let why = if reason.is_empty() { String::new() } else { format!(": {reason}") };
             other(format!("{by} {answer} a step of enrolment {enrolment}{why}"))
         }
-        Input::Paused(pause) => other(format!("{} paused the customer: {}", pause.by, pause.reason)),
-        Input::Resumed { by, .. } => other(format!("{by} resumed the customer")),
-        Input::Unheld => other("a kill switch was turned off".to_owned()),
-        Input::Overdue { send, drop: true } => {
+        HistoryInput::Paused(pause) => other(format!("{} paused the customer: {}", pause.by, pause.reason)),
+        HistoryInput::Resumed { by, .. } => other(format!("{by} resumed the customer")),
+        HistoryInput::Unheld => other("a kill switch was turned off".to_owned()),
+        HistoryInput::Overdue { send, drop: true } => {
             other(format!("{send} was due before the failure that led to a restore"))
         }
-        Input::Overdue { send, drop: false } => routine(format!("{send} was due during a catch-up")),
-        Input::Returned(_) => other("the customer returned after an erasure, with their earlier opt-outs".to_owned()),
-        Input::Merge(step) => other(merge_step(&step)),
-        Input::Adopted(version) => routine(format!("version {version} of the documents was adopted")),
-        Input::SetAside { dead_letter, .. } => other(format!("a command was set aside as {dead_letter}")),
+        HistoryInput::Overdue { send, drop: false } => routine(format!("{send} was due during a catch-up")),
+        HistoryInput::Returned(_) => {
+            other("the customer returned after an erasure, with their earlier opt-outs".to_owned())
+        }
+        HistoryInput::Merge(step) => other(merge_step(&step)),
+        HistoryInput::Adopted(version) => routine(format!("version {version} of the documents was adopted")),
+        HistoryInput::SetAside { dead_letter, .. } => other(format!("a command was set aside as {dead_letter}")),
     };
     pb::TimelineEntry { number: row.number.0, time: Some(instant::to_pb(row.at)), ..fact }
 }
@@ -156,7 +162,7 @@ fn merge_step(step: &MergeStep) -> String {
             format!("{by} began a merge of {secondary}: {reason}")
         }
         MergeStep::Refuse { secondary, reason, .. } => {
-            format!("{secondary} was not merged ({}): {}", reason.as_str(), why_not_merged(*reason))
+            format!("{secondary} was not merged ({}): {}", reason.as_str(), explain_merge_refusal(*reason))
         }
         MergeStep::Absorb(piece) if piece.state.is_some() => {
             format!("{} was merged into this customer", piece.secondary)

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_control::definitions::template_source;
-use baton_customer::{Customer, SampleOf};
+use baton_customer::{Customer, SampleOptions};
 use baton_delivery::links::Links;
 use baton_jobs::unknown;
 use baton_journey::definitions::Definitions;
@@ -158,7 +158,7 @@ impl Look {
         let at = self.world.at;
         let is_narrowed = journey.is_some() || step.is_some();
         let event = event.map(|event| taken(event, at));
-        let sample = customer.sample(&template, SampleOf { journey, step, event, context, vars }, &environment);
+        let sample = customer.sample(&template, SampleOptions { journey, step, event, context, vars }, &environment);
         if is_narrowed && sample.step.is_none() {
             let message = format!("no matching step sends the template `{template}`");
             return Err(AskError::Invalid { field: "journey", message });

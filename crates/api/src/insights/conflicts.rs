@@ -4,7 +4,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_customer::{Command, Customer};
+use baton_customer::{Customer, CustomerCommand};
 use baton_journey::definitions::Definitions;
 use baton_journey::forecast::{Forecast, Horizon};
 use baton_journey::journey::Journey;
@@ -129,7 +129,7 @@ impl Campaigns {
     fn count(&self, customer: &mut Customer, shared: &mut Shared) {
         let environment = self.world.environment();
         if self.is_draft {
-            customer.apply(Command::Adopt, &environment);
+            customer.apply(CustomerCommand::Adopt, &environment);
         }
         let mut admitting = Vec::new();
         for (place, (journey, forecast)) in self.all.iter().enumerate() {

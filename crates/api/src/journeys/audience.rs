@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_control::definitions::requests::ApplyRequest;
-use baton_customer::{Environment, SegmentQuery};
+use baton_customer::{DecisionEnvironment, SegmentQuery};
 use baton_journey::journey::Journey;
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
@@ -166,7 +166,7 @@ impl JourneyService {
         let detail = if query.reads_events() { Detail::History } else { Detail::State };
         let clock = Arc::clone(&self.clock);
         let walk = move |records: &dyn Records| {
-            let environment = Environment { at: clock.now(), ..world.environment() };
+            let environment = DecisionEnvironment { at: clock.now(), ..world.environment() };
             let mut scan = CustomerScan::new(records, after.as_ref(), detail).within(page_budget(clock));
             let mut page = AudiencePage::default();
             for customer in &mut scan {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_customer::{Command, Customer, Environment};
+use baton_customer::{Customer, CustomerCommand, DecisionEnvironment};
 use baton_journey::library::Library;
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::text_id::JourneyId;
@@ -58,15 +58,15 @@ impl JourneyService {
 }
 
 /// A customer as a publish would find them.
-fn preview_of(customer: &mut Customer, environment: &Environment<'_>, preview: &mut Previews) {
+fn preview_of(customer: &mut Customer, environment: &DecisionEnvironment<'_>, preview: &mut Previews) {
     let version = environment.library.current().version;
     let live = |customer: &Customer| -> Vec<JourneyId> {
         let live = customer.sections().enrolments.live.values().filter(|enrolment| enrolment.version < version);
         live.map(|enrolment| enrolment.journey.clone()).collect()
     };
     // What is due at once belongs to it.
-    let at_once = Environment { at: saturating_add(environment.at, AT_ONCE), ..*environment };
-    let decisions = [(Command::Adopt, environment), (Command::Wake, &at_once)];
+    let at_once = DecisionEnvironment { at: saturating_add(environment.at, AT_ONCE), ..*environment };
+    let decisions = [(CustomerCommand::Adopt, environment), (CustomerCommand::Wake, &at_once)];
     let decisions = decisions.map(|(command, environment)| customer.apply(command, environment));
     for record in decisions.into_iter().flat_map(|decision| decision.records) {
         let mut of = |journey: &JourneyId, count: fn(&mut pb::JourneyPreview) -> &mut u64| {

@@ -1,6 +1,6 @@
 //! Replays a customer's history, or given events, under the documents of then or under others.
 
-use baton_customer::replay::{Documents, Recorded};
+use baton_customer::replay::{RecordedHistory, ReplayDocuments};
 use baton_model::event::Event;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
@@ -32,16 +32,16 @@ impl JourneyService {
         let until = request::instant("until", until)?;
         let LocalCustomers { definitions, clock, .. } = &*self.customers;
         let documents = if as_decided {
-            Documents::OfThen(definitions.newest())
+            ReplayDocuments::Original(definitions.newest())
         } else {
-            Documents::Instead(
+            ReplayDocuments::Replacement(
                 definitions.changed((version != 0).then_some(DefinitionsVersion(version)), &files).await?,
             )
         };
         let inputs = if events.is_empty() {
             recorded(&self.customers, &customer).await?
         } else {
-            Recorded::of_events(customer, events)
+            RecordedHistory::from_events(customer, events)
         };
         let Replayed { records, begins_late } =
             replayed(&self.customers, inputs, documents, until.unwrap_or_else(|| clock.now())).await?;

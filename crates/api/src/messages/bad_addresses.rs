@@ -1,7 +1,7 @@
 //! Reports that put an address on the suppression list: bounces, complaints and unsubscribes. No decision of the customer is needed.
 
 use baton_control::suppression::{BY_LINK, BY_PAGE};
-use baton_customer::Input;
+use baton_customer::HistoryInput;
 use baton_governance::Provenance;
 use baton_model::address::AddressHash;
 use baton_model::erasure::RetainedOptOut;
@@ -157,7 +157,7 @@ impl MessageService {
         let search = self.customers.read(customer, move |records| {
             let mut inputs = inputs(records, &id, u64::MAX, INPUTS_MAX)?.into_iter();
             Ok(inputs.find_map(|row| {
-                if let Input::Event { traits, .. } | Input::Absorbed { traits, .. } = row.input {
+                if let HistoryInput::Event { traits, .. } | HistoryInput::Absorbed { traits, .. } = row.input {
                     is_it(traits)
                 } else {
                     None

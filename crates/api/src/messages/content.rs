@@ -2,8 +2,8 @@
 //! was sent below format 8, those are found by replaying the customer's history.
 
 use baton_actors::rendering;
-use baton_customer::replay::{PermitThen, permit_then};
-use baton_customer::{Customer, HttpCall, Permitted, RenderInputs, Settings, was_attempted};
+use baton_customer::replay::{ReplayedPermit, replay_permit};
+use baton_customer::{Customer, DecisionSettings, DeliveryPermit, HttpCall, RenderInputs, was_attempted};
 use baton_journey::definitions::Definitions;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -54,22 +54,22 @@ impl MessageService {
             invalid(format!("the message is in state {}, and delivery was never attempted", state.name()))
         };
         match (self.permit_then(&mut known, send).await?, record.map(|record| record.state)) {
-            (PermitThen::Given { permitted, documents }, _) => {
+            (ReplayedPermit::Given { permitted, documents }, _) => {
                 let kind = channel_kind(&documents, &permitted);
                 let at = permitted.at;
-                self.written(customer, Permitted { send, ..*permitted }, kind, Some(at)).await
+                self.written(customer, DeliveryPermit { send, ..*permitted }, kind, Some(at)).await
             }
             (_, None) => Err(no_message(send)),
             (_, Some(SendState::Deferred { .. } | SendState::Released { .. } | SendState::Attempting { .. })) => {
                 self.outlook(known, send).await
             }
-            (PermitThen::Forgotten, Some(state)) if is_recent && !is_attempted => Err(not_attempted(state)),
-            (PermitThen::Forgotten, Some(_)) => Err(invalid(
+            (ReplayedPermit::Forgotten, Some(state)) if is_recent && !is_attempted => Err(not_attempted(state)),
+            (ReplayedPermit::Forgotten, Some(_)) => Err(invalid(
                 "the message is too old: the data that it was rendered from is no longer retained \
                  (cluster.history_days)"
                     .to_owned(),
             )),
-            (PermitThen::NotAttempted, Some(state)) => Err(not_attempted(state)),
+            (ReplayedPermit::NotAttempted, Some(state)) => Err(not_attempted(state)),
         }
     }
 
@@ -94,7 +94,7 @@ impl MessageService {
     }
 
     /// The permit of the attempt that counts.
-    async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<PermitThen, AskError> {
+    async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<ReplayedPermit, AskError> {
         let id = customer.id().clone();
         let mut recorded = recorded(&self.customers, &id).await?;
         let versions = self.definitions.newest();
@@ -102,8 +102,8 @@ impl MessageService {
         let cluster = self.customers.cluster;
         let send = recorded.rename_sends(customer, cluster, &settings, send);
         // The message is older than stored render inputs, so its template was never corrected.
-        let settings = Settings { format: settings.format.min(DataFormat::RENDER_INPUTS), ..settings };
-        let live = move || permit_then(recorded, send, versions, cluster, &settings);
+        let settings = DecisionSettings { format: settings.format.min(DataFormat::RENDER_INPUTS), ..settings };
+        let live = move || replay_permit(recorded, send, versions, cluster, &settings);
         let permit = blocking(live).await?;
         permit.map_err(|_| AskError::Invalid {
             field: FIELD,
@@ -115,7 +115,7 @@ impl MessageService {
     async fn outlook(&self, mut customer: Customer, send: SendId) -> Result<pb::MessageContent, AskError> {
         let world = self.customers.world();
         let look = move || {
-            let permitted = customer.permit_now(send, &world.environment());
+            let permitted = customer.preview_permit(send, &world.environment());
             permitted.map(|permitted| (customer.id().clone(), permitted, world.library.current().clone()))
         };
         let looked = blocking(look).await?;
@@ -129,7 +129,7 @@ impl MessageService {
     async fn written(
         &self,
         customer: &CustomerId,
-        mut permitted: Permitted,
+        mut permitted: DeliveryPermit,
         kind: Option<ChannelKind>,
         attempted_at: Option<Timestamp>,
     ) -> Result<pb::MessageContent, AskError> {
@@ -172,7 +172,7 @@ impl MessageService {
     }
 }
 
-fn channel_kind(documents: &Definitions, permitted: &Permitted) -> Option<ChannelKind> {
+fn channel_kind(documents: &Definitions, permitted: &DeliveryPermit) -> Option<ChannelKind> {
     documents.taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind)
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_customer::Input;
+use baton_customer::HistoryInput;
 use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::tracking::MACHINE_MARKS;
@@ -98,7 +98,7 @@ impl MessageService {
         }
         let customer = report.customer.clone();
         let id = send.id;
-        let is_same = move |input: &Input| matches!(input, Input::Report { send, detail, .. } if *send == id && detail.ends_with(mark));
+        let is_same = move |input: &HistoryInput| matches!(input, HistoryInput::Report { send, detail, .. } if *send == id && detail.ends_with(mark));
         let is_known = self.customers.read(&report.customer, move |records| {
             Ok(inputs(records, &customer, u64::MAX, RECENT_INPUTS)?.iter().any(|row| is_same(&row.input)))
         });

@@ -1,6 +1,6 @@
 //! Reports of what became of a message after it was sent.
 
-use baton_customer::{Command, was_attempted};
+use baton_customer::{CustomerCommand, was_attempted};
 use baton_delivery::reputation::Stream;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -97,7 +97,7 @@ impl MessageService {
             self.suppress_reported(&profile, &record, &report).await?;
         }
         let at = at.unwrap_or_else(|| self.clock.now());
-        self.customers.done(customer, Command::Report { send, status, at, detail, attempted }).await?;
+        self.customers.done(customer, CustomerCommand::Report { send, status, at, detail, attempted }).await?;
         if let Some(sent_at) = sent_at {
             self.providers.reputation.reported(&stream, self.system.topology().lineage(shard), sent_at, reported);
         }

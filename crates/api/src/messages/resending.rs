@@ -1,7 +1,7 @@
 //! Retries, drops and resends of messages.
 
-use baton_customer::replay::carried;
-use baton_customer::{Carried, Command, Customer, Input, RenderInputs};
+use baton_customer::replay::recover_enrolment_data;
+use baton_customer::{Carried, Customer, CustomerCommand, HistoryInput, RenderInputs};
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::send::{OutboundMessage as SendRecord, SendState};
@@ -49,7 +49,7 @@ impl MessageService {
             return Err(AskError::Invalid { field: "message_id", message });
         }
         self.customers
-            .done(customer, Command::Redeliver { send, retry, by })
+            .done(customer, CustomerCommand::Redeliver { send, retry, by })
             .await
             .map(|()| pb::RetryMessageResponse::default())
     }
@@ -89,7 +89,7 @@ impl MessageService {
                 SendState::Accepted { .. } | SendState::Unknown { .. } => self.carried_of(known, record).await?,
                 _ => None,
             };
-            self.customers.done(customer.clone(), Command::Resend { send, again, carried, by, reason }).await?;
+            self.customers.done(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason }).await?;
         }
         Ok(pb::ResendMessageResponse { message: Some(self.new_send(&customer, again).await?) })
     }
@@ -115,7 +115,7 @@ impl MessageService {
         let again = last.id.retry();
         let carried = self.carried_of(known, last).await?;
         self.customers
-            .done(customer.clone(), Command::Resend { send, again, carried, by, reason: String::new() })
+            .done(customer.clone(), CustomerCommand::Resend { send, again, carried, by, reason: String::new() })
             .await?;
         Ok(pb::RetryMessageResponse { message: Some(self.new_send(&customer, again).await?), already_retried: false })
     }
@@ -147,11 +147,11 @@ impl MessageService {
         // A retry uses the current template, which may read other fields of the event than those that were stored.
         let row = self.customers.read(customer.id(), move |records| inputs(records, &id, number.0 + 1, 1)).await?.pop();
         let in_history = row.and_then(|row| match row.input {
-            Input::Event { event, .. } | Input::Emitted { event } => Some(event),
+            HistoryInput::Event { event, .. } | HistoryInput::Emitted { event } => Some(event),
             _ => None,
         });
         let in_enrolment = sections.enrolments.live.get(&send.enrolment).map(|enrolment| enrolment.event.clone());
-        let whole = in_history.into_iter().chain(in_enrolment).find(|event| stored.is_of(event));
+        let whole = in_history.into_iter().chain(in_enrolment).find(|event| stored.matches_event(event));
         let library = self.definitions.newest();
         let templates = self.definitions.templates();
         if is_retry
@@ -170,7 +170,9 @@ impl MessageService {
     async fn carried_by_replay(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
         let recorded = recorded(&self.customers, customer.id()).await?;
         let World { library, settings, cluster, .. } = self.customers.world();
-        let found = blocking(move || carried(&customer, &send, recorded, library, cluster, &without_holds(settings)));
+        let found = blocking(move || {
+            recover_enrolment_data(&customer, &send, recorded, library, cluster, &without_holds(settings))
+        });
         // An error means that the history is too long to replay.
         Ok(found.await?.unwrap_or_default())
     }

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use baton_customer::Sections;
+use baton_customer::CustomerSections;
 use baton_jobs::unknown;
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::{JOURNEY_STARTED, Journey, STARTED_JOURNEY, Trigger};
@@ -69,7 +69,7 @@ impl Start {
         let Some(customer) = load_customer_at_rest(records, &self.customer)? else {
             return without_message("pending", "");
         };
-        let Sections { enrolments, identity, ledger, .. } = customer.sections();
+        let CustomerSections { enrolments, identity, ledger, .. } = customer.sections();
         let with_message = |send: &OutboundMessage| {
             let pb::Message { id, state, reason, .. } = message::to_pb(&self.customer, send);
             pb::SendMessageResponse { message_id: id, state, reason, duplicate: false }

@@ -1,4 +1,4 @@
-//! A length between two, chosen by a hash: the same whenever it is computed, different for every enrolment.
+//! Pseudo-random instants within a range. They are derived from a hash, so recomputing one gives the same result.
 
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::text_id::{CustomerId, JourneyId, StepId};
@@ -6,7 +6,7 @@ use baton_model::time::{from_millis, to_millis};
 use jiff::Timestamp;
 use xxhash_rust::xxh3::Xxh3;
 
-/// An instant in `[earliest, latest]` that belongs to this visit of this enrolment to this step.
+/// Returns the end of a random delay in `[earliest, latest]`, determined by the enrolment, step and visit.
 pub(crate) fn between(
     earliest: Timestamp,
     latest: Timestamp,
@@ -14,20 +14,20 @@ pub(crate) fn between(
     step: &StepId,
     visit: Visit,
 ) -> Timestamp {
-    place(earliest, latest, hash(enrolment, step, visit))
+    instant_from_hash(earliest, latest, hash(enrolment, step, visit))
 }
 
-/// An instant in `[earliest, latest]` that belongs to this customer and journey.
+/// Returns an entry time in `[earliest, latest]`, determined by the customer and journey.
 pub(crate) fn spread(earliest: Timestamp, latest: Timestamp, customer: &CustomerId, journey: &JourneyId) -> Timestamp {
     let mut hasher = Xxh3::new();
     hasher.update(b"baton/spread-entries/1");
     hasher.update(journey.as_str().as_bytes());
     hasher.update(&[0]);
     hasher.update(customer.as_str().as_bytes());
-    place(earliest, latest, hasher.digest())
+    instant_from_hash(earliest, latest, hasher.digest())
 }
 
-fn place(earliest: Timestamp, latest: Timestamp, hash: u64) -> Timestamp {
+fn instant_from_hash(earliest: Timestamp, latest: Timestamp, hash: u64) -> Timestamp {
     let first = to_millis(earliest).as_millisecond();
     let choices =
         u64::try_from(to_millis(latest).as_millisecond().saturating_sub(first)).unwrap_or(0).saturating_add(1);

@@ -1,4 +1,5 @@
-//! What finishing a catch-up would send, found by catching up on copies of the customers.
+//! Previews which overdue messages would go out if the catch-up after a restore were finished now. It decides on copies
+//! of the customers.
 
 use baton_model::catch_up::{CatchUpPreview, OverdueMessages};
 use baton_model::event::Event;
@@ -6,20 +7,21 @@ use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
-use super::{STEPS_MAX, in_order};
-use crate::{Answer, Command, Customer, Environment, PermitAnswer};
+use super::{STEPS_MAX, sort_by_occurrence};
+use crate::{CommandResponse, Customer, CustomerCommand, DecisionEnvironment, PermitResponse};
 
-/// Adds a customer with their stored events, each with when it arrived. In `environment` the catch-up is finished.
+/// Adds one customer's overdue messages to `preview`. `stored` has their undecided events with the receive times. In
+/// `environment`, the catch-up must be marked as finished.
 pub fn add_to_preview(
     preview: &mut CatchUpPreview,
     mut customer: Customer,
     stored: Vec<(Event, Timestamp)>,
-    environment: &Environment<'_>,
-    is_suppressed: &dyn Fn(&CustomerId, &crate::Permitted) -> bool,
+    environment: &DecisionEnvironment<'_>,
+    is_suppressed: &dyn Fn(&CustomerId, &crate::DeliveryPermit) -> bool,
 ) {
     preview.events += stored.len() as u64;
     preview.undated_events += stored.iter().filter(|(event, _)| event.timestamp.is_none()).count() as u64;
-    let Some(dropped) = catch_up(&mut customer, in_order(stored, environment.settings), environment) else {
+    let Some(dropped) = catch_up(&mut customer, sort_by_occurrence(stored, environment.settings), environment) else {
         preview.skipped_customers += 1;
         return;
     };
@@ -28,8 +30,8 @@ pub fn add_to_preview(
     }
     let pending: Vec<SendId> = customer.sections().ledger.pending().map(|send| send.id).collect();
     for send in pending {
-        let answer = customer.apply(Command::Permit { send, epoch: environment.epoch }, environment).answer;
-        if let Answer::Permit(PermitAnswer::Given(permitted)) = answer {
+        let response = customer.apply(CustomerCommand::Permit { send, epoch: environment.epoch }, environment).response;
+        if let CommandResponse::Permit(PermitResponse::Given(permitted)) = response {
             if is_suppressed(customer.id(), &permitted) {
                 continue;
             }
@@ -56,14 +58,14 @@ fn count(preview: &mut CatchUpPreview, customer: &Customer, send: SendId, add: i
 }
 
 /// Takes every step, and returns the sends that were dropped; `None` if a step fails.
-fn catch_up(customer: &mut Customer, events: Vec<Event>, environment: &Environment<'_>) -> Option<Vec<SendId>> {
+fn catch_up(customer: &mut Customer, events: Vec<Event>, environment: &DecisionEnvironment<'_>) -> Option<Vec<SendId>> {
     let mut dropped = Vec::new();
     for next in events.into_iter().map(|event| Some(Box::new(event))).chain([None]) {
         for _ in 0..STEPS_MAX {
-            match customer.apply(Command::CatchUp { next: next.clone() }, environment).answer {
-                Answer::Ingest(_) | Answer::Unknown => break,
-                Answer::Permit(PermitAnswer::Given(permitted)) => dropped.push(permitted.send),
-                Answer::Done => {}
+            match customer.apply(CustomerCommand::CatchUp { next: next.clone() }, environment).response {
+                CommandResponse::Ingest(_) | CommandResponse::Unknown => break,
+                CommandResponse::Permit(PermitResponse::Given(permitted)) => dropped.push(permitted.send),
+                CommandResponse::Done => {}
                 _ => return None,
             }
         }

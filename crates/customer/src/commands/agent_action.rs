@@ -1,6 +1,7 @@
-//! An agent acts in the customer's conversation.
+//! Handles the actions of a support agent in the customer's conversation.
 //!
-//! Each action is an event, so it is deduplicated, replayed, merged, exported and erased like any other, and journeys can react to it.
+//! Each action is an event, so it is deduplicated, replayed, merged, exported and erased like any other, and journeys
+//! can react to it.
 
 use std::sync::Arc;
 
@@ -16,26 +17,27 @@ use baton_model::text_id::Owner;
 use baton_model::value::Value;
 
 use super::{approve, ingest};
-use crate::phases::{fire, pass};
+use crate::phases::{fire_timers, pass};
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, IngestAnswer, conversation};
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, IngestVerdict, conversation};
 
-/// The value of the event's [`ACTION_MARK`] is the revision that the agent has seen. It is not stored, so a replay checks nothing.
-pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) -> Result<Answer, GivenUp> {
-    if ingest::is_repeat(turn, &event) {
-        return Err(GivenUp::Repeat);
+/// Applies an action. The event's [`ACTION_MARK`] has the revision of the conversation that the agent has seen. That
+/// value is not stored, so a replay skips the check for conflicts.
+pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) -> Result<CommandResponse, AbortReason> {
+    if ingest::is_duplicate(turn, &event) {
+        return Err(AbortReason::Duplicate);
     }
-    let agent = event.properties.text("agent").and_then(|name| Owner::new(name).ok()).ok_or(GivenUp::Unknown)?;
-    fire::due(turn);
-    if let Some(Value::Int(seen)) = event.context.get(ACTION_MARK) {
-        check(turn, action, &agent, seen.unsigned_abs())?;
+    let agent = event.properties.text("agent").and_then(|name| Owner::new(name).ok()).ok_or(AbortReason::Unknown)?;
+    fire_timers::fire_due(turn);
+    if let Some(Value::Int(seen_revision)) = event.context.get(ACTION_MARK) {
+        check_allowed(turn, action, &agent, seen_revision.unsigned_abs())?;
     }
     event.context = event.context.with(ACTION_MARK, Value::Bool(true));
     let at = turn.at;
     let event =
-        ingest::store(turn, event, ingest::Placed { occurred_at: at, from_the_future: false, historical: false });
-    turn.touched.events.push(event.name.clone());
+        ingest::store(turn, event, ingest::EventTiming { occurred_at: at, from_the_future: false, historical: false });
+    turn.changed_facts.events.push(event.name.clone());
     let conversation = conversation::edit(turn);
     match action {
         AgentAction::Take => {
@@ -49,7 +51,7 @@ pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) ->
         AgentAction::Reply => {
             conversation.set_state(ConversationState::Waiting, at);
             conversation.owner = Some(agent);
-            send_reply(turn, &event).ok_or(GivenUp::Unknown)?;
+            send_reply(turn, &event).ok_or(AbortReason::Unknown)?;
         }
         AgentAction::Close => {
             conversation.set_state(ConversationState::Closed, at);
@@ -59,19 +61,19 @@ pub(super) fn run(turn: &mut Turn<'_>, action: AgentAction, mut event: Event) ->
         }
     }
     pass::react(turn, Stimulus::Event(event));
-    Ok(Answer::Ingest(IngestAnswer::Accepted))
+    Ok(CommandResponse::Ingest(IngestVerdict::Accepted))
 }
 
-fn check(turn: &Turn<'_>, action: AgentAction, agent: &Owner, seen: u64) -> Result<(), GivenUp> {
-    let conversation = turn.state.enrolments.conversation.as_ref().ok_or(GivenUp::Unknown)?;
+fn check_allowed(turn: &Turn<'_>, action: AgentAction, agent: &Owner, seen_revision: u64) -> Result<(), AbortReason> {
+    let conversation = turn.state.enrolments.conversation.as_ref().ok_or(AbortReason::Unknown)?;
     let colleague = conversation.owner.as_ref().filter(|owner| *owner != agent);
     let is_full = || {
         turn.state.ledger.pending().filter(|send| send.kind.category == Category::Transactional).count()
             >= Ledger::PENDING_MAX
     };
-    Err(GivenUp::Refused(match (action, colleague) {
+    Err(AbortReason::Refused(match (action, colleague) {
         (AgentAction::Note, _) => return Ok(()),
-        _ if seen != conversation.revision => {
+        _ if seen_revision != conversation.revision => {
             "the conversation has changed: read what is new, and try again".to_owned()
         }
         (AgentAction::Take, _) => return Ok(()),
@@ -86,7 +88,8 @@ fn check(turn: &Turn<'_>, action: AgentAction, agent: &Owner, seen: u64) -> Resu
     }))
 }
 
-/// The event's message id takes the place of an enrolment, which connects it to its message.
+/// Creates the send for a reply. It has no enrolment, so the event's message id is used as the enrolment id, which
+/// links the event to the send.
 fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
     let channel = turn.current.taxonomy.channels.get(event.properties.text("channel")?)?.clone();
     let intent = Intent {
@@ -99,10 +102,10 @@ fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
     let window = conversation::edit(turn).whatsapp.as_ref().filter(|_| channel.kind == ChannelKind::Whatsapp);
     let defer_base = window.map_or(event.occurred_at, |(opened_at, _)| *opened_at);
     let carried = Carried { event: Arc::clone(event), context: None };
-    let (id, decided) = turn.govern(|ledger, world, _| {
-        baton_governance::send_detached(&intent, &channel.id, carried, defer_base, ledger, world)
+    let (id, decided) = turn.govern(|ledger, policy_context, _| {
+        baton_governance::send_detached(&intent, &channel.id, carried, defer_base, ledger, policy_context)
     })?;
-    turn.take_decided([decided]);
+    turn.record_send_decisions([decided]);
     conversation::edit(turn).last_reply = Some(id);
     Some(())
 }
@@ -112,14 +115,19 @@ fn resume(turn: &mut Turn<'_>, agent: Owner, event: &StoredEvent) {
     if event.properties.get("cancel_waiting") == Some(Value::Bool(true)) {
         let reason = Reason::new(ReasonCode::Operator, format!("{agent} closed the conversation"));
 
-        let decided =
-            turn.govern(|ledger, world, _| baton_governance::cancel_where(is_cancellable, &reason, ledger, world));
-        turn.take_decided(decided);
+        let decided = turn.govern(|ledger, policy_context, _| {
+            baton_governance::cancel_where(is_cancellable, &reason, ledger, policy_context)
+        });
+        turn.record_send_decisions(decided);
     }
-    let answer =
-        approve::Said { approved: true, by: agent, reason: "closed the conversation".to_owned(), choice: None };
+    let response = approve::ApprovalResponse {
+        approved: true,
+        by: agent,
+        reason: "closed the conversation".to_owned(),
+        choice: None,
+    };
     let Some(escalation) = conversation::edit(turn).escalation.take() else { return };
-    for enrolment in conversation::escalating(turn, &escalation) {
-        approve::answer(turn, enrolment, &answer);
+    for enrolment in conversation::escalated_enrolments(turn, &escalation) {
+        approve::apply_response(turn, enrolment, &response);
     }
 }

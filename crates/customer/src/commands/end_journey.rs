@@ -1,20 +1,20 @@
-//! End journey: somebody ends a journey for the customer. It exits as by a way out of its own, and its waiting messages are cancelled.
+//! Ends a journey for a customer on request. As with an exit rule, its pending messages are cancelled.
 
 use baton_model::decision::DecisionCause;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::{CorrelationKey, JourneyId, Owner};
 
-use crate::phases::exits::{Ending, exit};
-use crate::phases::{fire, pass};
+use crate::phases::exits::{EnrolmentExit, exit};
+use crate::phases::{fire_timers, pass};
 use crate::stimulus::Stimulus;
 use crate::turn::record::check;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Enrolment, Input};
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, Enrolment, HistoryInput};
 
-/// What somebody asks for.
+/// Which enrolments to end, for which caller and why. Without a `key`, all enrolments in the journey end.
 #[derive(Debug, Clone)]
-pub(crate) struct Wish {
+pub(crate) struct EndJourneyArgs {
     pub journey: JourneyId,
     pub key: Option<CorrelationKey>,
     pub by: Owner,
@@ -22,38 +22,40 @@ pub(crate) struct Wish {
 }
 
 /// Ends the live enrolments of the journey, or the one with that key.
-pub(super) fn run(turn: &mut Turn<'_>, wish: &Wish) -> Result<Answer, GivenUp> {
-    if concerned(turn, wish).is_empty() {
-        return Err(GivenUp::Unknown);
+pub(super) fn run(turn: &mut Turn<'_>, request: &EndJourneyArgs) -> Result<CommandResponse, AbortReason> {
+    if matching_enrolments(turn, request).is_empty() {
+        return Err(AbortReason::Unknown);
     }
-    fire::due(turn);
-    let ended = concerned(turn, wish);
+    fire_timers::fire_due(turn);
+    let ended = matching_enrolments(turn, request);
     if ended.is_empty() {
-        // It came to its end by itself just now.
-        return Ok(Answer::Ended(ended));
+        // A due timer has just ended the enrolments.
+        return Ok(CommandResponse::Ended(ended));
     }
-    let Wish { journey, key, by, reason } = wish.clone();
-    let words = format!("{by}: {reason}");
-    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| Input::JourneyEnded {
+    let EndJourneyArgs { journey, key, by, reason } = request.clone();
+    let detail = format!("{by}: {reason}");
+    turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| HistoryInput::JourneyEnded {
         journey,
         key,
         by,
         reason,
     });
     for id in &ended {
-        exit(turn, *id, ending(&words));
+        exit(turn, *id, ending(&detail));
     }
     pass::react(turn, Stimulus::Fact);
-    Ok(Answer::Ended(ended))
+    Ok(CommandResponse::Ended(ended))
 }
 
-fn ending(words: &str) -> Ending {
-    let reason = Reason::new(ReasonCode::OnRequest, words);
+fn ending(detail: &str) -> EnrolmentExit {
+    let reason = Reason::new(ReasonCode::OnRequest, detail);
     let name = ReasonCode::OnRequest.as_str();
-    Ending { name: name.to_owned(), reason, goal: false, checks: vec![check(name, true, words)] }
+    EnrolmentExit { name: name.to_owned(), reason, goal: false, checks: vec![check(name, true, detail)] }
 }
 
-fn concerned(turn: &Turn<'_>, wish: &Wish) -> Vec<EnrolmentId> {
-    let is_meant = |one: &&Enrolment| one.journey == wish.journey && (wish.key.is_none() || one.key == wish.key);
-    turn.state.enrolments.live.values().filter(is_meant).map(|one| one.id).collect()
+fn matching_enrolments(turn: &Turn<'_>, request: &EndJourneyArgs) -> Vec<EnrolmentId> {
+    let is_match = |enrolment: &&Enrolment| {
+        enrolment.journey == request.journey && (request.key.is_none() || enrolment.key == request.key)
+    };
+    turn.state.enrolments.live.values().filter(is_match).map(|enrolment| enrolment.id).collect()
 }

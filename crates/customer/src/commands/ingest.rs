@@ -1,8 +1,8 @@
-//! Ingest: takes an event.
+//! Ingests an event: validates it, updates the profile and the history, and lets journeys react.
 //!
-//! Repeats and events that cannot be taken are answered before anything else happens, and write nothing.
+//! Duplicates and rejected events write nothing.
 
-mod placing;
+mod timing;
 
 use std::sync::Arc;
 
@@ -16,90 +16,93 @@ use baton_model::profile::Profile;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::JourneyId;
 
-use crate::phases::{fire, goals, measures, pass};
-use crate::profile::{self, Moment};
+use crate::phases::{fire_timers, goals, measures, pass};
+use crate::profile::{self, EventTimes};
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
+use crate::turn::{AbortReason, Turn};
 use crate::unsigned::{self, is_unsigned, was_unsigned};
-use crate::{Answer, IngestAnswer, Input, Rejection, merge, provenance};
-pub(crate) use placing::{Placed, place};
+use crate::{CommandResponse, EventRejection, HistoryInput, IngestVerdict, merge, provenance};
+pub(crate) use timing::{EventTiming, resolve_timing};
 
-/// Takes an event.
-pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<Answer, GivenUp> {
-    if is_repeat(turn, &event) {
-        return Err(GivenUp::Repeat);
+/// Ingests an event from a client.
+pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandResponse, AbortReason> {
+    if is_duplicate(turn, &event) {
+        return Err(AbortReason::Duplicate);
     }
-    let placed = place(&event, turn.at, turn.environment.settings).map_err(GivenUp::Rejected)?;
+    let timing = resolve_timing(&event, turn.at, turn.environment.settings).map_err(AbortReason::Rejected)?;
     let started = check_started(turn, &event)?;
-    fire::due(turn);
+    fire_timers::fire_due(turn);
     let earlier_records = turn.output.records.len();
     let sensitive = turn.current.index.conceal(&mut event);
-    let provenance = Provenance { sensitive, ..provenance::of_incoming(turn, &event) };
-    learn(turn, &mut event, placed, &provenance)?;
-    let warning = ineffective(turn, &event, &provenance);
-    provenance::follow_guest(turn, &event, &provenance);
+    let provenance = Provenance { sensitive, ..provenance::for_incoming_event(turn, &event) };
+    update_profile(turn, &mut event, timing, &provenance)?;
+    let warning = no_effect_warning(turn, &event, &provenance);
+    provenance::track_guest(turn, &event, &provenance);
     turn.note_provenance(provenance);
-    let merge = merge::claim::asked_by(turn, &event);
-    turn.is_claiming = matches!(merge, Some((_, None)));
+    let merge = merge::claim::requested_by(turn, &event);
+    turn.starts_merge = matches!(merge, Some((_, None)));
     let is_marked_historical = event.historical;
-    let stored = store(turn, event, placed);
-    if !is_marked_historical && (!placed.historical || !was_unsigned(&stored)) {
+    let stored = store(turn, event, timing);
+    if !is_marked_historical && (!timing.historical || !was_unsigned(&stored)) {
         crate::conversation::receive(turn, &stored);
     }
-    turn.touched.events.push(stored.name.clone());
-    if placed.historical {
-        pass::absorb(turn);
+    turn.changed_facts.events.push(stored.name.clone());
+    if timing.historical {
+        pass::react_to_historical(turn);
         measures::observe(turn, &stored);
         if !was_unsigned(&stored) {
-            goals::reach_late(turn, &stored);
+            goals::observe_historical(turn, &stored);
         }
     } else {
         pass::react(turn, Stimulus::Event(stored));
     }
     if let Some(merge) = merge {
-        merge::claim::by_event(turn, merge, !placed.historical);
+        merge::claim::open_or_refuse(turn, merge, !timing.historical);
     }
-    let warning =
-        started.and_then(|journey| not_started(&journey, &turn.output.records[earlier_records..], placed)).or(warning);
-    Ok(Answer::Ingest(warning.map_or(IngestAnswer::Accepted, IngestAnswer::Warned)))
+    let warning = started
+        .and_then(|journey| not_started_warning(&journey, &turn.output.records[earlier_records..], timing))
+        .or(warning);
+    Ok(CommandResponse::Ingest(warning.map_or(IngestVerdict::Accepted, IngestVerdict::Warned)))
 }
 
-/// Fails if the event would be a duplicate or be rejected. The caller gives the turn up.
-pub(super) fn screen(turn: &mut Turn<'_>, mut event: Event) -> Result<(), GivenUp> {
-    if is_repeat(turn, &event) {
-        return Err(GivenUp::Repeat);
+/// Fails if the event would be a duplicate or be rejected. The caller must discard the turn.
+pub(super) fn screen(turn: &mut Turn<'_>, mut event: Event) -> Result<(), AbortReason> {
+    if is_duplicate(turn, &event) {
+        return Err(AbortReason::Duplicate);
     }
-    let placed = place(&event, turn.at, turn.environment.settings).map_err(GivenUp::Rejected)?;
+    let timing = resolve_timing(&event, turn.at, turn.environment.settings).map_err(AbortReason::Rejected)?;
     check_started(turn, &event)?;
-    let provenance = provenance::of_incoming(turn, &event);
-    learn(turn, &mut event, placed, &provenance)
+    let provenance = provenance::for_incoming_event(turn, &event);
+    update_profile(turn, &mut event, timing, &provenance)
 }
 
-/// Takes an event that a step had happen: an input of its own, which happens when the step was due.
-pub(crate) fn emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<StoredEvent> {
-    let placed = Placed { occurred_at: turn.due, from_the_future: false, historical: false };
-    // A statement was recorded by its step, which knows its authority.
+/// Ingests an event that Baton generated, for example in an `emit` step. It is a separate input, and occurs when its
+/// step was due.
+pub(crate) fn ingest_emitted(turn: &mut Turn<'_>, mut event: Event) -> Arc<StoredEvent> {
+    let timing = EventTiming { occurred_at: turn.due, from_the_future: false, historical: false };
+    // The step has already recorded a consent or subscription change, because only the step knows its authority.
     if !profile::is_statement(&event)
-        && let Err(GivenUp::Rejected(rejection)) = learn(turn, &mut event, placed, &Provenance::default())
+        && let Err(AbortReason::Rejected(rejection)) = update_profile(turn, &mut event, timing, &Provenance::default())
     {
-        // Checked by its step; what came in between has filled the profile.
-        turn.record_bound(Reason::new(rejection.reason, rejection.detail));
+        // The step validated the event, but the profile has reached its size limit since.
+        turn.record_limit_reached(Reason::new(rejection.reason, rejection.detail));
     }
     turn.log.share_name(&mut event.name);
-    let stored = Arc::new(stored(event, placed, turn.state.head.next_input, turn.at));
-    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| Input::Emitted { event: Arc::clone(&stored) });
+    let stored = Arc::new(to_stored_event(event, timing, turn.state.head.next_input, turn.at));
+    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| HistoryInput::Emitted {
+        event: Arc::clone(&stored),
+    });
     turn.log.insert(Arc::clone(&stored));
-    turn.touched.events.push(stored.name.clone());
+    turn.changed_facts.events.push(stored.name.clone());
     stored
 }
 
-/// Whether the event was taken before.
-pub(super) fn is_repeat(turn: &Turn<'_>, event: &Event) -> bool {
-    turn.log.is_repeat(event, turn.at, turn.environment.settings)
+pub(super) fn is_duplicate(turn: &Turn<'_>, event: &Event) -> bool {
+    turn.log.is_duplicate(event, turn.at, turn.environment.settings)
 }
 
 /// The journey that the event is to start, if any. Refuses the event if that journey has no API entry.
-fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, GivenUp> {
+fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, AbortReason> {
     if event.name.as_str() != JOURNEY_STARTED {
         return Ok(None);
     }
@@ -113,18 +116,19 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, Gi
         None => "missing or not a string: expected a journey id".to_owned(),
     };
     let field = format!("properties.{STARTED_JOURNEY}");
-    Err(GivenUp::Rejected(Rejection { reason: ReasonCode::InvalidEvent, field, detail }))
+    Err(AbortReason::Rejected(EventRejection { reason: ReasonCode::InvalidEvent, field, detail }))
 }
 
-/// The warning about a start that did not lead to an entry. It omits the details of the reason, because nodes count equal warnings.
-fn not_started(journey: &JourneyId, records: &[DecisionRecord], placed: Placed) -> Option<EventWarning> {
+/// The warning about a start that did not lead to an entry. It omits the details of the reason, because nodes count
+/// equal warnings.
+fn not_started_warning(journey: &JourneyId, records: &[DecisionRecord], timing: EventTiming) -> Option<EventWarning> {
     let refusal = records.iter().find_map(|record| match &record.verdict {
         DecisionOutcome::Entered(enrolled) if enrolled.journey == *journey => Some(None),
         DecisionOutcome::EntryRefused { journey: refused, reason } if refused == journey => Some(Some(reason)),
         _ => None,
     });
     let why = match refusal.flatten() {
-        _ if placed.historical => "historical: the event is marked as historical, or is too old to trigger journeys",
+        _ if timing.historical => "historical: the event is marked as historical, or is too old to trigger journeys",
         Some(reason) if reason.code == ReasonCode::AlreadyLive => {
             "already_live: the customer is still enrolled; each start needs its own value of `entry.key`"
         }
@@ -134,8 +138,9 @@ fn not_started(journey: &JourneyId, records: &[DecisionRecord], placed: Placed) 
     Some(EventWarning::new("not_started", &format!("properties.{STARTED_JOURNEY}"), message))
 }
 
-/// The warning about a guest's event, or about an opt-in that an opt-out overrules.
-fn ineffective(turn: &Turn<'_>, event: &Event, provenance: &Provenance) -> Option<EventWarning> {
+/// Returns a warning if the event is from a guest (another person in the customer's browser), or is an opt-in that an
+/// opt-out overrules.
+fn no_effect_warning(turn: &Turn<'_>, event: &Event, provenance: &Provenance) -> Option<EventWarning> {
     if provenance.is_guest() {
         let message = "the address is not that of the customer who signed in under this anonymous id, so it is used only for the guest's transactional messages: reset the anonymous id at sign-out";
         return Some(EventWarning::new("guest", "traits", message.to_owned()));
@@ -144,7 +149,7 @@ fn ineffective(turn: &Turn<'_>, event: &Event, provenance: &Provenance) -> Optio
     (!preference.is_opt_out() && turn.state.profile.has_opted_out(&preference)).then(EventWarning::opt_out_kept)
 }
 
-/// Takes the message out of the inbox that the event dismisses, if it does.
+/// Removes a message from the inbox, if the event dismisses one.
 fn dismiss(turn: &mut Turn<'_>, event: &Event) {
     if !turn.state.ledger.contents().inbox.is_empty()
         && event.name.as_str() == inbox::DISMISSED
@@ -154,14 +159,19 @@ fn dismiss(turn: &mut Turn<'_>, event: &Event) {
     }
 }
 
-/// Takes over what the event says of the customer.
-fn learn(turn: &mut Turn<'_>, event: &mut Event, placed: Placed, provenance: &Provenance) -> Result<(), GivenUp> {
-    let moment = Moment { at: turn.at, occurred_at: placed.occurred_at };
+/// Applies the event to the profile, as far as its sender is trusted.
+fn update_profile(
+    turn: &mut Turn<'_>,
+    event: &mut Event,
+    timing: EventTiming,
+    provenance: &Provenance,
+) -> Result<(), AbortReason> {
+    let moment = EventTimes { received_at: turn.at, occurred_at: timing.occurred_at };
     let after = if is_unsigned(event) {
         unsigned::profile_after(turn, event, moment)
     } else if provenance.is_guest() {
         if profile::is_statement(event) {
-            return record_opt_out(turn, event, placed).map(drop);
+            return record_opt_out(turn, event, timing).map(drop);
         }
         let mut event = event.clone();
         event.traits.retain(|name, _| !turn.state.profile.traits.contains_key(name));
@@ -170,63 +180,68 @@ fn learn(turn: &mut Turn<'_>, event: &mut Event, placed: Placed, provenance: &Pr
         merge::profile::after_visitor_event(turn, event.clone(), moment)
     } else {
         dismiss(turn, event);
-        profile::after(&turn.state.profile, event, moment, turn.log)
+        profile::after_event(&turn.state.profile, event, moment, turn.log)
     };
-    let Some(profile) = after.map_err(GivenUp::Rejected)? else {
+    let Some(profile) = after.map_err(AbortReason::Rejected)? else {
         return Ok(());
     };
     if !profile::fits(&turn.state.profile, &profile) {
-        if record_opt_out(turn, event, placed)? {
+        if record_opt_out(turn, event, timing)? {
             event.traits.clear();
             return Ok(());
         }
-        return Err(GivenUp::Rejected(Rejection {
+        return Err(AbortReason::Rejected(EventRejection {
             reason: ReasonCode::CustomerTooLarge,
             field: "traits".to_owned(),
             detail: format!("the profile would exceed {} bytes: remove traits first", Profile::WEIGHT_MAX),
         }));
     }
-    profile::take(turn, profile);
+    profile::replace(turn, profile);
     Ok(())
 }
 
 /// Records an event's opt-out and nothing else. Returns whether it did.
-fn record_opt_out(turn: &mut Turn<'_>, event: &Event, placed: Placed) -> Result<bool, GivenUp> {
-    let statement = profile::statement(event, placed.occurred_at).map_err(GivenUp::Rejected)?;
+fn record_opt_out(turn: &mut Turn<'_>, event: &Event, timing: EventTiming) -> Result<bool, AbortReason> {
+    let statement = profile::statement(event, timing.occurred_at).map_err(AbortReason::Rejected)?;
     Ok(statement.is_some_and(|statement| statement.value.is_opt_out() && profile::record(turn, statement)))
 }
 
 /// Adds the event to the history and opens it as an input.
-pub(super) fn store(turn: &mut Turn<'_>, mut event: Event, placed: Placed) -> Arc<StoredEvent> {
+pub(super) fn store(turn: &mut Turn<'_>, mut event: Event, timing: EventTiming) -> Arc<StoredEvent> {
     let traits = std::mem::take(&mut event.traits);
     turn.log.share_name(&mut event.name);
-    let stored = Arc::new(stored(event, placed, turn.state.head.next_input, turn.at));
-    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| Input::Event {
+    let stored = Arc::new(to_stored_event(event, timing, turn.state.head.next_input, turn.at));
+    turn.open_input(DecisionCause::Event(stored.message_id.clone()), |_| HistoryInput::Event {
         event: Arc::clone(&stored),
         traits,
-        from_the_future: placed.from_the_future,
+        from_the_future: timing.from_the_future,
     });
     turn.log.insert(Arc::clone(&stored));
     stored
 }
 
-/// An event with its place in time and among the inputs.
-pub(crate) fn stored(event: Event, placed: Placed, number: InputNumber, at: jiff::Timestamp) -> StoredEvent {
+/// Converts an event to its stored form, as input `number` received at `at`.
+pub(crate) fn to_stored_event(
+    event: Event,
+    timing: EventTiming,
+    number: InputNumber,
+    at: jiff::Timestamp,
+) -> StoredEvent {
     StoredEvent {
         number,
         message_id: event.message_id,
         client_timestamp: event.client_timestamp,
         kind: event.kind,
         name: event.name,
-        occurred_at: placed.occurred_at,
+        occurred_at: timing.occurred_at,
         received_at: at,
-        historical: placed.historical,
+        historical: timing.historical,
         properties: event.properties,
         context: event.context,
     }
 }
 
-/// The place in time of an event whose decision failed: as it came.
-pub(super) fn place_unseen(at: jiff::Timestamp) -> Placed {
-    Placed { occurred_at: at, from_the_future: false, historical: true }
+/// Returns the timing of an event whose decision failed: it occurred on receipt, and triggers nothing.
+pub(super) fn failed_event_timing(at: jiff::Timestamp) -> EventTiming {
+    EventTiming { occurred_at: at, from_the_future: false, historical: true }
 }

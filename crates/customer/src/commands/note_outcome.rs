@@ -1,6 +1,8 @@
-//! Note an outcome: an attempt ended, and nobody can decide what follows.
+//! Records the outcome of a delivery attempt when the normal decision about it has failed, or the customer's decisions
+//! are suspended.
 //!
-//! Only the send changes. The enrolment that waits for it is set aside, and goes on from there once somebody has it tried again.
+//! No step runs. The enrolment that waits for the send is marked as faulted, and continues after a publish or when an
+//! operator resumes the customer.
 
 use baton_governance::{Asked, Attempt, AttemptOutcome};
 use baton_model::ids::SendId;
@@ -8,46 +10,47 @@ use baton_model::send::OutboundMessage;
 
 use super::settle;
 use crate::steps::call;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Enrolment, Position, Waiting};
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, Enrolment, StepPosition, WaitState};
 
-/// What is said of an enrolment that waits for somebody to have it tried again.
-const SET_ASIDE: &str = "the message reached a final state, but deciding the next step failed";
+/// The explanation that is stored with the faulted enrolment.
+const FAULT_DETAIL: &str = "the message reached a final state, but deciding the next step failed";
 
-/// Takes the end of an attempt into the ledger.
+/// Records the outcome in the customer's ledger of sends.
 pub(super) fn run(
     turn: &mut Turn<'_>,
     send: SendId,
     attempt: Option<Attempt>,
     outcome: &AttemptOutcome,
-    asked: Asked,
-) -> Result<Answer, GivenUp> {
-    if !settle::is_news(turn, send, attempt, outcome) {
-        return Err(GivenUp::Unknown);
+    provider_reply: Asked,
+) -> Result<CommandResponse, AbortReason> {
+    if !settle::is_new_outcome(turn, send, attempt, outcome) {
+        return Err(AbortReason::Unknown);
     }
-    settle::open(turn, send, outcome.clone(), asked, true);
-    let decided = turn.govern(|ledger, world, _| baton_governance::settle(send, outcome.clone(), ledger, world));
-    turn.take_decided(decided);
+    settle::record_input(turn, send, outcome.clone(), provider_reply, true);
+    let decided = turn
+        .govern(|ledger, policy_context, _| baton_governance::settle(send, outcome.clone(), ledger, policy_context));
+    turn.record_send_decisions(decided);
     if let AttemptOutcome::Answered(answer) = outcome {
-        call::answered(turn, send, answer);
+        call::on_response(turn, send, answer);
     }
-    set_aside_who_waits(turn, send, matches!(outcome, AttemptOutcome::Answered(_)));
-    Ok(Answer::Done)
+    fault_waiting_enrolment(turn, send, matches!(outcome, AttemptOutcome::Answered(_)));
+    Ok(CommandResponse::Done)
 }
 
-/// Sets the enrolment aside that waits for a send, if the send has ended; after an answer, on the step to which that led it. One that has
-/// come to its end is over with the next input.
-pub(super) fn set_aside_who_waits(turn: &mut Turn<'_>, send: SendId, is_answered: bool) {
+/// Marks the enrolment that waits for a send as faulted, if the send has ended. After the response to a call, it is
+/// faulted at the step that the response led to. An enrolment that is already finishing exits with the next input.
+pub(super) fn fault_waiting_enrolment(turn: &mut Turn<'_>, send: SendId, has_response: bool) {
     let Some(send) = turn.state.ledger.get(send).filter(OutboundMessage::is_final) else { return };
     if turn.state.ledger.is_requested(send.id) {
         return;
     }
     let waits = |enrolment: &&mut Enrolment| {
-        let Position { step, visit, waiting, .. } = &enrolment.position;
-        let waits = matches!(waiting, Waiting::Sends { .. }) && *step == send.kind.step && *visit == send.visit;
-        waits || (is_answered && *waiting == Waiting::Arriving)
+        let StepPosition { step, visit, waiting, .. } = &enrolment.position;
+        let waits = matches!(waiting, WaitState::Sends { .. }) && *step == send.kind.step && *visit == send.visit;
+        waits || (has_response && *waiting == WaitState::Arriving)
     };
     if let Some(enrolment) = turn.enrolment_mut(send.enrolment).filter(waits) {
-        enrolment.position.waiting = Waiting::Faulted { dead_letter: SET_ASIDE.to_owned() };
+        enrolment.position.waiting = WaitState::Faulted { dead_letter: FAULT_DETAIL.to_owned() };
     }
 }

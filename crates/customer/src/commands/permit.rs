@@ -1,4 +1,4 @@
-//! Permit: a sender asks whether it may make an attempt now; what it needs to render comes with the answer.
+//! Handles requests for a *permit*, which allows one attempt to deliver a send and has the data needed to render it.
 
 pub(crate) mod addresses;
 pub(crate) mod correction;
@@ -28,37 +28,41 @@ use baton_model::value::{Fields, Value};
 
 use self::addresses::{other_recipient, with_trusted_addresses};
 use super::resend::deleted_document;
-use crate::answer::Revealed;
+use crate::response::RevealedFields;
 
-use crate::phases::exits::{self, Ending};
-use crate::phases::{fire, pass, segments};
+use crate::phases::exits::{self, EnrolmentExit};
+use crate::phases::{fire_timers, pass, segments};
 use crate::steps::call;
 use crate::stimulus::Stimulus;
-use crate::turn::evaluate::View;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Enrolment, Environment, HttpCall, Input, PermitAnswer, Permitted, Plan};
+use crate::turn::evaluate::EvaluationView;
+use crate::turn::{AbortReason, Turn};
+use crate::{
+    CommandResponse, DecisionEnvironment, DeliveryPermit, DeliveryPlan, Enrolment, HistoryInput, HttpCall,
+    PermitResponse,
+};
 
-/// Gives or refuses a permit.
-pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Answer, GivenUp> {
+/// Grants or refuses a permit. Requests from another epoch (activation of the shard) are ignored.
+pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<CommandResponse, AbortReason> {
     if epoch != turn.environment.epoch || turn.state.ledger.get(send).is_none() {
-        return Err(GivenUp::Unknown);
+        return Err(AbortReason::Unknown);
     }
-    fire::due(turn);
-    turn.open_input(DecisionCause::Permit(send), |_| Input::Permit { send, epoch });
-    if turn.state.enrolments.is_behind && turn.environment.settings.format < DataFormat::RULE_STATE {
+    fire_timers::fire_due(turn);
+    turn.open_input(DecisionCause::Permit(send), |_| HistoryInput::Permit { send, epoch });
+    if turn.state.enrolments.has_stale_rules && turn.environment.settings.format < DataFormat::RULE_STATE {
         // These formats do not store which segments have no value, and a guard or a policy may read one.
         segments::update(turn);
     }
     correction::apply(turn, send);
-    let outdated = turn.state.ledger.pending().find(|one| one.id == send && one.kind.version < turn.current.version);
-    if let Some(name) = outdated.and_then(|one| deleted_document(turn, one)) {
+    let outdated =
+        turn.state.ledger.pending().find(|pending| pending.id == send && pending.kind.version < turn.current.version);
+    if let Some(name) = outdated.and_then(|pending| deleted_document(turn, pending)) {
         // A deletion does not wait for dead letters, nor for enrolments and retries that begin while it runs.
         let reason = Reason::new(ReasonCode::WorkflowChanged, format!("it uses {name}, which was deleted"));
         cancel(turn, send, &reason);
         pass::react(turn, Stimulus::Fact);
-        return Ok(Answer::Permit(PermitAnswer::Refused(reason)));
+        return Ok(CommandResponse::Permit(PermitResponse::Refused(reason)));
     }
-    let carried = carried(turn, send);
+    let carried = enrolment_data(turn, send);
     let preview = preview_for_checks(turn, send);
     let values = StepValues {
         context: carried.as_ref().map(Carried::context),
@@ -68,35 +72,37 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Ans
             .is_some_and(|preview| !preview.is_to_customer() && preview.address.is_empty()),
     };
     let before = Arc::clone(&turn.state.ledger);
-    let permit = turn.govern(|ledger, world, budget| baton_governance::permit(send, values, ledger, world, budget));
+    let permit = turn.govern(|ledger, policy_context, budget| {
+        baton_governance::permit(send, values, ledger, policy_context, budget)
+    });
     let failures = turn.budget.failures();
-    let mut answer = match permit.answer {
-        Governed::Granted { attempt, record_first } => given(turn, send, carried.as_ref(), attempt, record_first),
-        Governed::Refused { reason, .. } => PermitAnswer::Refused(reason),
-        Governed::Gone => PermitAnswer::Gone,
+    let mut response = match permit.answer {
+        Governed::Granted { attempt, record_first } => grant(turn, send, carried.as_ref(), attempt, record_first),
+        Governed::Refused { reason, .. } => PermitResponse::Refused(reason),
+        Governed::Gone => PermitResponse::Gone,
     };
-    if let (PermitAnswer::Given(permitted), Some(carried)) = (&mut answer, &carried) {
-        permitted.revealed = revealed(turn, permitted, carried);
+    if let (PermitResponse::Given(permitted), Some(carried)) = (&mut response, &carried) {
+        permitted.revealed = revealed_fields(turn, permitted, carried);
     }
     if turn.budget.failures() == failures {
-        turn.take_decided(permit.decided);
+        turn.record_send_decisions(permit.decided);
     } else if let Some(OutboundMessage { enrolment, .. }) = before.get(send) {
-        // A variable has no value, so the permit is taken back.
-        let reason = Ending::without_value().reason;
+        // A variable was too expensive to evaluate, so the permit is revoked.
+        let reason = EnrolmentExit::too_expensive().reason;
         turn.state.ledger = before;
         if !turn.state.ledger.is_requested(send) {
-            exits::exit(turn, enrolment, Ending::without_value());
+            exits::exit(turn, enrolment, EnrolmentExit::too_expensive());
         }
         cancel(turn, send, &reason);
-        answer = PermitAnswer::Refused(reason);
+        response = PermitResponse::Refused(reason);
     }
     pass::react(turn, Stimulus::Fact);
-    Ok(Answer::Permit(answer))
+    Ok(CommandResponse::Permit(response))
 }
 
-/// Evaluates a permit's variables again with the sensitive values, if the enrolment has any. Inbox messages and the responses to calls
-/// are stored, so they keep the placeholders.
-fn revealed(turn: &mut Turn<'_>, permitted: &Permitted, carried: &Carried) -> Option<Box<Revealed>> {
+/// Evaluates a permit's variables again with the sensitive values, if the enrolment has any. Inbox messages and the
+/// responses to calls are stored, so they keep the placeholders.
+fn revealed_fields(turn: &mut Turn<'_>, permitted: &DeliveryPermit, carried: &Carried) -> Option<Box<RevealedFields>> {
     let values = Provenance::of(&carried.event).sensitive;
     if values.0.is_empty()
         || permitted.call.is_some()
@@ -108,30 +114,37 @@ fn revealed(turn: &mut Turn<'_>, permitted: &Permitted, carried: &Carried) -> Op
         StoredEvent { properties: values.reveal(&carried.event.properties), ..StoredEvent::clone(&carried.event) };
     let carried =
         Carried { event: Arc::new(event), context: carried.context.as_ref().map(|context| values.reveal(context)) };
-    let PermitAnswer::Given(whole) = given(turn, permitted.send, Some(&carried), permitted.attempt, false) else {
+    let PermitResponse::Given(whole) = grant(turn, permitted.send, Some(&carried), permitted.attempt, false) else {
         return None;
     };
-    Some(Box::new(Revealed { values, event: whole.event, context: whole.context, vars: whole.vars }))
+    Some(Box::new(RevealedFields { values, event: whole.event, context: whole.context, vars: whole.vars }))
 }
 
 /// What a permit would contain, if the checks of its step need that.
-fn preview_for_checks(turn: &mut Turn<'_>, send: SendId) -> Option<Permitted> {
-    let (message, _) = step_of(turn, send)?;
+fn preview_for_checks(turn: &mut Turn<'_>, send: SendId) -> Option<DeliveryPermit> {
+    let (message, _) = step_and_template(turn, send)?;
     let is_needed = message.to.is_some() || message.guard.as_ref().is_some_and(|guard| guard.reads().vars);
-    is_needed.then(|| outlook(turn, send))?
+    is_needed.then(|| preview_permit(turn, send))?
 }
 
 /// Whether a guard that does not depend on catalog items is false.
-pub(crate) fn is_ruled_out(turn: &mut Turn<'_>, send: SendId) -> bool {
-    let guard = step_of(turn, send).and_then(|(message, _)| message.guard.as_ref()).filter(|guard| !guard.reads().vars);
+pub(crate) fn is_guard_false(turn: &mut Turn<'_>, send: SendId) -> bool {
+    let guard = step_and_template(turn, send)
+        .and_then(|(message, _)| message.guard.as_ref())
+        .filter(|guard| !guard.reads().vars);
     guard.is_some_and(|guard| {
-        let carried = carried(turn, send);
-        !turn.evaluate(guard, View { context: carried.as_ref().map(Carried::context), ..View::default() }).value
+        let carried = enrolment_data(turn, send);
+        !turn
+            .evaluate(
+                guard,
+                EvaluationView { context: carried.as_ref().map(Carried::context), ..EvaluationView::default() },
+            )
+            .value
     })
 }
 
-fn step_of<'t>(turn: &Turn<'t>, send: SendId) -> Option<(&'t Message, &'t Template)> {
-    let kind = &turn.state.ledger.pending().find(|one| one.id == send)?.kind;
+fn step_and_template<'t>(turn: &Turn<'t>, send: SendId) -> Option<(&'t Message, &'t Template)> {
+    let kind = &turn.state.ledger.pending().find(|pending| pending.id == send)?.kind;
     let library = turn.environment.library;
     library
         .message_step(kind.version, &kind.journey, &kind.step)
@@ -140,34 +153,36 @@ fn step_of<'t>(turn: &Turn<'t>, send: SendId) -> Option<(&'t Message, &'t Templa
 
 /// Cancels one send, and not its enrolment.
 fn cancel(turn: &mut Turn<'_>, send: SendId, reason: &Reason) {
-    let decided =
-        turn.govern(|ledger, world, _| baton_governance::cancel_where(|one| one.id == send, reason, ledger, world));
-    turn.take_decided(decided);
+    let decided = turn.govern(|ledger, policy_context, _| {
+        baton_governance::cancel_where(|pending| pending.id == send, reason, ledger, policy_context)
+    });
+    turn.record_send_decisions(decided);
 }
 
-/// What a message is written from: what its enrolment carries, or what is kept of that for one that somebody asked for.
-pub(super) fn carried(turn: &Turn<'_>, send: SendId) -> Option<Carried> {
+/// Returns the entry event and context that a message is rendered from. A resend has its own copy, and other sends use
+/// their enrolment's.
+pub(super) fn enrolment_data(turn: &Turn<'_>, send: SendId) -> Option<Carried> {
     if let Some(resend) = turn.state.ledger.resends().get(&send) {
         return resend.carried.clone();
     }
-    turn.enrolment(turn.state.ledger.get(send)?.enrolment).map(Enrolment::carried)
+    turn.enrolment(turn.state.ledger.get(send)?.enrolment).map(Enrolment::render_data)
 }
 
-/// What would come with a permit if there were one now. Nobody is asked whether there may be.
-pub(crate) fn outlook(turn: &mut Turn<'_>, send: SendId) -> Option<Permitted> {
+/// Returns what a permit would contain now, without checking whether the send may go out.
+pub(crate) fn preview_permit(turn: &mut Turn<'_>, send: SendId) -> Option<DeliveryPermit> {
     let attempt = Attempt { epoch: turn.environment.epoch, number: 1, failed: 0 };
-    let carried = carried(turn, send);
-    match given(turn, send, carried.as_ref(), attempt, false) {
-        PermitAnswer::Given(permitted) => Some(*permitted),
-        PermitAnswer::Refused(_) | PermitAnswer::Gone => None,
+    let carried = enrolment_data(turn, send);
+    match grant(turn, send, carried.as_ref(), attempt, false) {
+        PermitResponse::Given(permitted) => Some(*permitted),
+        PermitResponse::Refused(_) | PermitResponse::Gone => None,
     }
 }
 
 /// The plan for a send; `None` if it certainly gets no permit now.
-pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<Plan> {
+pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<DeliveryPlan> {
     correction::apply(turn, id);
     let send = turn.state.ledger.get(id).filter(|_| !turn.is_parked())?;
-    let deadline = turn.govern(|_, world, _| baton_governance::permit_deadline(&send, world));
+    let deadline = turn.govern(|_, policy_context, _| baton_governance::permit_deadline(&send, policy_context));
     let deadline = deadline.filter(|deadline| turn.at <= *deadline)?;
     let providers = providers(turn, &send);
     let device = device(turn, &send);
@@ -180,7 +195,7 @@ pub(crate) fn plan(turn: &mut Turn<'_>, id: SendId) -> Option<Plan> {
         platform: device.map(|(_, device)| device.kind),
         was_turned_away: false,
     };
-    Some(Plan { route, deadline, lacks_items: lacks_items(turn, &send) })
+    Some(DeliveryPlan { route, deadline, lacks_items: lacks_items(turn, &send) })
 }
 
 /// The providers that the step names, else those of the channel's document.
@@ -199,8 +214,9 @@ fn device(turn: &mut Turn<'_>, send: &OutboundMessage) -> Option<(String, Device
     if turn.state.profile.devices.is_empty() {
         return None;
     }
-    turn.govern(|ledger, world, _| {
-        baton_governance::device_of(send, ledger, world).map(|(token, device)| (token.to_owned(), device.clone()))
+    turn.govern(|ledger, policy_context, _| {
+        baton_governance::device_of(send, ledger, policy_context)
+            .map(|(token, device)| (token.to_owned(), device.clone()))
     })
 }
 
@@ -211,15 +227,15 @@ fn lacks_items(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
         && !turn.state.ledger.contents().items.contains_key(&send.id)
 }
 
-/// Everything that is needed to render and deliver.
-fn given(
+/// Builds a permit, without letting untrusted values determine its addresses.
+fn grant(
     turn: &mut Turn<'_>,
     id: SendId,
     carried: Option<&Carried>,
     attempt: Attempt,
     record_first: bool,
-) -> PermitAnswer {
-    with_trusted_addresses(turn, step_of(turn, id), carried, |turn, carried| {
+) -> PermitResponse {
+    with_trusted_addresses(turn, step_and_template(turn, id), carried, |turn, carried| {
         assemble(turn, id, carried, attempt, record_first)
     })
 }
@@ -230,9 +246,9 @@ fn assemble(
     carried: Option<&Carried>,
     attempt: Attempt,
     record_first: bool,
-) -> PermitAnswer {
+) -> PermitResponse {
     let Some(send) = turn.state.ledger.get(id) else {
-        return PermitAnswer::Gone;
+        return PermitResponse::Gone;
     };
     let provenance = addresses::provenance(turn, &send, carried);
     let definitions = turn.environment.library.version(send.kind.version);
@@ -249,7 +265,7 @@ fn assemble(
         })
         .cloned();
     if journey.is_none() && !send.kind.is_reply() {
-        return PermitAnswer::Refused(Reason::new(
+        return PermitResponse::Refused(Reason::new(
             ReasonCode::Internal,
             "the message's version is no longer available",
         ));
@@ -258,11 +274,11 @@ fn assemble(
     let mut vars = defaults;
     let mut other = None;
     if let Some(StepKind::Message(message)) = step {
-        let view = View {
+        let view = EvaluationView {
             journey: journey.as_deref(),
             provenance: Some(&provenance),
             context: carried.map(Carried::context),
-            ..View::default()
+            ..EvaluationView::default()
         };
         vars.extend(variables(turn, message, view));
         other = other_recipient(turn, message, view);
@@ -285,7 +301,7 @@ fn assemble(
         .or(token)
         .or_else(|| Some(provenance.address(channel?, &turn.state.profile)?.into_owned()))
         .unwrap_or_default();
-    let contents = Contents {
+    let contents = PermitContents {
         attempt,
         record_first,
         address,
@@ -297,11 +313,11 @@ fn assemble(
         tracking,
         call,
     };
-    PermitAnswer::Given(Box::new(permitted(turn, &send, contents, provenance)))
+    PermitResponse::Given(Box::new(build_permit(turn, &send, contents, provenance)))
 }
 
-/// What a permit adds to the send.
-struct Contents {
+/// The fields of a permit that are not copied from the send or the profile.
+struct PermitContents {
     attempt: Attempt,
     record_first: bool,
     address: String,
@@ -314,12 +330,17 @@ struct Contents {
     call: Option<HttpCall>,
 }
 
-fn permitted(turn: &Turn<'_>, send: &OutboundMessage, contents: Contents, provenance: Provenance) -> Permitted {
+fn build_permit(
+    turn: &Turn<'_>,
+    send: &OutboundMessage,
+    contents: PermitContents,
+    provenance: Provenance,
+) -> DeliveryPermit {
     let kind = &*send.kind;
     let is_own = kind.is_to_customer();
     let topic = kind.topic.clone().filter(|_| !provenance.is_guest());
     let recipient = addresses::recipient(&turn.state.profile, provenance);
-    Permitted {
+    DeliveryPermit {
         send: send.id,
         attempt: contents.attempt,
         record_first: contents.record_first,
@@ -352,9 +373,10 @@ fn permitted(turn: &Turn<'_>, send: &OutboundMessage, contents: Contents, proven
     }
 }
 
-/// What an attempt takes from the journey's budget. The step's own cost is part of it until one send of the visit has gone out.
+/// What an attempt takes from the journey's budget. The step's own cost is part of it until one send of the visit has
+/// gone out.
 fn charge(turn: &Turn<'_>, send: &OutboundMessage) -> Option<BudgetCharge> {
-    let Environment { library, settings, .. } = turn.environment;
+    let DecisionEnvironment { library, settings, .. } = turn.environment;
     let budget = library.budget(&send.kind)?;
     let (sending, step) = library.costs(&send.kind);
     let mut sends = turn.state.ledger.sends().for_enrolment(send.enrolment);
@@ -365,7 +387,7 @@ fn charge(turn: &Turn<'_>, send: &OutboundMessage) -> Option<BudgetCharge> {
     (cost > Money::ZERO).then_some(BudgetCharge { account, budget, cost })
 }
 
-/// What the template itself says of variables that the message gives no value.
+/// Returns the default values of a template's variables.
 pub(crate) fn defaults(template: &Template) -> Fields {
     let variables = template.variables.iter();
     variables.filter_map(|(name, variable)| Some((name.clone(), variable.default.clone()?))).collect()
@@ -383,10 +405,10 @@ pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template
     }
 }
 
-/// The `vars` of a message step, as far as they have a value.
-pub(crate) fn variables(turn: &mut Turn<'_>, message: &Message, view: View<'_>) -> Fields {
+/// Evaluates the `vars` of a message step, omitting those without a value.
+pub(crate) fn variables(turn: &mut Turn<'_>, message: &Message, view: EvaluationView<'_>) -> Fields {
     let values = message.vars.iter();
-    values.filter_map(|(name, binding)| Some((name.clone(), turn.bound_value(binding, view)?))).collect()
+    values.filter_map(|(name, binding)| Some((name.clone(), turn.binding_value(binding, view)?))).collect()
 }
 
 /// An event as templates see it.

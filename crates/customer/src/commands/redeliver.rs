@@ -1,4 +1,4 @@
-//! Redeliver: an operator decides about a send whose retries are exhausted.
+//! Lets an operator retry or drop a dead letter: a send whose automatic retries are exhausted.
 
 use std::sync::Arc;
 
@@ -6,38 +6,39 @@ use baton_model::decision::DecisionCause;
 use baton_model::ids::SendId;
 use baton_model::text_id::Owner;
 
-use crate::phases::{fire, pass};
+use crate::phases::{fire_timers, pass};
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Input};
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, HistoryInput};
 
-/// Puts the send back, or drops it.
-pub(super) fn run(turn: &mut Turn<'_>, send: SendId, retry: bool, by: Owner) -> Result<Answer, GivenUp> {
+/// Retries the send if `retry` is set, and drops it otherwise.
+pub(super) fn run(turn: &mut Turn<'_>, send: SendId, retry: bool, by: Owner) -> Result<CommandResponse, AbortReason> {
     if turn.state.ledger.get(send).is_none() {
-        return Err(GivenUp::Unknown);
+        return Err(AbortReason::Unknown);
     }
-    fire::due(turn);
-    let who = by.as_str().to_owned();
-    turn.open_input(DecisionCause::Operator(who.clone()), |_| Input::Redelivered { send, retry, by });
+    fire_timers::fire_due(turn);
+    let operator = by.as_str().to_owned();
+    turn.open_input(DecisionCause::Operator(operator.clone()), |_| HistoryInput::Redelivered { send, retry, by });
     if retry {
         readdress(turn, send);
     }
-    let decided = turn.govern(|ledger, world, _| {
+    let decided = turn.govern(|ledger, policy_context, _| {
         if retry {
-            baton_governance::retry_dead(send, &who, ledger, world)
+            baton_governance::retry_dead(send, &operator, ledger, policy_context)
         } else {
-            baton_governance::drop_dead(send, &who, ledger, world)
+            baton_governance::drop_dead(send, &operator, ledger, policy_context)
         }
     });
-    turn.take_decided(decided);
+    turn.record_send_decisions(decided);
     pass::react(turn, Stimulus::Fact);
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// A dead letter keeps its id, so a corrected address replaces that of its enrolment.
+/// Applies a corrected address. A retried dead letter keeps its id, so the address is replaced in the event that it is
+/// rendered from.
 fn readdress(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let send = turn.state.ledger.get(id)?;
-    let event = super::resend::readdressed(turn, &send, &super::permit::carried(turn, id)?.event);
+    let event = super::resend::with_corrected_address(turn, &send, &super::permit::enrolment_data(turn, id)?.event);
     match Arc::make_mut(&mut turn.state.ledger).carried_mut(id) {
         Some(carried) => carried.event = event,
         None => turn.enrolment_mut(send.enrolment)?.event = event,

@@ -1,5 +1,5 @@
-//! Report: what became of a message after a provider took it. Where it bounced, or somebody complained, the customer is not reached any
-//! more; who unsubscribed by it gets no more of its topic. Nothing can have become of one that was never attempted.
+//! Handles delivery reports. A bounce or complaint suppresses the address, and an unsubscribe ends the subscription to
+//! the message's topic. A report about a message that was never attempted is refused.
 
 use std::sync::Arc;
 
@@ -19,84 +19,91 @@ use baton_stats::{Amount, Measure};
 use jiff::{SignedDuration, Timestamp};
 
 use super::note_outcome;
-use crate::phases::{fire, goals, pass};
+use crate::phases::{fire_timers, goals, pass};
 use crate::profile;
-use crate::profile::addresses::{UNREGISTERED, address, bar};
+use crate::profile::addresses::{UNREGISTERED, address_hash, bar};
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
-use crate::{Analytics, Answer, Input};
+use crate::turn::{AbortReason, Turn};
+use crate::{AnalyticsState, CommandResponse, HistoryInput};
 
-/// What somebody says.
+/// A delivery report. `attempted` means that the caller knows of an attempt that the send's state no longer shows.
 #[derive(Debug, Clone)]
-pub(crate) struct Said {
+pub(crate) struct ReportArgs {
     pub status: MessageStatus,
     pub at: Timestamp,
     pub detail: String,
     pub attempted: bool,
 }
 
-/// Takes a report. For a parked customer it changes the send and the profile, and journeys react once the customer decides again.
-pub(super) fn run(turn: &mut Turn<'_>, send: SendId, said: &Said) -> Result<Answer, GivenUp> {
+/// Applies a report. If the customer is parked (their decisions are suspended), only the send and the profile change,
+/// and journeys react later.
+pub(super) fn run(turn: &mut Turn<'_>, send: SendId, report: &ReportArgs) -> Result<CommandResponse, AbortReason> {
     let Some(known) = turn.state.ledger.get(send) else {
-        return Err(GivenUp::Unknown);
+        return Err(AbortReason::Unknown);
     };
-    if !said.attempted && !baton_governance::was_attempted(&known.state) {
+    if !report.attempted && !baton_governance::was_attempted(&known.state) {
         let why = format!("cannot report an outcome for a message that was never sent: its state is {}", known.state);
-        return Err(GivenUp::Refused(why));
+        return Err(AbortReason::Refused(why));
     }
-    let decides = !turn.is_parked();
-    if decides {
-        fire::due(turn);
+    let can_decide = !turn.is_parked();
+    if can_decide {
+        fire_timers::fire_due(turn);
     }
-    let status = said.status;
-    let at = said.at.min(turn.at);
-    let detail = said.detail.clone();
-    turn.open_input(DecisionCause::Outcome(send), |_| Input::Report { send, status, reported_at: at, detail });
-    let source = if said.detail.is_empty() { "report" } else { &said.detail };
-    take(turn, send, &Fate { status, at, source, everywhere: false });
+    let status = report.status;
+    let at = report.at.min(turn.at);
+    let detail = report.detail.clone();
+    turn.open_input(DecisionCause::Outcome(send), |_| HistoryInput::Report { send, status, reported_at: at, detail });
+    let source = if report.detail.is_empty() { "report" } else { &report.detail };
+    apply_status(turn, send, &StatusChange { status, at, source, all_channels_of_kind: false });
     if status == MessageStatus::Clicked {
-        count_click(turn, send, &said.detail);
+        count_click(turn, send, &report.detail);
     }
-    if decides {
+    if can_decide {
         pass::react(turn, Stimulus::Fact);
     } else {
-        note_outcome::set_aside_who_waits(turn, send, false);
+        note_outcome::fault_waiting_enrolment(turn, send, false);
     }
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// An attempt ended. A provider that refuses the address for good says what a bounce would say later: nothing more goes there, on no
-/// channel of that kind.
-pub(super) fn refused(turn: &mut Turn<'_>, send: SendId, outcome: &AttemptOutcome) {
+/// Treats a provider's permanent rejection of the address as a bounce, on every channel of that kind.
+pub(super) fn bounce_if_unreachable(turn: &mut Turn<'_>, send: SendId, outcome: &AttemptOutcome) {
     if let AttemptOutcome::Refused(Reason { code: ReasonCode::Unreachable, detail }) = outcome {
         let at = turn.at;
-        take(turn, send, &Fate { status: MessageStatus::Bounced, at, source: detail, everywhere: true });
+        apply_status(
+            turn,
+            send,
+            &StatusChange { status: MessageStatus::Bounced, at, source: detail, all_channels_of_kind: true },
+        );
     }
 }
 
-/// What became of a message.
-struct Fate<'f> {
+/// A status that a message has reached.
+struct StatusChange<'f> {
     status: MessageStatus,
     at: Timestamp,
-    /// Who says so.
+    /// The source to record with a resulting suppression or opt-out.
     source: &'f str,
-    /// It is so for each channel of the same kind.
-    everywhere: bool,
+    /// Whether a suppression applies to every channel of the same kind.
+    all_channels_of_kind: bool,
 }
 
-fn take(turn: &mut Turn<'_>, send: SendId, fate: &Fate<'_>) {
-    let Fate { status, at, .. } = *fate;
+fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
+    let StatusChange { status, at, .. } = *change;
     let before = turn.state.ledger.get(send);
-    let reported = turn.govern(|ledger, world, _| baton_governance::report(send, status, at, ledger, world));
-    turn.take_decided(reported.decided);
+    let reported =
+        turn.govern(|ledger, policy_context, _| baton_governance::report(send, status, at, ledger, policy_context));
+    turn.record_send_decisions(reported.decided);
     if let Some(send) = turn.state.ledger.get(send).filter(|send| send.kind.is_to_customer()) {
         if matches!(status, MessageStatus::Complained | MessageStatus::Unsubscribed) {
             reclaim_address(turn, &send);
         }
         match status {
-            MessageStatus::Bounced | MessageStatus::Complained if reported.changed => unreachable(turn, &send, fate),
+            MessageStatus::Bounced | MessageStatus::Complained if reported.changed => {
+                suppress_address(turn, &send, change)
+            }
             // The same link can be used again after a new subscription.
-            MessageStatus::Unsubscribed => unsubscribe(turn, &send, fate),
+            MessageStatus::Unsubscribed => unsubscribe(turn, &send, change),
             _ => {}
         }
         let is_new = |status: &MessageStatus| {
@@ -104,7 +111,7 @@ fn take(turn: &mut Turn<'_>, send: SendId, fate: &Fate<'_>) {
         };
         let statuses: Vec<_> = MessageStatus::REPORTED.into_iter().filter(is_new).collect();
         if reported.changed {
-            goals::reach_by_report(turn, &send, &statuses);
+            goals::observe_report(turn, &send, &statuses);
         }
     }
 }
@@ -117,20 +124,21 @@ fn count_click(turn: &mut Turn<'_>, send: SendId, url: &str) {
     let sent_at = turn.state.ledger.get(send).and_then(|send| send.counted_at()).unwrap_or(turn.at);
     turn.count_message(send, sent_at, Measure::Clicked(link.clone()), Amount::of(1));
     let clicks = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.clicks;
-    clicks.drain(..clicks.len().saturating_sub(Analytics::CLICKS_MAX - 1));
+    clicks.drain(..clicks.len().saturating_sub(AnalyticsState::CLICKS_MAX - 1));
     clicks.push((send, link));
 }
 
-fn unsubscribe(turn: &mut Turn<'_>, send: &OutboundMessage, fate: &Fate<'_>) {
+fn unsubscribe(turn: &mut Turn<'_>, send: &OutboundMessage, change: &StatusChange<'_>) {
     if let Some(topic) = send.kind.topic.clone() {
         profile::record(
             turn,
-            StatedFact::new(Preference::Subscription(topic, Subscription::Unsubscribed), fate.at, fate.source),
+            StatedFact::new(Preference::Subscription(topic, Subscription::Unsubscribed), change.at, change.source),
         );
     }
 }
 
-/// An opt-out through the customer's own message is theirs, even if they have given up its address since.
+/// Extends the time until which a former address counts as the customer's. An opt-out through their own message is
+/// theirs, even if they have changed address since.
 fn reclaim_address(turn: &mut Turn<'_>, send: &OutboundMessage) {
     /// The suppression list has dated its entry by another node's clock.
     const CLOCK_SKEW_MAX: SignedDuration = SignedDuration::from_secs(1);
@@ -138,32 +146,31 @@ fn reclaim_address(turn: &mut Turn<'_>, send: &OutboundMessage) {
     if let Some(former) = addresses.find(|former| send.went_to == Some(AddressHash::new(&former.address))) {
         let mut profile = Profile::clone(&turn.state.profile);
         profile.add_former_address(FormerAddress { until: saturating_add(turn.at, CLOCK_SKEW_MAX), ..former.clone() });
-        profile::take(turn, profile);
+        profile::replace(turn, profile);
     }
 }
 
-/// Takes the consequences of a bounce or a complaint: for the address that the message went to, which the customer need not have any
-/// more.
-fn unreachable(turn: &mut Turn<'_>, send: &OutboundMessage, fate: &Fate<'_>) {
+/// Records a bounce or complaint for the address that the message went to, which may no longer be the customer's.
+fn suppress_address(turn: &mut Turn<'_>, send: &OutboundMessage, change: &StatusChange<'_>) {
     let current = Arc::clone(&turn.current);
     let Some(channel) = turn.environment.library.channel(&send.kind.channel, send.kind.version) else { return };
-    let Fate { status, at, source, everywhere } = *fate;
+    let StatusChange { status, at, source, all_channels_of_kind: everywhere } = *change;
     // A deleted channel may have been renamed.
     let everywhere = everywhere || !current.taxonomy.channels.contains_key(&channel.id);
     let mut profile = Profile::clone(&turn.state.profile);
-    let has = address(channel, &profile);
-    let Some(address) = send.went_to.or(has) else { return };
-    let gone = channel.kind == ChannelKind::Push && status == MessageStatus::Bounced;
-    let word = match status {
-        MessageStatus::Bounced if gone => UNREGISTERED,
+    let current_address = address_hash(channel, &profile);
+    let Some(address) = send.went_to.or(current_address) else { return };
+    let is_unregistered = channel.kind == ChannelKind::Push && status == MessageStatus::Bounced;
+    let cause = match status {
+        MessageStatus::Bounced if is_unregistered => UNREGISTERED,
         MessageStatus::Bounced => "bounced",
         _ => "complained",
     };
-    let stated = StatedFact::new(word.to_owned(), at, source);
-    if gone {
+    let stated = StatedFact::new(cause.to_owned(), at, source);
+    if is_unregistered {
         let is_it = |token: &String| AddressHash::new(token) == address;
         if profile.devices.iter().any(|(token, device)| is_it(token) && device.seen_at > at) {
-            // The app has stated it since.
+            // The app has registered the token again since.
             return;
         }
         profile.devices.retain(|token, _| !is_it(token));
@@ -172,11 +179,11 @@ fn unreachable(turn: &mut Turn<'_>, send: &OutboundMessage, fate: &Fate<'_>) {
     for channel in current.taxonomy.channels.values().filter(is_concerned) {
         let channel = channel.id.clone();
         let stated = stated.clone();
-        if gone || has != Some(address) {
+        if is_unregistered || current_address != Some(address) {
             bar(&mut profile, BlockedAddress { channel, address, stated });
         } else {
-            profile::state(&mut profile.suppressed, channel, stated);
+            profile::insert_if_newer(&mut profile.suppressed, channel, stated);
         }
     }
-    profile::take(turn, profile);
+    profile::replace(turn, profile);
 }

@@ -1,5 +1,5 @@
-//! Resend and retry: an operator has an accepted message sent again, or a failed one retried. Either is a message of its own, of the same
-//! step, written from what the enrolment carried then.
+//! Lets an operator resend an accepted message, or retry a failed one. Either creates a new send of the same step,
+//! rendered from the original entry event and context.
 
 use std::sync::Arc;
 
@@ -18,81 +18,87 @@ use baton_model::sensitive::placeholders;
 
 use baton_model::text_id::Owner;
 
-use crate::phases::{fire, pass};
+use crate::phases::{fire_timers, pass};
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
+use crate::turn::{AbortReason, Turn};
 use crate::unsigned::is_country;
-use crate::{Answer, Input};
+use crate::{CommandResponse, HistoryInput};
 
-/// Who asks, and why.
+/// The operator who requests the resend, and their reason.
 #[derive(Debug, Clone)]
-pub(crate) struct Wish {
+pub(crate) struct ResendArgs {
     pub by: Owner,
     pub reason: String,
 }
 
-/// Has the message `send` sent again as `again`, which is a retry if it is [`SendId::retry`]. The same command twice sends once.
+/// Sends a copy of `send` with the id `again`, which is a retry if that id is [`SendId::retry`]. It is idempotent.
 pub(super) fn run(
     turn: &mut Turn<'_>,
     (send, again): (SendId, SendId),
     carried: Option<Carried>,
-    wish: &Wish,
-) -> Result<Answer, GivenUp> {
+    request: &ResendArgs,
+) -> Result<CommandResponse, AbortReason> {
     if turn.state.ledger.get(again).is_some() {
-        return Err(GivenUp::Nothing);
+        return Err(AbortReason::NoChange);
     }
-    let Some(known) = turn.state.ledger.get(send) else {
-        return Err(GivenUp::Unknown);
+    let Some(original) = turn.state.ledger.get(send) else {
+        return Err(AbortReason::Unknown);
     };
-    if known.kind.is_reply() {
-        return Err(GivenUp::Refused(
+    if original.kind.is_reply() {
+        return Err(AbortReason::Refused(
             "the message is an agent's reply: write a new one in the conversation".to_owned(),
         ));
     }
     let is_retry = again == send.retry();
-    if is_retry { check_retry(turn, &known) } else { check_resend(turn, &known) }.map_err(GivenUp::Refused)?;
+    if is_retry { check_retry(turn, &original) } else { check_resend(turn, &original) }
+        .map_err(AbortReason::Refused)?;
     if turn.state.ledger.pending().len() >= Ledger::PENDING_MAX {
         let why = format!("the customer already has {} pending messages: try again later", Ledger::PENDING_MAX);
-        return Err(GivenUp::Refused(why));
+        return Err(AbortReason::Refused(why));
     }
     let Some(carried) = carried else {
         let why = "cannot render the message again: its enrolment has ended and its context is no longer stored";
-        return Err(GivenUp::Refused(why.to_owned()));
+        return Err(AbortReason::Refused(why.to_owned()));
     };
-    let journey = turn.current.journeys.get(&known.kind.journey);
+    let journey = turn.current.journeys.get(&original.kind.journey);
     let is_own = |name: &&str| journey.is_some_and(|journey| journey.sensitive.iter().any(|marked| marked == name));
     if let Some(name) = placeholders(carried.context()).find(is_own) {
         let why = format!("cannot render the message again: `{name}` is sensitive and is not kept; send a new message");
-        return Err(GivenUp::Refused(why));
+        return Err(AbortReason::Refused(why));
     }
-    if carried.weight() > turn.state.room() {
+    if carried.weight() > turn.state.remaining_bytes() {
         let why = "cannot render the message again: the customer's stored state has reached its size limit";
-        return Err(GivenUp::Refused(why.to_owned()));
+        return Err(AbortReason::Refused(why.to_owned()));
     }
-    fire::due(turn);
-    let Wish { by, reason } = wish.clone();
-    let words = if is_retry { format!("retried by {by}") } else { format!("sent again by {by}: {reason}") };
+    fire_timers::fire_due(turn);
+    let ResendArgs { by, reason } = request.clone();
+    let detail = if is_retry { format!("retried by {by}") } else { format!("sent again by {by}: {reason}") };
     turn.open_input(DecisionCause::Operator(by.as_str().to_owned()), |_| {
         let carried = carried.clone();
-        Input::Resent { send, again, carried, by, reason }
+        HistoryInput::Resent { send, again, carried, by, reason }
     });
-    let carried = Carried { event: readdressed(turn, &known, &carried.event), ..carried };
+    let carried = Carried { event: with_corrected_address(turn, &original, &carried.event), ..carried };
     let version = turn.current.version;
-    let decided = turn.govern(|ledger, world, _| {
+    let decided = turn.govern(|ledger, policy_context, _| {
         if is_retry {
-            baton_governance::retry_failed(&known, version, carried, &words, ledger, world)
+            baton_governance::retry_failed(&original, version, carried, &detail, ledger, policy_context)
         } else {
-            baton_governance::resend((send, again), carried, &words, ledger, world)
+            baton_governance::resend((send, again), carried, &detail, ledger, policy_context)
         }
     });
-    turn.take_decided(decided);
+    turn.record_send_decisions(decided);
     pass::react(turn, Stimulus::Fact);
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// The event of a message that an operator asks for again. It gives up its own address if that has been corrected since: by support, or
-/// by an `identify`, unless the message failed for a reason that has nothing to do with its address.
-pub(super) fn readdressed(turn: &Turn<'_>, send: &OutboundMessage, event: &Arc<StoredEvent>) -> Arc<StoredEvent> {
+/// Returns the entry event for a resend, without the event's own address if that has been corrected since. A correction
+/// by support always counts. One by an `identify` counts unless the message failed for a reason unrelated to its
+/// address.
+pub(super) fn with_corrected_address(
+    turn: &Turn<'_>,
+    send: &OutboundMessage,
+    event: &Arc<StoredEvent>,
+) -> Arc<StoredEvent> {
     let mut provenance = Provenance::of(event);
     let profile = &turn.state.profile;
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
@@ -114,7 +120,7 @@ pub(super) fn readdressed(turn: &Turn<'_>, send: &OutboundMessage, event: &Arc<S
     provenance.attach(event)
 }
 
-/// Why the message is not retried, if it is not. The customer must not get it twice, on whichever channel.
+/// Fails with an explanation if the message cannot be retried. The customer must not get it twice, on any channel.
 fn check_retry(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     let ledger = &turn.state.ledger;
     let kind = &send.kind;
@@ -147,7 +153,7 @@ fn check_retry(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     })
 }
 
-/// Why the message is not sent again, if it is not.
+/// Fails with an explanation if the message cannot be resent.
 fn check_resend(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     if let SendState::Dead { .. } = send.state {
         return Err("the message is dead: retry it instead, which keeps its id".to_owned());
@@ -173,7 +179,8 @@ fn check_resend(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     }
 }
 
-/// A document that the version of a message names, and that the current version lacks. Without it a guard or a policy would not hold.
+/// Returns the name of a document that the message depends on, and that has been deleted. Without it, a guard or a
+/// policy would not be enforced.
 pub(super) fn deleted_document(turn: &Turn<'_>, send: &OutboundMessage) -> Option<String> {
     let current = &turn.current;
     let earlier = turn.environment.library.version(send.kind.version)?;

@@ -1,4 +1,4 @@
-//! An erased customer returns: before their first event, they get back what survived the erasure.
+//! Restores the opt-outs and the run counter that survived an erasure, before the first event of a returning customer.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use baton_model::erasure::RetainedState;
 use baton_model::profile::Profile;
 
 use crate::turn::Turn;
-use crate::{Input, profile};
+use crate::{HistoryInput, profile};
 
 /// The source of the restored opt-outs.
 const SOURCE: &str = "before the erasure";
@@ -17,7 +17,7 @@ pub(super) fn run(turn: &mut Turn<'_>, kept: RetainedState) {
     for statement in kept.statements(SOURCE) {
         stated.record(statement);
     }
-    profile::take(turn, stated);
+    profile::replace(turn, stated);
     Arc::make_mut(&mut turn.state.enrolments).runs_floor = kept.runs_floor;
-    turn.open_input(DecisionCause::Operator("erasure".to_owned()), |_| Input::Returned(kept));
+    turn.open_input(DecisionCause::Operator("erasure".to_owned()), |_| HistoryInput::Returned(kept));
 }

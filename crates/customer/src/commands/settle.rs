@@ -1,4 +1,4 @@
-//! Settle: an attempt ended.
+//! Handles the outcome of a delivery attempt.
 
 use baton_governance::{Asked, Attempt, AttemptOutcome};
 use baton_model::decision::DecisionCause;
@@ -6,51 +6,64 @@ use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 
 use super::report;
-use crate::phases::{fire, pass};
+use crate::phases::{fire_timers, pass};
 use crate::steps::call;
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Input};
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, HistoryInput};
 
-/// Takes the end of an attempt.
+/// Applies the outcome to the send, and lets journeys react.
 pub(super) fn run(
     turn: &mut Turn<'_>,
     send: SendId,
     attempt: Option<Attempt>,
     outcome: &AttemptOutcome,
-    asked: Asked,
-) -> Result<Answer, GivenUp> {
-    if !is_news(turn, send, attempt, outcome) {
-        return Err(GivenUp::Unknown);
+    provider_reply: Asked,
+) -> Result<CommandResponse, AbortReason> {
+    if !is_new_outcome(turn, send, attempt, outcome) {
+        return Err(AbortReason::Unknown);
     }
-    fire::due(turn);
-    open(turn, send, outcome.clone(), asked, false);
-    let decided = turn.govern(|ledger, world, _| baton_governance::settle(send, outcome.clone(), ledger, world));
-    turn.take_decided(decided);
-    report::refused(turn, send, outcome);
+    fire_timers::fire_due(turn);
+    record_input(turn, send, outcome.clone(), provider_reply, false);
+    let decided = turn
+        .govern(|ledger, policy_context, _| baton_governance::settle(send, outcome.clone(), ledger, policy_context));
+    turn.record_send_decisions(decided);
+    report::bounce_if_unreachable(turn, send, outcome);
     if let AttemptOutcome::Answered(answer) = outcome {
-        call::answered(turn, send, answer);
+        call::on_response(turn, send, answer);
     }
     pass::react(turn, Stimulus::Fact);
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// Keeps how the attempt ended, and who was asked if all nodes read that.
-pub(super) fn open(turn: &mut Turn<'_>, send: SendId, outcome: AttemptOutcome, asked: Asked, only_noted: bool) {
+/// Adds the outcome to the history, with the provider's response if the cluster's data format can store it.
+/// `only_noted` means that journeys do not react.
+pub(super) fn record_input(
+    turn: &mut Turn<'_>,
+    send: SendId,
+    outcome: AttemptOutcome,
+    provider_reply: Asked,
+    only_noted: bool,
+) {
     let format = turn.environment.settings.format;
     turn.open_input(DecisionCause::Outcome(send), |_| {
-        if format >= DataFormat::ATTEMPT_RESPONSES && asked != Asked::default() {
-            Input::Attempted { send, outcome, asked, only_noted }
+        if format >= DataFormat::ATTEMPT_RESPONSES && provider_reply != Asked::default() {
+            HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted }
         } else if format >= DataFormat::NOTED_OUTCOMES && only_noted {
-            Input::OutcomeNoted { send, outcome }
+            HistoryInput::OutcomeNoted { send, outcome }
         } else {
-            Input::Outcome { send, outcome }
+            HistoryInput::Outcome { send, outcome }
         }
     });
 }
 
-/// Whether the customer knows the send, and has not heard of that end of that attempt before.
-pub(super) fn is_news(turn: &Turn<'_>, send: SendId, attempt: Option<Attempt>, outcome: &AttemptOutcome) -> bool {
+/// Whether the send exists, and this outcome of the attempt has not been recorded yet.
+pub(super) fn is_new_outcome(
+    turn: &Turn<'_>,
+    send: SendId,
+    attempt: Option<Attempt>,
+    outcome: &AttemptOutcome,
+) -> bool {
     let send = turn.state.ledger.get(send);
     send.is_some_and(|send| attempt.is_none_or(|attempt| attempt.is_news(outcome, &send.state)))
 }

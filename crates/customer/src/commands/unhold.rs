@@ -1,16 +1,16 @@
-//! Unhold: a kill switch was turned off before its end. What waited for that goes on.
+//! Resumes sends and enrolments after a kill switch was turned off early.
 
 use baton_model::decision::DecisionCause;
 
-use crate::phases::{fire, pass};
+use crate::phases::{fire_timers, pass};
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::{Answer, Input};
+use crate::{CommandResponse, HistoryInput};
 
-/// Looks at everything that may have been held.
-pub(super) fn run(turn: &mut Turn<'_>) -> Answer {
-    fire::due(turn);
-    turn.open_input(DecisionCause::Operator("kill switch".to_owned()), |_| Input::Unheld);
+/// Re-evaluates the sends and enrolments that the kill switch may have paused.
+pub(super) fn run(turn: &mut Turn<'_>) -> CommandResponse {
+    fire_timers::fire_due(turn);
+    turn.open_input(DecisionCause::Operator("kill switch".to_owned()), |_| HistoryInput::Unheld);
     pass::react(turn, Stimulus::Fact);
-    Answer::Done
+    CommandResponse::Done
 }

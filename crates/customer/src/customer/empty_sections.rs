@@ -1,4 +1,5 @@
-//! Most sections of most customers are empty. Sharing them saves 700 bytes per customer, and each decision up to six cache misses.
+//! Most sections (parts of the state) of most customers are empty. Sharing them saves 700 bytes per customer, and each
+//! decision up to six cache misses.
 
 use std::sync::Arc;
 
@@ -7,14 +8,14 @@ use baton_model::text_id::CustomerId;
 use super::Customer;
 use crate::StateRows;
 use crate::event_log::EventLog;
-use crate::state::State;
+use crate::state::CustomerState;
 
 /// One empty section of each kind. Use it on one thread only, because every decision updates the reference counts.
 #[derive(Debug, Default)]
-pub struct EmptySections(State);
+pub struct EmptySections(CustomerState);
 
 impl EmptySections {
-    /// The stored customer, or else a new one, with these in place of their own empty sections.
+    /// Returns the stored customer, or else a new one, with their empty sections replaced by the shared ones.
     pub fn share(&self, id: &CustomerId, stored: Option<Customer>) -> Customer {
         let Some(mut customer) = stored else {
             return Customer {

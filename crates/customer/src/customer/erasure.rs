@@ -1,7 +1,9 @@
-//! Erases a customer, and answers for them until they return.
+//! Erases a customer, and handles their commands until they return. A *tombstone* replaces the state, and keeps the
+//! opt-outs.
 //!
-//! An erasure evaluates no rule and runs no step, so it also works for a parked customer. Its decision removes the rows that follow from
-//! the state: timers, the outbox and indexes. The shard removes the history afterwards.
+//! An erasure evaluates no rule and runs no step, so it also works for a customer whose decisions are suspended. Its
+//! decision removes the rows that follow from the state: timers, the outbox and indexes. The shard removes the history
+//! afterwards.
 
 use baton_governance::OutboxChange;
 use std::sync::Arc;
@@ -15,23 +17,24 @@ use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use jiff::Timestamp;
 
-use super::{Customer, nothing};
+use super::{Customer, empty_decision};
 use crate::{
-    AddressChange, Answer, Claim, Command, Decision, Enrolment, Enrolments, Environment, Identity, IngestAnswer,
-    Membership, MergeStep, PermitAnswer, Rejection, Request, Task, TimerChange, profile,
+    AddressChange, CommandResponse, CrossCustomerRequest, CrossCustomerTask, CustomerCommand, CustomerIdentity,
+    Decision, DecisionEnvironment, Enrolment, Enrolments, EventRejection, IngestVerdict, MergeClaim, MergeStep,
+    PermitResponse, SegmentMemberChange, TimerChange, profile,
 };
 
 /// Why a customer has no state.
 #[derive(Debug, Clone)]
-pub(crate) enum Absence {
+pub(crate) enum ErasureState {
     /// Once the tombstone allows it, the next event brings the customer back.
     Erased(Box<Tombstone>),
     /// In a replay: the next input brings the customer back.
     Returning(RetainedState),
 }
 
-impl Absence {
-    pub(super) fn kept(&self) -> &RetainedState {
+impl ErasureState {
+    pub(super) fn retained(&self) -> &RetainedState {
         match self {
             Self::Erased(tombstone) => &tombstone.kept,
             Self::Returning(kept) => kept,
@@ -39,7 +42,7 @@ impl Absence {
     }
 }
 
-/// The opt-outs among events that were stored with those times but not decided, such as those of a parked customer.
+/// Returns the opt-outs in events that were stored but not yet decided. Each event comes with its receive time.
 pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>) -> RetainedState {
     let mut stated = Profile::default();
     for (event, received_at) in events {
@@ -55,7 +58,7 @@ pub fn opt_outs_in<'e>(events: impl IntoIterator<Item = (&'e Event, Timestamp)>)
 impl Customer {
     /// A customer who has that tombstone and no rows.
     pub fn erased(id: CustomerId, tombstone: Tombstone) -> Self {
-        Self { absence: Some(Box::new(Absence::Erased(Box::new(tombstone)))), ..Self::new(id) }
+        Self { absence: Some(Box::new(ErasureState::Erased(Box::new(tombstone)))), ..Self::new(id) }
     }
 
     /// The opt-outs in the profile, or in the one that an alias has handed over.
@@ -75,33 +78,41 @@ impl Customer {
     }
 
     /// In a replay: the next input is the first one after an erasure.
-    pub(crate) fn allow_with(&mut self, kept: RetainedState) {
-        self.absence = Some(Box::new(Absence::Returning(kept)));
+    pub(crate) fn prepare_return(&mut self, kept: RetainedState) {
+        self.absence = Some(Box::new(ErasureState::Returning(kept)));
     }
 
-    /// The decision, unless the command is to be decided as usual.
-    pub(super) fn decide_erasure(&mut self, command: &Command, environment: &Environment<'_>) -> Option<Decision> {
+    /// Decides an erasure, or a command for an erased customer. Returns `None` if the command needs a normal decision.
+    pub(super) fn decide_erasure(
+        &mut self,
+        command: &CustomerCommand,
+        environment: &DecisionEnvironment<'_>,
+    ) -> Option<Decision> {
         let tombstone = match (command, self.absence.as_deref()) {
-            (Command::Erase(tombstone), _) => {
+            (CustomerCommand::Erase(tombstone), _) => {
                 let is_active = tombstone.expiry.is_some_and(|expiry| expiry.cutoff <= self.state.head.last_active());
-                let declined = is_active.then(|| nothing(environment.at, Answer::Done, 0));
+                let declined = is_active.then(|| empty_decision(environment.at, CommandResponse::Done, 0));
                 return declined.or_else(|| Some(self.erase(Tombstone::clone(tombstone), environment)));
             }
             // An id that has expired is treated like a new one.
-            (_, Some(Absence::Erased(tombstone))) if tombstone.expiry.is_some() && creates_customer(command) => {
+            (_, Some(ErasureState::Erased(tombstone))) if tombstone.expiry.is_some() && creates_customer(command) => {
                 return None;
             }
-            (_, Some(Absence::Erased(tombstone))) => &**tombstone,
-            (Command::Allow { .. }, _) => return Some(nothing(environment.at, Answer::Unknown, 0)),
+            (_, Some(ErasureState::Erased(tombstone))) => &**tombstone,
+            (CustomerCommand::Allow { .. }, _) => {
+                return Some(empty_decision(environment.at, CommandResponse::Unknown, 0));
+            }
             _ => return None,
         };
         let is_allowed = tombstone.allowed.is_some();
-        let answer = match command {
-            Command::Allow { at, by } if !is_allowed => {
+        let response = match command {
+            CustomerCommand::Allow { at, by } if !is_allowed => {
                 let allowed = Tombstone { allowed: Some((*at, by.clone())), ..tombstone.clone() };
                 return Some(self.erase(allowed, environment));
             }
-            Command::Ingest(event) | Command::Screen(event) | Command::CatchUp { next: Some(event) } => {
+            CustomerCommand::Ingest(event)
+            | CustomerCommand::Screen(event)
+            | CustomerCommand::CatchUp { next: Some(event) } => {
                 // After a restore, services and sources send the events from before the erasure again.
                 if is_allowed && (event.historical || event.timestamp.is_none_or(|at| at >= tombstone.erased_at)) {
                     return None;
@@ -111,23 +122,23 @@ impl Customer {
                 if kept != tombstone.kept {
                     return Some(self.erase(Tombstone { kept, ..tombstone.clone() }, environment));
                 }
-                Answer::Ingest(IngestAnswer::Rejected(Rejection::after(tombstone)))
+                CommandResponse::Ingest(IngestVerdict::Rejected(EventRejection::from_tombstone(tombstone)))
             }
-            Command::SetAside { .. } if is_allowed => return None,
-            Command::Merge(step) => match &**step {
+            CustomerCommand::SetAside { .. } if is_allowed => return None,
+            CustomerCommand::Merge(step) => match &**step {
                 MergeStep::Seal { claim, .. } if tombstone.allowed.as_ref().is_some_and(|(at, _)| *at <= claim.at) => {
                     return None;
                 }
-                MergeStep::Seal { .. } => Answer::NotMerged(ReasonCode::Erased),
-                _ => Answer::Unknown,
+                MergeStep::Seal { .. } => CommandResponse::NotMerged(ReasonCode::Erased),
+                _ => CommandResponse::Unknown,
             },
-            Command::Permit { .. } => Answer::Permit(PermitAnswer::Gone),
-            _ => Answer::Unknown,
+            CustomerCommand::Permit { .. } => CommandResponse::Permit(PermitResponse::Gone),
+            _ => CommandResponse::Unknown,
         };
-        Some(nothing(environment.at, answer, 0))
+        Some(empty_decision(environment.at, response, 0))
     }
 
-    fn erase(&mut self, mut tombstone: Tombstone, environment: &Environment<'_>) -> Decision {
+    fn erase(&mut self, mut tombstone: Tombstone, environment: &DecisionEnvironment<'_>) -> Decision {
         let state = std::mem::take(&mut self.state);
         // The id of a pending sign-up is never used again, so its expiry needs no tombstone.
         if !self.id.is_sign_up() {
@@ -139,7 +150,7 @@ impl Customer {
             tombstone.kept.add(&opt_outs(&handover.profile));
         }
         if let Some(absence) = &self.absence {
-            tombstone.kept.add(absence.kept());
+            tombstone.kept.add(absence.retained());
         }
         // Without its first input a customer does not exist. One who was already erased has no rows to remove.
         let history_removed = if self.is_erased() { 0..0 } else { 1..2 };
@@ -161,11 +172,14 @@ impl Customer {
             checks: Vec::new(),
             next: None,
         };
-        let memberships =
-            state.segments.members.keys().map(|segment| Membership { segment: segment.clone(), entered: false });
+        let memberships = state
+            .segments
+            .members
+            .keys()
+            .map(|segment| SegmentMemberChange { segment: segment.clone(), entered: false });
         Decision {
             history_removed,
-            requests: forget_aliases(&self.id, &state.identity, &tombstone),
+            requests: alias_erasure_requests(&self.id, &state.identity, &tombstone),
             records: state.enrolments.live.values().map(exited).collect(),
             memberships: memberships.collect(),
             approvals: Enrolments::default().approvals_since(&state.enrolments),
@@ -178,14 +192,14 @@ impl Customer {
                 .map(|(timer, due)| TimerChange::Disarm { due: *due, timer: *timer })
                 .collect(),
             outbox: state.ledger.pending().map(|send| OutboxChange::Withdraw(send.id)).collect(),
-            ..nothing(environment.at, Answer::Erased(Box::new(tombstone)), 0)
+            ..empty_decision(environment.at, CommandResponse::Erased(Box::new(tombstone)), 0)
         }
     }
 }
 
-impl Rejection {
-    /// That of an event which a tombstone rejects.
-    pub fn after(tombstone: &Tombstone) -> Self {
+impl EventRejection {
+    /// Returns the rejection of an event for an erased customer.
+    pub fn from_tombstone(tombstone: &Tombstone) -> Self {
         let detail = if tombstone.allowed.is_some() {
             "the event is from before the customer was erased: mark it as historical to import it"
         } else {
@@ -195,23 +209,30 @@ impl Rejection {
     }
 }
 
-fn creates_customer(command: &Command) -> bool {
+fn creates_customer(command: &CustomerCommand) -> bool {
     match command {
-        Command::Merge(step) => matches!(**step, MergeStep::Seal { .. }),
-        _ => matches!(command, Command::Ingest(_) | Command::Screen(_) | Command::CatchUp { next: Some(_) }),
+        CustomerCommand::Merge(step) => matches!(**step, MergeStep::Seal { .. }),
+        _ => matches!(
+            command,
+            CustomerCommand::Ingest(_) | CustomerCommand::Screen(_) | CustomerCommand::CatchUp { next: Some(_) }
+        ),
     }
 }
 
 /// The requests that erase the other ids of the person.
-fn forget_aliases(customer: &CustomerId, identity: &Identity, tombstone: &Tombstone) -> Vec<Request> {
+fn alias_erasure_requests(
+    customer: &CustomerId,
+    identity: &CustomerIdentity,
+    tombstone: &Tombstone,
+) -> Vec<CrossCustomerRequest> {
     let tombstone = Arc::new(Tombstone { addresses: Vec::new(), tokens: Vec::new(), ..tombstone.clone() });
-    // The primary of a sealed customer may have been erased before it got these.
+    // The customer that this one is being merged into may have been erased before it received these aliases.
     let handed_over = identity.handover().into_iter().flat_map(|handover| &handover.aliases);
     let complete = identity.aliases.iter().chain(handed_over).map(|alias| (alias, false));
-    let request = |(merge, is_open): (&Claim, bool)| Request {
+    let request = |(merge, is_open): (&MergeClaim, bool)| CrossCustomerRequest {
         customer: customer.clone(),
         other: merge.secondary.clone(),
-        task: Task::Forget { tombstone: Arc::clone(&tombstone), is_open },
+        task: CrossCustomerTask::Forget { tombstone: Arc::clone(&tombstone), is_open },
     };
     complete.chain(identity.claims.iter().map(|claim| (claim, true))).map(request).collect()
 }

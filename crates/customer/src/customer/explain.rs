@@ -1,4 +1,6 @@
-//! What rules say of a customer right now, for whoever asks. Nothing is decided, and nothing changes.
+//! Read-only queries about a customer: explanations of rules, and previews of messages.
+//!
+//! A *permit* allows one delivery attempt, and has the data to render the message.
 
 use std::sync::Arc;
 
@@ -17,32 +19,43 @@ use crate::commands::permit;
 use crate::phases::entries::{self, ignored};
 use crate::phases::segments;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
-use crate::{Environment, HistoryRow, Permitted, Plan};
+use crate::turn::evaluate::EvaluationView;
+use crate::{DecisionEnvironment, DeliveryPermit, DeliveryPlan, HistoryRow};
 
 impl Customer {
-    /// What the rule of a published segment says; `None` if there is no such segment. All events must be in memory.
-    pub fn explain_segment(&mut self, segment: &SegmentId, environment: &Environment<'_>) -> Option<CheckRecord> {
-        let mut turn = self.turn_for_now(environment);
+    /// Evaluates and explains a segment's rule. Returns `None` if the segment is not published. All events must be in
+    /// memory.
+    pub fn explain_segment(
+        &mut self,
+        segment: &SegmentId,
+        environment: &DecisionEnvironment<'_>,
+    ) -> Option<CheckRecord> {
+        let mut turn = self.dry_run_turn(environment);
         let current = Arc::clone(&turn.current);
         let segment = current.segments.iter().find(|known| known.id == *segment)?;
         let rule = segments::rule_in_effect(&turn, segment);
-        Some(turn.check_rule("segment", &rule, View::default()))
+        Some(turn.check_rule("segment", &rule, EvaluationView::default()))
     }
 
-    /// What entering a published journey would meet; `None` if there is no such journey. All events must be in memory.
-    pub fn explain_entry(&mut self, journey: &JourneyId, environment: &Environment<'_>) -> Option<Vec<CheckRecord>> {
-        let mut turn = self.turn_for_now(environment);
+    /// Returns the checks that an entry would face now, or `None` if the journey is not published. All events must be
+    /// in memory.
+    pub fn explain_entry(
+        &mut self,
+        journey: &JourneyId,
+        environment: &DecisionEnvironment<'_>,
+    ) -> Option<Vec<CheckRecord>> {
+        let mut turn = self.dry_run_turn(environment);
         let journey = turn.current.journeys.get(journey).cloned()?;
-        Some(entries::outlook(&mut turn, &journey))
+        Some(entries::explain_entry(&mut turn, &journey))
     }
 
-    /// The refusals that were not stored for an input, because journeys ignored its event: of one journey, or of all.
+    /// Reconstructs the entry refusals that were not stored because journeys ignored the event in `row`. Without a
+    /// `journey`, it covers all journeys.
     pub fn explain_ignored(
         &mut self,
         row: &HistoryRow,
         journey: Option<&JourneyId>,
-        environment: &Environment<'_>,
+        environment: &DecisionEnvironment<'_>,
     ) -> Vec<DecisionRecord> {
         let Some(event) = ignored::event_of(row) else { return Vec::new() };
         let library = environment.library;
@@ -52,61 +65,69 @@ impl Customer {
             return Vec::new();
         };
         let triggered = then.entered_by(&Trigger::Event(event.name.clone())).iter();
-        let asked = triggered.filter(|one| journey.is_none_or(|id| *id == one.id));
-        asked.filter_map(|journey| ignored::refusal(&mut self.turn_for_now(environment), journey, row)).collect()
+        let selected = triggered.filter(|one| journey.is_none_or(|id| *id == one.id));
+        selected.filter_map(|journey| ignored::refusal(&mut self.dry_run_turn(environment), journey, row)).collect()
     }
 
-    /// When a message has waited for too long; `None` if it does not wait.
-    pub fn explain_expiry(&mut self, send: &OutboundMessage, environment: &Environment<'_>) -> Option<Timestamp> {
-        self.turn_for_now(environment).govern(|_, world, _| expires_at(send, world))
+    /// Returns when a waiting message expires, or `None` if it is not waiting.
+    pub fn explain_expiry(
+        &mut self,
+        send: &OutboundMessage,
+        environment: &DecisionEnvironment<'_>,
+    ) -> Option<Timestamp> {
+        self.dry_run_turn(environment).govern(|_, policy_context, _| expires_at(send, policy_context))
     }
 
-    /// The caps under which the customer's messages take places.
-    pub fn explain_caps(&mut self, environment: &Environment<'_>) -> Vec<CapUsage> {
-        self.turn_for_now(environment).govern(|ledger, world, _| cap_uses(ledger, world))
+    /// Returns the customer's usage of each frequency cap.
+    pub fn explain_caps(&mut self, environment: &DecisionEnvironment<'_>) -> Vec<CapUsage> {
+        self.dry_run_turn(environment).govern(|ledger, policy_context, _| cap_uses(ledger, policy_context))
     }
 
-    /// The clock on which the customer is told times: that of a journey, if it is about one.
-    pub fn explain_zone(&mut self, journey: Option<&JourneyId>, environment: &Environment<'_>) -> TimeZone {
-        let turn = self.turn_for_now(environment);
+    /// Returns the time zone in which to show the customer's times: their own, else the journey's, else the cluster's.
+    pub fn explain_zone(&mut self, journey: Option<&JourneyId>, environment: &DecisionEnvironment<'_>) -> TimeZone {
+        let turn = self.dry_run_turn(environment);
         let journey = journey.and_then(|journey| turn.current.journeys.get(journey));
         let own = || turn.state.zone.get().unwrap_or(&environment.settings.fallback_zone).clone();
         journey.map_or_else(own, |journey| turn.zone_for(journey))
     }
 
-    /// What would come with a permit if that message went out now, whatever holds it; `None` if there is no such message. All events must
-    /// be in memory.
-    pub fn permit_now(&mut self, send: SendId, environment: &Environment<'_>) -> Option<Permitted> {
-        let mut turn = self.turn_for_now(environment);
+    /// Returns what a permit would contain now, even if the message is deferred. Returns `None` if there is no such
+    /// message. All events must be in memory.
+    pub fn preview_permit(&mut self, send: SendId, environment: &DecisionEnvironment<'_>) -> Option<DeliveryPermit> {
+        let mut turn = self.dry_run_turn(environment);
         permit::correction::apply(&mut turn, send);
-        permit::outlook(&mut turn, send)
+        permit::preview_permit(&mut turn, send)
     }
 
-    /// What a sender must know before it asks for a permit; `None` if the send certainly gets none now. Changes nothing.
-    pub fn plan(&mut self, send: SendId, environment: &Environment<'_>) -> Option<Plan> {
-        permit::plan(&mut self.turn(environment), send)
+    /// What a sender must know before it asks for a permit; `None` if the send certainly gets none now. Changes
+    /// nothing.
+    pub fn plan(&mut self, send: SendId, environment: &DecisionEnvironment<'_>) -> Option<DeliveryPlan> {
+        permit::plan(&mut self.begin_turn(environment), send)
     }
 
-    /// What a sender needs to read the catalog items of a send. It is no permit, and changes nothing. `None` if it depends on events that
-    /// are only on disk, or if its guard is false whatever the items are.
-    pub fn item_request(&mut self, send: SendId, environment: &Environment<'_>) -> Option<Permitted> {
-        let mut turn = self.turn(environment);
+    /// Returns the data that a sender needs to fetch the catalog items of a send. It allows no attempt, and changes
+    /// nothing. Returns `None` if it depends on events that are only on disk, or if the guard is false whatever the
+    /// items are.
+    pub fn item_request(&mut self, send: SendId, environment: &DecisionEnvironment<'_>) -> Option<DeliveryPermit> {
+        let mut turn = self.begin_turn(environment);
         // Only a permit stores a correction, which would discard the items that are read before it.
         if permit::correction::apply(&mut turn, send).is_some() {
             return None;
         }
-        // After an attempt, only the outcome of a permit counts. Items are missing then if a correction has discarded them.
+        // After an attempt, only the outcome of a permit counts. Items are missing then if a correction has discarded
+        // them.
         if matches!(turn.state.ledger.get(send)?.state, SendState::Attempting { attempts: 1.., .. }) {
             return None;
         }
-        let mut request = permit::outlook(&mut turn, send).filter(|_| !permit::is_ruled_out(&mut turn, send))?;
+        let mut request =
+            permit::preview_permit(&mut turn, send).filter(|_| !permit::is_guard_false(&mut turn, send))?;
         request.attempt.number = 0;
         (!turn.log.take_missed()).then_some(request)
     }
 
-    /// A turn that nobody finishes, in which everything is due that would be.
-    pub(super) fn turn_for_now<'a>(&'a mut self, environment: &'a Environment<'a>) -> Turn<'a> {
-        let mut turn = self.turn(environment);
+    /// Begins a decision that is never committed, in which rules are evaluated as of now.
+    pub(super) fn dry_run_turn<'a>(&'a mut self, environment: &'a DecisionEnvironment<'a>) -> Turn<'a> {
+        let mut turn = self.begin_turn(environment);
         turn.due = turn.at;
         turn
     }

@@ -14,14 +14,15 @@ use baton_model::send::OutboundMessage;
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::SegmentId;
 
-use crate::{Answer, Customer, Decision, Enrolments, Input, MergeStep, SectionSet};
+use crate::{CommandResponse, Customer, Decision, Enrolments, HistoryInput, MergeStep, SectionSet};
 
-/// One change of a customer. Events, reports, traits and other ids are not copied, but read when the change is delivered.
+/// One change of a customer. Events, reports, traits and other ids are not copied, but read when the change is
+/// delivered.
 #[derive(Debug, Clone, PartialEq)]
 pub enum FeedItem {
-    /// This input is an event.
+    /// An event arrived, and is stored in the history under this number.
     Event(InputNumber),
-    /// This input is a report about a message.
+    /// A delivery report arrived, and is stored in the history under this number.
     Outcome(InputNumber),
     /// A message has a new state.
     Message(MessageState),
@@ -39,7 +40,7 @@ pub enum FeedItem {
     JourneyExited {
         /// The enrolment.
         enrolled: EnrolmentRef,
-        /// Why.
+        /// The reason for the exit.
         reason: String,
         /// Whether it reached the goal.
         goal: bool,
@@ -69,7 +70,7 @@ pub struct PermissionState {
     pub profile: Box<Profile>,
 }
 
-/// A customer before a decision, as far as the feed compares them.
+/// The parts of a customer's state before a decision that the feed compares.
 #[derive(Debug, Default)]
 pub struct FeedBaseline {
     profile: Arc<Profile>,
@@ -79,7 +80,7 @@ pub struct FeedBaseline {
 }
 
 impl Customer {
-    /// To be kept for [`Customer::feed_items`].
+    /// Captures the baseline for [`Customer::feed_items`]. Call it before the decision.
     pub fn feed_baseline(&self) -> FeedBaseline {
         FeedBaseline {
             profile: Arc::clone(&self.state.profile),
@@ -89,18 +90,19 @@ impl Customer {
         }
     }
 
-    /// The changes of the last decision. `None` if it has not even added to the history, which exports follow.
+    /// Returns the changes of the last decision. The list may be empty if only the history has grown, because exports
+    /// follow that too. Returns `None` if there is nothing to report.
     pub fn feed_items(&self, before: &FeedBaseline, decision: &Decision) -> Option<Vec<FeedItem>> {
-        if matches!(decision.answer, Answer::Erased(_)) {
+        if matches!(decision.response, CommandResponse::Erased(_)) {
             return (!decision.history_removed.is_empty()).then(|| vec![FeedItem::Erased]);
         }
         let mut items = Vec::new();
         for row in &decision.history {
             items.extend(match &row.input {
-                Input::Event { .. } | Input::Emitted { .. } | Input::SetAside { event: Some(_), .. } => {
-                    Some(FeedItem::Event(row.number))
-                }
-                Input::Merge(step) if self.is_alias() && matches!(**step, MergeStep::Seal { .. }) => {
+                HistoryInput::Event { .. }
+                | HistoryInput::Emitted { .. }
+                | HistoryInput::SetAside { event: Some(_), .. } => Some(FeedItem::Event(row.number)),
+                HistoryInput::Merge(step) if self.is_alias() && matches!(**step, MergeStep::Seal { .. }) => {
                     Some(FeedItem::MergedInto)
                 }
                 _ => row.report().map(|_| FeedItem::Outcome(row.number)),
@@ -163,8 +165,10 @@ impl Customer {
             let is_part = |event: &StoredEvent| {
                 channel_type_of(event).is_some() || AgentAction::from_event(&event.name, &event.context).is_some()
             };
-            let cause =
-                decision.history.iter().find(|row| matches!(&row.input, Input::Event { event, .. } if is_part(event)));
+            let cause = decision
+                .history
+                .iter()
+                .find(|row| matches!(&row.input, HistoryInput::Event { event, .. } if is_part(event)));
             items.push(FeedItem::Conversation(cause.map(|row| row.number)));
         }
         if has_changed(SectionSet::LEDGER) {

@@ -1,6 +1,6 @@
-//! What will become of one customer's message if no further event arrives. Nothing is stored.
+//! Predicts the outcome of one customer's message if no further event arrives. Nothing is stored.
 //!
-//! The caller plays the sender: it takes each attempt, renders and screens it, and reports how it would end.
+//! The caller acts as the sender: it takes each attempt, renders and checks it, and reports how it would end.
 
 mod simulation;
 
@@ -13,44 +13,44 @@ use baton_model::budget::BudgetCharge;
 use baton_model::text_id::StepId;
 use jiff::Timestamp;
 
-use self::simulation::Simulation;
+use self::simulation::ForecastSimulation;
 use super::Customer;
-use super::prospect::Prospect;
-use crate::{Command, Environment, Permitted};
+use super::prediction::PredictedOutcome;
+use crate::{CustomerCommand, DecisionEnvironment, DeliveryPermit};
 
-/// A copy of a customer on the way to a message.
+/// A forecast in progress, on a copy of the customer.
 #[derive(Debug)]
-pub struct Forecast {
+pub struct CustomerForecast {
     customer: Customer,
-    method: Method,
+    method: ForecastMethod,
 }
 
 #[derive(Debug)]
-enum Method {
+enum ForecastMethod {
     /// The time of the entry is known, so the real decisions are made up to then and beyond.
-    Simulated(Simulation),
+    Simulated(ForecastSimulation),
     /// The customer is assumed to reach the step now, without an event. Each channel has an attempt.
-    Assumed { prospect: Prospect, attempts: Vec<Permitted>, refusal: Option<String> },
+    Assumed { prospect: PredictedOutcome, attempts: Vec<DeliveryPermit>, refusal: Option<String> },
 }
 
-impl Forecast {
+impl CustomerForecast {
     /// Begins the forecast for a message step, or else for the first message that the customer reaches. All events must
     /// be in memory.
     pub fn new(
         mut customer: Customer,
         journey: &Arc<Journey>,
         step: Option<&StepId>,
-        environment: &Environment<'_>,
+        environment: &DecisionEnvironment<'_>,
     ) -> Self {
         let assumed = step.or_else(|| Some(journey.messages().next()?.0)).and_then(|id| journey.find(id));
         let method = if let Some((_, step)) = assumed.filter(|_| !Self::is_simulated(journey)) {
-            customer.apply(Command::Adopt, environment);
-            let prospect = customer.prospect(journey, step, environment);
-            let is_sent = matches!(prospect, Prospect::Sent | Prospect::Held(_));
-            let attempts = if is_sent { customer.outlooks(journey, step, environment) } else { Vec::new() };
-            Method::Assumed { prospect, attempts, refusal: None }
+            customer.apply(CustomerCommand::Adopt, environment);
+            let prospect = customer.predict_outcome(journey, step, environment);
+            let is_sent = matches!(prospect, PredictedOutcome::Sent | PredictedOutcome::Deferred(_));
+            let attempts = if is_sent { customer.preview_permits(journey, step, environment) } else { Vec::new() };
+            ForecastMethod::Assumed { prospect, attempts, refusal: None }
         } else {
-            Method::Simulated(Simulation::new(&mut customer, journey, step, environment))
+            ForecastMethod::Simulated(ForecastSimulation::new(&mut customer, journey, step, environment))
         };
         Self { customer, method }
     }
@@ -66,25 +66,27 @@ impl Forecast {
     }
 
     /// The next attempt, which the caller must [settle](Self::settle). `None` once the [result](Self::result) is known.
-    pub fn next_attempt(&mut self, environment: &Environment<'_>) -> Option<Permitted> {
+    pub fn next_attempt(&mut self, environment: &DecisionEnvironment<'_>) -> Option<DeliveryPermit> {
         match &mut self.method {
-            Method::Simulated(simulation) => simulation.next_attempt(&mut self.customer, environment),
-            Method::Assumed { attempts, .. } => {
-                attempts.first().map(|first| Permitted { lacks_items: false, ..first.clone() })
+            ForecastMethod::Simulated(simulation) => simulation.next_attempt(&mut self.customer, environment),
+            ForecastMethod::Assumed { attempts, .. } => {
+                attempts.first().map(|first| DeliveryPermit { lacks_items: false, ..first.clone() })
             }
         }
     }
 
     /// Whether the last attempt is of another message, which matters only for caps, gaps and the budget.
     pub fn is_at_other_message(&self) -> bool {
-        matches!(&self.method, Method::Simulated(simulation) if !simulation.is_observing)
+        matches!(&self.method, ForecastMethod::Simulated(simulation) if !simulation.is_observing)
     }
 
-    /// Takes the outcome of the last attempt.
-    pub fn settle(&mut self, attempt: &Permitted, outcome: AttemptOutcome, environment: &Environment<'_>) {
+    /// Applies the outcome of the last attempt.
+    pub fn settle(&mut self, attempt: &DeliveryPermit, outcome: AttemptOutcome, environment: &DecisionEnvironment<'_>) {
         match &mut self.method {
-            Method::Simulated(simulation) => simulation.settle(&mut self.customer, attempt, outcome, environment),
-            Method::Assumed { attempts, refusal, .. } => match outcome {
+            ForecastMethod::Simulated(simulation) => {
+                simulation.settle(&mut self.customer, attempt, outcome, environment)
+            }
+            ForecastMethod::Assumed { attempts, refusal, .. } => match outcome {
                 AttemptOutcome::Refused(reason) => {
                     attempts.remove(0);
                     refusal.get_or_insert_with(|| reason.name().to_owned());
@@ -103,15 +105,15 @@ impl Forecast {
 
     /// What the journey's earlier messages take from its budget, and when.
     pub fn other_charges(&self) -> &[(Timestamp, BudgetCharge)] {
-        if let Method::Simulated(simulation) = &self.method { &simulation.other_charges } else { &[] }
+        if let ForecastMethod::Simulated(simulation) = &self.method { &simulation.other_charges } else { &[] }
     }
 
-    /// What becomes of the message.
-    pub fn result(&self) -> Prospect {
+    /// Returns the predicted outcome of the message.
+    pub fn result(&self) -> PredictedOutcome {
         match &self.method {
-            Method::Simulated(simulation) => simulation.result(&self.customer),
-            Method::Assumed { prospect, refusal, .. } => {
-                refusal.clone().map_or_else(|| prospect.clone(), Prospect::NotSent)
+            ForecastMethod::Simulated(simulation) => simulation.result(&self.customer),
+            ForecastMethod::Assumed { prospect, refusal, .. } => {
+                refusal.clone().map_or_else(|| prospect.clone(), PredictedOutcome::NotSent)
             }
         }
     }

@@ -1,4 +1,4 @@
-//! What the engagement fit learns from one customer.
+//! Extracts one customer's training data for the engagement model.
 
 use baton_governance::interactions;
 use baton_journey::step::call::CALL;
@@ -9,7 +9,8 @@ use jiff::tz::TimeZone;
 use super::Customer;
 
 impl Customer {
-    /// The customer's interactions, and their messages that were sent by an instant. `zone` stands in for an unknown time zone.
+    /// Returns the local hours at which the customer interacted, and their messages up to `sent_by`. `zone` applies if
+    /// their own time zone is unknown.
     pub fn interactions(&self, zone: &TimeZone, sent_by: Timestamp) -> History {
         let mut messages = interactions::messages(&self.state.ledger, sent_by);
         messages.retain(|(channel, _)| channel.as_str() != CALL);

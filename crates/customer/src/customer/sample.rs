@@ -1,4 +1,4 @@
-//! What a template would see if it went out to a customer right now, for people who look at it. Nothing is decided, and nothing changes.
+//! Builds the data to preview a template for a customer. Nothing is stored.
 
 use std::sync::Arc;
 
@@ -14,27 +14,27 @@ use super::Customer;
 use crate::commands::permit::addresses::other_recipient;
 use crate::commands::permit::{add_own_items, defaults, event_fields, variables};
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
-use crate::{Enrolment, Environment};
+use crate::turn::evaluate::EvaluationView;
+use crate::{DecisionEnvironment, Enrolment};
 
-/// What stands in for an enrolment that has come to a message step.
+/// Selects the message step for a preview, and overrides its data.
 #[derive(Debug, Clone, Default)]
-pub struct SampleOf {
+pub struct SampleOptions {
     /// Only steps of this journey.
     pub journey: Option<JourneyId>,
     /// Only this step.
     pub step: Option<StepId>,
-    /// What let the customer in.
+    /// The entry event to use.
     pub event: Option<StoredEvent>,
-    /// Fields of the context, over those that there are.
+    /// Overrides for fields of the context.
     pub context: Fields,
-    /// Variables, over those of the step.
+    /// Overrides for the step's variables.
     pub vars: Fields,
 }
 
-/// What a template would see, besides the customer.
+/// The data that a template would be rendered with, apart from the customer's profile.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Sample {
+pub struct TemplateSample {
     /// The step that would send it; none if no journey sends it.
     pub step: Option<(JourneyId, StepId)>,
     /// Its channels.
@@ -50,48 +50,57 @@ pub struct Sample {
 }
 
 /// A step that sends the template.
-type Sender<'j> = (&'j Arc<Journey>, &'j StepId, &'j Message);
+type SendingStep<'j> = (&'j Arc<Journey>, &'j StepId, &'j Message);
 
 impl Customer {
-    /// What a published template would see. The step is one that sends it, if there is one: of a journey in which the customer is, else of
-    /// the first. The event is the one that let the customer into it, else the last that could have. All events must be in memory.
-    pub fn sample(&mut self, template: &TemplateId, of: SampleOf, environment: &Environment<'_>) -> Sample {
-        let mut turn = self.turn_for_now(environment);
+    /// Returns the data to preview a published template. All events must be in memory.
+    ///
+    /// It uses a step that sends the template, preferably in a journey in which the customer is enrolled. The event is
+    /// that enrolment's entry event, or else the latest one that could have triggered the journey.
+    pub fn sample(
+        &mut self,
+        template: &TemplateId,
+        options: SampleOptions,
+        environment: &DecisionEnvironment<'_>,
+    ) -> TemplateSample {
+        let mut turn = self.dry_run_turn(environment);
         let current = Arc::clone(&turn.current);
         let steps = current.journeys.values().flat_map(|journey| journey.steps.iter().map(move |step| (journey, step)));
         let senders = steps.filter_map(|(journey, step)| match &step.kind {
             StepKind::Message(message) if message.template == *template => Some((journey, &step.id, &**message)),
             _ => None,
         });
-        let is_asked_for = |(journey, step, _): &Sender<'_>| {
-            of.journey.as_ref().is_none_or(|id| *id == journey.id) && of.step.as_ref().is_none_or(|id| id == *step)
+        let is_selected = |(journey, step, _): &SendingStep<'_>| {
+            options.journey.as_ref().is_none_or(|id| *id == journey.id)
+                && options.step.as_ref().is_none_or(|id| id == *step)
         };
-        let senders: Vec<Sender<'_>> = senders.filter(is_asked_for).collect();
-        let entered = |(journey, ..): &&Sender<'_>| enrolment(&turn, journey).map(|enrolment| enrolment.entered_at);
-        // The first of those that are equal.
+        let senders: Vec<SendingStep<'_>> = senders.filter(is_selected).collect();
+        let entered =
+            |(journey, ..): &&SendingStep<'_>| enrolment(&turn, journey).map(|enrolment| enrolment.entered_at);
+        // Reversed, so that the first step wins a tie.
         let sender = senders.iter().rev().max_by_key(entered).copied();
         let enrolment = sender.and_then(|(journey, ..)| enrolment(&turn, journey));
-        let event = of.event.map(Arc::new);
+        let event = options.event.map(Arc::new);
         let is_given = event.is_some();
         let event = event.or_else(|| enrolment.map(|enrolment| Arc::clone(&enrolment.event)));
         let event = event.or_else(|| sender.and_then(|(journey, ..)| newest_event(&turn, journey)));
         let context = enrolment.filter(|_| !is_given).map(Enrolment::context);
         let context = context.or_else(|| event.as_ref().map(|event| &event.properties));
         let mut context = context.map(EncodedFields::to_fields).unwrap_or_default();
-        context.extend(of.context);
+        context.extend(options.context);
         let mut vars = current.templates.get(template).map(defaults).unwrap_or_default();
         let mut to = None;
         if let Some((journey, _, message)) = sender {
             let packed = EncodedFields::from(&context);
-            let view = View { journey: Some(journey), context: Some(&packed), ..View::default() };
+            let view = EvaluationView { journey: Some(journey), context: Some(&packed), ..EvaluationView::default() };
             vars.extend(variables(&mut turn, message, view));
             to = other_recipient(&mut turn, message, view);
         }
-        vars.extend(of.vars);
+        vars.extend(options.vars);
         if let Some(template) = current.templates.get(template) {
             add_own_items(&turn, &current, template, &mut vars);
         }
-        Sample {
+        TemplateSample {
             step: sender.map(|(journey, step, _)| (journey.id.clone(), step.clone())),
             channels: sender.map(|(.., message)| message.channels.clone()).unwrap_or_default(),
             to,

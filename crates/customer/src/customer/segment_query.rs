@@ -1,11 +1,11 @@
-//! Whether customers would be in one segment of the newest documents. Unlike an adoption, it evaluates no other document.
+//! Tests whether customers would be in one segment of the newest documents, without evaluating unrelated documents.
 
 use baton_journey::definitions::Definitions;
 use baton_model::text_id::SegmentId;
 use baton_rules::Reads;
 
 use crate::phases::segments;
-use crate::{Customer, Environment};
+use crate::{Customer, DecisionEnvironment};
 
 /// A segment and those that it depends on.
 #[derive(Debug)]
@@ -35,15 +35,16 @@ impl SegmentQuery {
         self.reads.all_events || !self.reads.events.is_empty()
     }
 
-    /// The environment must have the documents of [`Self::new`] as its newest.
-    pub fn matches(&self, customer: &mut Customer, environment: &Environment<'_>) -> bool {
+    /// Whether the customer would be a member. The newest documents in `environment` must be those passed to
+    /// [`Self::new`].
+    pub fn matches(&self, customer: &mut Customer, environment: &DecisionEnvironment<'_>) -> bool {
         let current = environment.library.current();
         if customer.state.head.version == current.version {
             return customer.state.segments.members.contains_key(&self.segment);
         }
-        let mut turn = customer.turn_for_now(environment);
+        let mut turn = customer.dry_run_turn(environment);
         for position in self.positions.iter().rev() {
-            segments::assume(&mut turn, &current.segments[*position]);
+            segments::update_without_record(&mut turn, &current.segments[*position]);
         }
         turn.state.segments.members.contains_key(&self.segment)
     }

@@ -1,16 +1,20 @@
-//! What scenarios cannot say: commands that nobody writes in a script, and decisions that are given up.
+//! Tests of `Customer::apply` that journey scenarios cannot express: internal commands, size limits, duplicates and
+//! failed decisions. Also defines the [`Fixture`] that the submodules use.
+//!
+//! A command whose decision fails is *set aside* as a dead letter. Three failures within a minute *park* the customer,
+//! which suspends their decisions. A *send* is one message to one customer on one channel.
 
 mod corrections;
 mod erasure;
 mod expensive_rules;
-mod explained;
+mod explanations;
 mod failed_timers;
+mod late_updates;
 mod merging;
 mod order;
+mod resend_and_replay;
 mod retention;
-mod sampled;
-mod statements;
-mod support;
+mod template_samples;
 mod unaffected;
 mod unsigned;
 
@@ -29,10 +33,11 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::Customer;
 use crate::{
-    Answer, Asked, AttemptOutcome, Command, Decision, Environment, IngestAnswer, OutboxChange, Settings, TimerChange,
-    TimerKey, Waiting,
+    Asked, AttemptOutcome, CommandResponse, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings,
+    IngestVerdict, OutboxChange, TimerChange, TimerKey, WaitState,
 };
 
+/// A journey that starts on `Signed Up`, waits for a day and ends.
 const JOURNEY: &str = "kind: Journey
 id: patient
 category: transactional
@@ -42,7 +47,7 @@ steps:
   - {id: done, exit: completed}
 ";
 
-/// Keeps each letter for a day, and then says so.
+/// A journey with one enrolment for each `letter` id in `Wrote` events. It waits for a day, and then sends a message.
 const LETTERS: &str = "kind: Channel
 id: app
 type: webhook
@@ -60,33 +65,34 @@ steps:
   - {id: note, message: {channel: app, template: note}}
 ";
 
-/// A provider that is called `relay` took the message.
-fn settled(send: SendId) -> Command {
-    let asked = Asked { provider: "relay".to_owned(), answer: "250 OK".to_owned(), extra_parts: 0 };
-    Command::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, asked }
+/// Returns the command which reports that the provider `relay` accepted the send.
+fn settle_as_accepted(send: SendId) -> CustomerCommand {
+    let reply = Asked { provider: "relay".to_owned(), answer: "250 OK".to_owned(), extra_parts: 0 };
+    CustomerCommand::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, asked: reply }
 }
 
-struct Bench {
+/// One in-memory customer with the published documents (initially [`JOURNEY`]) and a clock that tests set by hand.
+struct Fixture {
     customer: Customer,
     library: Library,
-    settings: Settings,
+    settings: DecisionSettings,
     now: Timestamp,
 }
 
-impl Bench {
+impl Fixture {
     fn new() -> Self {
         let mut library = Library::new();
         library.insert(Arc::new(publish(JOURNEY, 1)));
         Self {
             customer: Customer::new(CustomerId::new("ana").unwrap()),
             library,
-            settings: Settings::default(),
+            settings: DecisionSettings::default(),
             now: "2024-01-08T09:00:00Z".parse().unwrap(),
         }
     }
 
-    fn apply(&mut self, command: Command) -> Decision {
-        let environment = Environment {
+    fn apply(&mut self, command: CustomerCommand) -> Decision {
+        let environment = DecisionEnvironment {
             library: &self.library,
             cluster: ClusterId(1),
             epoch: Epoch(1),
@@ -96,12 +102,14 @@ impl Bench {
         self.customer.apply(command, &environment)
     }
 
-    fn waiting(&self) -> Option<&Waiting> {
+    /// Returns what the customer's first live enrolment is waiting for, or `None` if there is no live enrolment.
+    fn waiting(&self) -> Option<&WaitState> {
         let live = &self.customer.sections().enrolments.live;
         live.values().next().map(|enrolment| &enrolment.position.waiting)
     }
 }
 
+/// Compiles YAML documents into the definitions of the given version.
 fn publish(text: &str, version: u64) -> baton_journey::definitions::Definitions {
     let documents = baton_journey::parse(&Source::new("test.yaml", text)).unwrap();
     baton_journey::publish(&documents, DefinitionsVersion(version), "400d".parse().unwrap()).unwrap()
@@ -123,12 +131,12 @@ fn event(id: &str, kind: EventKind, name: &str) -> Event {
     }
 }
 
-fn sign_up(id: &str) -> Command {
-    Command::Ingest(Box::new(event(id, EventKind::Track, "Signed Up")))
+fn sign_up(id: &str) -> CustomerCommand {
+    CustomerCommand::Ingest(Box::new(event(id, EventKind::Track, "Signed Up")))
 }
 
-fn resume() -> Command {
-    Command::Resume { by: Owner::new("eve").unwrap(), reason: String::new() }
+fn resume() -> CustomerCommand {
+    CustomerCommand::Resume { by: Owner::new("eve").unwrap(), reason: String::new() }
 }
 
 fn assert_nothing_written(decision: &Decision) {
@@ -138,46 +146,52 @@ fn assert_nothing_written(decision: &Decision) {
 }
 
 #[test]
-fn what_the_customer_does_not_know_writes_nothing() {
-    let mut bench = Bench::new();
-    bench.apply(sign_up("m1"));
+fn spurious_wakes_unknown_sends_and_duplicates_write_nothing() {
+    let mut fixture = Fixture::new();
+    fixture.apply(sign_up("m1"));
     let send = SendId(7);
-    for command in [Command::Wake, Command::Permit { send, epoch: Epoch(1) }, settled(send), sign_up("m1")] {
-        let before = bench.customer.clone();
-        let decision = bench.apply(command);
+    for command in [
+        CustomerCommand::Wake,
+        CustomerCommand::Permit { send, epoch: Epoch(1) },
+        settle_as_accepted(send),
+        sign_up("m1"),
+    ] {
+        let before = fixture.customer.clone();
+        let decision = fixture.apply(command);
         assert_nothing_written(&decision);
-        assert_eq!(before.sections().head, bench.customer.sections().head);
+        assert_eq!(before.sections().head, fixture.customer.sections().head);
     }
 }
 
 #[test]
-fn a_profile_that_would_be_too_large_is_rejected_and_everything_stays() {
-    let mut bench = Bench::new();
+fn oversized_traits_are_rejected_without_side_effects() {
+    let mut fixture = Fixture::new();
     let mut large = event("m1", EventKind::Identify, "identify");
     for number in 0..100 {
         large.traits.insert(format!("trait-{number}"), Value::String("x".repeat(700)));
     }
-    let decision = bench.apply(Command::Ingest(Box::new(large)));
-    let Answer::Ingest(IngestAnswer::Rejected(rejection)) = &decision.answer else {
-        panic!("{:?}", decision.answer);
+    let decision = fixture.apply(CustomerCommand::Ingest(Box::new(large)));
+    let CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) = &decision.response else {
+        panic!("{:?}", decision.response);
     };
     assert_eq!((rejection.reason, rejection.field.as_str()), (ReasonCode::CustomerTooLarge, "traits"));
     assert_nothing_written(&decision);
-    assert!(bench.customer.history().is_empty());
+    assert!(fixture.customer.history().is_empty());
 }
 
 fn properties<const COUNT: usize>(fields: [(&str, Value); COUNT]) -> EncodedFields {
     fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
-/// Writes letters of that many bytes until one finds no room; every event is taken.
-fn write_letters(bench: &mut Bench, bytes: usize) -> usize {
+/// Ingests `Wrote` events with `bytes` of text until the customer is too large for another enrolment, and asserts that
+/// every event is accepted. Returns the number of new enrolments.
+fn enrol_until_full(fixture: &mut Fixture, bytes: usize) -> usize {
     for count in 0.. {
         let mut letter = event(&format!("{bytes}-{count}"), EventKind::Track, "Wrote");
         let id = letter.message_id.as_str().into();
         letter.properties = properties([("letter", id), ("text", Value::String("x".repeat(bytes)))]);
-        let decision = bench.apply(Command::Ingest(Box::new(letter)));
-        assert_eq!(decision.answer, Answer::Ingest(IngestAnswer::Accepted));
+        let decision = fixture.apply(CustomerCommand::Ingest(Box::new(letter)));
+        assert_eq!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted));
         if let DecisionOutcome::EntryRefused { reason, .. } = &decision.records[0].verdict {
             assert_eq!(reason.code, ReasonCode::CustomerTooLarge);
             return count;
@@ -187,28 +201,35 @@ fn write_letters(bench: &mut Bench, bytes: usize) -> usize {
 }
 
 #[test]
-fn a_full_customer_enters_nothing_more_and_all_else_goes_on() {
-    let mut bench = Bench::new();
-    bench.library.insert(Arc::new(publish(LETTERS, 2)));
-    let letters: usize = [30_000, 1_000, 0].into_iter().map(|bytes| write_letters(&mut bench, bytes)).sum();
-    bench.now += SignedDuration::from_hours(25);
-    let woken = bench.apply(Command::Wake);
-    assert_eq!((woken.answer, woken.outbox.len()), (Answer::Done, letters), "every timer fires and adds a send");
+fn the_customer_size_limit_blocks_entries_but_not_timers_or_sends() {
+    let mut fixture = Fixture::new();
+    fixture.library.insert(Arc::new(publish(LETTERS, 2)));
+    let letters: usize = [30_000, 1_000, 0].into_iter().map(|bytes| enrol_until_full(&mut fixture, bytes)).sum();
+    fixture.now += SignedDuration::from_hours(25);
+    let decision = fixture.apply(CustomerCommand::Wake);
+    assert_eq!(
+        (decision.response, decision.outbox.len()),
+        (CommandResponse::Done, letters),
+        "every timer fires and adds a send"
+    );
 
     let mut withdrawal = event("no", EventKind::Track, "Consent Changed");
     withdrawal.properties = properties([("purpose", "ads".into()), ("status", "denied".into())]);
-    assert_eq!(bench.apply(Command::Ingest(Box::new(withdrawal))).answer, Answer::Ingest(IngestAnswer::Accepted));
-    assert_eq!(bench.customer.sections().profile.consents.len(), 1);
+    assert_eq!(
+        fixture.apply(CustomerCommand::Ingest(Box::new(withdrawal))).response,
+        CommandResponse::Ingest(IngestVerdict::Accepted)
+    );
+    assert_eq!(fixture.customer.sections().profile.consents.len(), 1);
 
-    let OutboxChange::Release(send) = woken.outbox[0] else { panic!("{:?}", woken.outbox) };
-    bench.apply(Command::Permit { send, epoch: Epoch(1) });
-    bench.apply(settled(send));
-    assert_eq!(bench.customer.sections().ledger.get(send).unwrap().state.name(), "accepted");
+    let OutboxChange::Release(send) = decision.outbox[0] else { panic!("{:?}", decision.outbox) };
+    fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
+    fixture.apply(settle_as_accepted(send));
+    assert_eq!(fixture.customer.sections().ledger.get(send).unwrap().state.name(), "accepted");
 }
 
 #[test]
-fn who_was_asked_is_kept_once_all_nodes_read_it() {
-    for (format, kept) in [
+fn the_provider_reply_is_stored_only_if_the_data_format_supports_it() {
+    for (format, expected) in [
         (DataFormat::SERVED_SCHEDULES, "Outcome { send: _, outcome: Accepted }"),
         (
             DataFormat::ATTEMPT_RESPONSES,
@@ -216,132 +237,142 @@ fn who_was_asked_is_kept_once_all_nodes_read_it() {
              asked: Asked { provider: \"relay\", answer: \"250 OK\", extra_parts: 0 }, only_noted: false }",
         ),
     ] {
-        let mut bench = Bench::new();
-        bench.settings.format = format;
-        bench.library.insert(Arc::new(publish(LETTERS, 2)));
+        let mut fixture = Fixture::new();
+        fixture.settings.format = format;
+        fixture.library.insert(Arc::new(publish(LETTERS, 2)));
         let mut letter = event("m1", EventKind::Track, "Wrote");
         letter.properties = properties([("letter", "a".into())]);
-        bench.apply(Command::Ingest(Box::new(letter)));
-        bench.now += SignedDuration::from_hours(25);
-        let OutboxChange::Release(send) = bench.apply(Command::Wake).outbox[0] else { panic!("nothing is sent") };
-        bench.apply(Command::Permit { send, epoch: Epoch(1) });
-        let history = bench.apply(settled(send)).history;
-        assert_eq!(format!("{:?}", history[0].input).replace(&format!("{send:?}"), "_"), kept);
+        fixture.apply(CustomerCommand::Ingest(Box::new(letter)));
+        fixture.now += SignedDuration::from_hours(25);
+        let OutboxChange::Release(send) = fixture.apply(CustomerCommand::Wake).outbox[0] else {
+            panic!("nothing is sent")
+        };
+        fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
+        let history = fixture.apply(settle_as_accepted(send)).history;
+        assert_eq!(format!("{:?}", history[0].input).replace(&format!("{send:?}"), "_"), expected);
     }
 }
 
 #[test]
-fn a_repeat_is_known_for_seven_days_also_when_its_event_was_removed() {
-    let mut bench = Bench::new();
+fn duplicates_are_detected_for_seven_days_even_if_the_event_was_removed() {
+    let mut fixture = Fixture::new();
     let large = |number: u32| {
         let mut event = event(&format!("m{number}"), EventKind::Track, "Seen");
         event.properties = properties([("text", Value::String("x".repeat(1 << 20)))]);
-        Command::Ingest(Box::new(event))
+        CustomerCommand::Ingest(Box::new(event))
     };
     for number in 0..12 {
-        assert_eq!(bench.apply(large(number)).answer, Answer::Ingest(IngestAnswer::Accepted));
+        assert_eq!(fixture.apply(large(number)).response, CommandResponse::Ingest(IngestVerdict::Accepted));
     }
-    assert!(bench.customer.history().len() < 10, "the oldest were removed");
-    bench.now += SignedDuration::from_hours(7 * 24);
-    assert_nothing_written(&bench.apply(large(0)));
-    assert_eq!(bench.apply(large(0)).answer, Answer::Ingest(IngestAnswer::Duplicate));
-    bench.now += SignedDuration::from_hours(1);
-    assert_eq!(bench.apply(large(0)).answer, Answer::Ingest(IngestAnswer::Accepted));
+    assert!(fixture.customer.history().len() < 10, "the oldest were removed");
+    fixture.now += SignedDuration::from_hours(7 * 24);
+    assert_nothing_written(&fixture.apply(large(0)));
+    assert_eq!(fixture.apply(large(0)).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
+    fixture.now += SignedDuration::from_hours(1);
+    assert_eq!(fixture.apply(large(0)).response, CommandResponse::Ingest(IngestVerdict::Accepted));
 }
 
 #[test]
-fn an_event_is_known_by_the_name_that_it_had_before() {
-    let mut bench = Bench::new();
-    let mut named = |id: &str, former: Option<&str>, timestamp: &str| {
+fn duplicates_are_detected_by_their_former_message_id() {
+    let mut fixture = Fixture::new();
+    let mut is_accepted = |id: &str, former: Option<&str>, timestamp: &str| {
         let mut event = event(id, EventKind::Track, "Seen");
         event.former_message_id = former.map(|id| MessageId::new(id).unwrap());
         (event.timestamp, event.client_timestamp) = (timestamp.parse().ok(), Some(timestamp.to_owned()));
-        let answer = bench.apply(Command::Ingest(Box::new(event))).answer;
-        bench.now += SignedDuration::from_hours(4 * 24);
-        answer == Answer::Ingest(IngestAnswer::Accepted)
+        let answer = fixture.apply(CustomerCommand::Ingest(Box::new(event))).response;
+        fixture.now += SignedDuration::from_hours(4 * 24);
+        answer == CommandResponse::Ingest(IngestVerdict::Accepted)
     };
     let instant = "2026-03-01T09:00:00Z";
-    assert!(named("old", None, instant));
-    assert!(!named("new", Some("old"), instant));
-    assert!(!named("new", Some("old"), instant), "after eight days its timestamp is known, too");
-    assert!(named("new", Some("other"), instant));
-    assert!(!named("new", None, instant));
+    assert!(is_accepted("old", None, instant));
+    assert!(!is_accepted("new", Some("old"), instant));
+    assert!(!is_accepted("new", Some("old"), instant), "after eight days its timestamp is known, too");
+    assert!(is_accepted("new", Some("other"), instant));
+    assert!(!is_accepted("new", None, instant));
 }
 
 #[test]
-fn an_event_that_was_set_aside_is_a_repeat_when_it_comes_again() {
-    let mut bench = Bench::new();
+fn a_retry_of_a_dead_lettered_event_is_a_duplicate() {
+    let mut fixture = Fixture::new();
     let failed = Box::new(sign_up("m1"));
-    let decision = bench.apply(Command::SetAside { failed, dead_letter: "letter-1".to_owned() });
-    assert_eq!((decision.answer, decision.history.len()), (Answer::SetAside { parked: false }, 1));
-    assert!(bench.customer.history().is_empty());
-    assert_eq!(bench.apply(sign_up("m1")).answer, Answer::Ingest(IngestAnswer::Duplicate));
+    let decision = fixture.apply(CustomerCommand::SetAside { failed, dead_letter: "letter-1".to_owned() });
+    assert_eq!((decision.response, decision.history.len()), (CommandResponse::SetAside { parked: false }, 1));
+    assert!(fixture.customer.history().is_empty());
+    assert_eq!(fixture.apply(sign_up("m1")).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
 }
 
 #[test]
-fn a_timer_whose_decision_failed_is_gone_and_its_enrolment_runs_again_after_the_next_publish() {
-    let mut bench = Bench::new();
-    bench.apply(sign_up("m1"));
-    bench.now += SignedDuration::from_hours(25);
-    let failed = Box::new(Command::Wake);
-    let decision = bench.apply(Command::SetAside { failed, dead_letter: "letter-1".to_owned() });
-    let gone = |change: &TimerChange| matches!(change, TimerChange::Disarm { timer: TimerKey::Step(_), .. });
-    assert!(decision.timers.iter().any(gone));
-    assert_eq!(bench.waiting(), Some(&Waiting::Faulted { dead_letter: "letter-1".to_owned() }));
-    assert_nothing_written(&bench.apply(Command::Wake));
+fn a_failed_timer_is_disarmed_and_its_step_is_retried_after_a_publish() {
+    let mut fixture = Fixture::new();
+    fixture.apply(sign_up("m1"));
+    fixture.now += SignedDuration::from_hours(25);
+    let failed = Box::new(CustomerCommand::Wake);
+    let decision = fixture.apply(CustomerCommand::SetAside { failed, dead_letter: "letter-1".to_owned() });
+    let is_step_disarmed =
+        |change: &TimerChange| matches!(change, TimerChange::Disarm { timer: TimerKey::Step(_), .. });
+    assert!(decision.timers.iter().any(is_step_disarmed));
+    assert_eq!(fixture.waiting(), Some(&WaitState::Faulted { dead_letter: "letter-1".to_owned() }));
+    assert_nothing_written(&fixture.apply(CustomerCommand::Wake));
 
-    bench.library.insert(Arc::new(publish(JOURNEY, 2)));
-    let decision = bench.apply(Command::Adopt);
+    fixture.library.insert(Arc::new(publish(JOURNEY, 2)));
+    let decision = fixture.apply(CustomerCommand::Adopt);
     assert!(decision.wake_violations.is_empty());
-    assert_eq!(bench.waiting(), None, "the delay has passed meanwhile");
+    assert_eq!(fixture.waiting(), None, "the delay has passed meanwhile");
 }
 
 #[test]
-fn a_person_can_have_a_parked_step_tried_again() {
-    let mut bench = Bench::new();
-    bench.apply(sign_up("m1"));
-    bench.now += SignedDuration::from_hours(25);
-    bench.apply(Command::SetAside { failed: Box::new(Command::Wake), dead_letter: "letter-1".to_owned() });
-    assert!(matches!(bench.waiting(), Some(Waiting::Faulted { .. })));
-    assert_eq!(bench.apply(resume()).answer, Answer::Done);
-    assert_eq!(bench.waiting(), None, "the delay has passed meanwhile");
-    assert_eq!(bench.apply(resume()).answer, Answer::Unknown, "there is nothing left to resume");
+fn resuming_retries_a_faulted_step() {
+    let mut fixture = Fixture::new();
+    fixture.apply(sign_up("m1"));
+    fixture.now += SignedDuration::from_hours(25);
+    fixture.apply(CustomerCommand::SetAside {
+        failed: Box::new(CustomerCommand::Wake),
+        dead_letter: "letter-1".to_owned(),
+    });
+    assert!(matches!(fixture.waiting(), Some(WaitState::Faulted { .. })));
+    assert_eq!(fixture.apply(resume()).response, CommandResponse::Done);
+    assert_eq!(fixture.waiting(), None, "the delay has passed meanwhile");
+    assert_eq!(fixture.apply(resume()).response, CommandResponse::Unknown, "there is nothing left to resume");
 }
 
 #[test]
-fn a_parked_customer_decides_nothing_until_somebody_resumes() {
-    let mut bench = Bench::new();
-    let set_aside = |id: &str| Command::SetAside { failed: Box::new(sign_up(id)), dead_letter: id.to_owned() };
+fn a_parked_customer_decides_nothing_until_resumed() {
+    let mut fixture = Fixture::new();
+    let set_aside = |id: &str| CustomerCommand::SetAside { failed: Box::new(sign_up(id)), dead_letter: id.to_owned() };
     for (id, parked) in [("m1", false), ("m2", false), ("m3", true)] {
-        assert_eq!(bench.apply(set_aside(id)).answer, Answer::SetAside { parked });
+        assert_eq!(fixture.apply(set_aside(id)).response, CommandResponse::SetAside { parked });
     }
-    for command in [sign_up("m4"), Command::Wake, Command::Adopt, Command::Permit { send: SendId(7), epoch: Epoch(1) }]
-    {
-        let decision = bench.apply(command);
-        assert_eq!(decision.answer, Answer::Parked);
+    for command in [
+        sign_up("m4"),
+        CustomerCommand::Wake,
+        CustomerCommand::Adopt,
+        CustomerCommand::Permit { send: SendId(7), epoch: Epoch(1) },
+    ] {
+        let decision = fixture.apply(command);
+        assert_eq!(decision.response, CommandResponse::Parked);
         assert_nothing_written(&decision);
     }
-    assert_eq!(bench.apply(sign_up("m1")).answer, Answer::Ingest(IngestAnswer::Duplicate));
-    assert_eq!(bench.customer.parked(DefinitionsVersion(1)).unwrap().dead_letter, "m3");
-    assert_eq!(bench.apply(resume()).answer, Answer::Done);
-    assert_eq!(bench.apply(sign_up("m4")).answer, Answer::Ingest(IngestAnswer::Accepted));
+    assert_eq!(fixture.apply(sign_up("m1")).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
+    assert_eq!(fixture.customer.parked(DefinitionsVersion(1)).unwrap().dead_letter, "m3");
+    assert_eq!(fixture.apply(resume()).response, CommandResponse::Done);
+    assert_eq!(fixture.apply(sign_up("m4")).response, CommandResponse::Ingest(IngestVerdict::Accepted));
 }
 
 #[test]
-fn time_never_goes_back() {
-    let mut bench = Bench::new();
-    let first = bench.apply(sign_up("m1")).at;
-    bench.now -= SignedDuration::from_hours(1);
-    assert_eq!(bench.apply(sign_up("m2")).at, first);
+fn decision_time_is_monotonic() {
+    let mut fixture = Fixture::new();
+    let first = fixture.apply(sign_up("m1")).at;
+    fixture.now -= SignedDuration::from_hours(1);
+    assert_eq!(fixture.apply(sign_up("m2")).at, first);
 }
 
 #[test]
-fn rows_leave_in_ranges_when_they_are_too_old() {
-    let mut bench = Bench::new();
+fn expired_events_are_removed_in_batches() {
+    let mut fixture = Fixture::new();
     for day in 0..500 {
-        bench.now += SignedDuration::from_hours(24);
-        bench.apply(sign_up(&format!("m{day}")));
+        fixture.now += SignedDuration::from_hours(24);
+        fixture.apply(sign_up(&format!("m{day}")));
     }
-    let kept = bench.customer.history().len();
+    let kept = fixture.customer.history().len();
     assert!((400..=408).contains(&kept), "{kept} events are kept");
 }

@@ -1,4 +1,5 @@
-//! The newest events of a customer, in memory: each as its row until somebody looks at it.
+//! The newest events of a customer, in memory. Loaded events stay encoded until they are first read. A *weight* is an
+//! approximate size in bytes.
 
 use std::cell::OnceCell;
 use std::collections::VecDeque;
@@ -6,73 +7,73 @@ use std::sync::Arc;
 
 use baton_model::history::StoredEvent;
 
-use super::at_rest::{EventAtRest, EventRow, EventSource};
+use super::entry::{EventContent, EventEntry, EventRow};
 use super::summary::EventSummary;
 
-/// What an event saves while it is only a row.
-const ROW_SAVES: usize = 120;
+/// How much less memory an event needs while it is not decoded.
+const UNDECODED_SAVING_BYTES: usize = 120;
 
-/// Events in the order in which they were taken.
+/// Events in arrival order.
 #[derive(Debug, Clone, Default)]
 pub(super) struct EventsInMemory {
     events: VecDeque<(EventSummary, EventInMemory)>,
-    /// The hashes of their message ids: close together, so that thousands are compared in no time.
+    /// The hashes of their message ids, stored contiguously for fast scans.
     hashes: VecDeque<u64>,
     weight: usize,
-    /// What of that they do not take, because nobody has looked at them.
+    /// The part of `weight` that undecoded events do not use.
     saved: usize,
 }
 
 /// An event in memory.
 #[derive(Debug, Clone)]
 pub(super) enum EventInMemory {
-    /// As its row, and as what was read from that once somebody looked.
+    /// The encoded row, and the lazily decoded event.
     Row(Box<(EventRow, OnceCell<Arc<StoredEvent>>)>),
-    Read(Arc<StoredEvent>),
+    Decoded(Arc<StoredEvent>),
 }
 
 impl EventsInMemory {
-    /// None yet, and room for that many.
+    /// Creates an empty queue with room for `capacity` events.
     pub fn with_capacity(capacity: usize) -> Self {
         Self { events: VecDeque::with_capacity(capacity), hashes: VecDeque::with_capacity(capacity), ..Self::default() }
     }
 
-    /// How many there are.
+    /// Returns the number of events.
     pub fn len(&self) -> usize {
         self.events.len()
     }
 
-    /// All of them, the oldest first.
+    /// Iterates over the events, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = &(EventSummary, EventInMemory)> {
         self.events.iter()
     }
 
-    /// The same as they are when they are on disk.
-    pub fn at_rest(&self) -> impl Iterator<Item = EventAtRest> {
-        self.events.iter().zip(&self.hashes).map(|((summary, _), message)| summary.on_disk(*message))
+    /// Returns the events' entries, without their contents.
+    pub fn entries(&self) -> impl Iterator<Item = EventEntry> {
+        self.events.iter().zip(&self.hashes).map(|((summary, _), message_id_hash)| summary.to_entry(*message_id_hash))
     }
 
-    /// The event at that place.
-    pub fn get(&self, place: usize) -> Option<&Arc<StoredEvent>> {
-        self.events.get(place).map(|(_, event)| event.read(|_| {}))
+    /// Returns the event at `index`, decoding it if necessary.
+    pub fn get(&self, index: usize) -> Option<&Arc<StoredEvent>> {
+        self.events.get(index).map(|(_, event)| event.read(|_| {}))
     }
 
-    /// Those whose message ids have that hash.
+    /// Returns the events whose message ids have this hash.
     pub fn with_hash(&self, hash: u64) -> impl Iterator<Item = &Arc<StoredEvent>> {
         let searched = if self.hashes.contains(&hash) { self.events.len() } else { 0 };
         let known = self.events.iter().zip(&self.hashes).take(searched).filter(move |(_, known)| **known == hash);
         known.map(|((_, event), _)| event.read(|_| {}))
     }
 
-    /// Adds an event that is newer than all. `message` is the hash of its message id.
-    pub fn push(&mut self, summary: EventSummary, message: u64, event: EventInMemory) {
+    /// Appends an event, which must be newer than all others.
+    pub fn push(&mut self, summary: EventSummary, message_id_hash: u64, event: EventInMemory) {
         self.weight += summary.weight();
-        self.saved += event.saves();
+        self.saved += event.saved_bytes();
         self.events.push_back((summary, event));
-        self.hashes.push_back(message);
+        self.hashes.push_back(message_id_hash);
     }
 
-    /// Adds newer events, and leaves none there.
+    /// Moves all events of `newer` to the end.
     pub fn append(&mut self, newer: &mut Self) {
         self.events.append(&mut newer.events);
         self.hashes.append(&mut newer.hashes);
@@ -80,39 +81,45 @@ impl EventsInMemory {
         self.saved += std::mem::take(&mut newer.saved);
     }
 
-    /// Removes that many of the oldest, and gives them as they are on disk.
-    pub fn drain_oldest(&mut self, count: usize) -> impl Iterator<Item = EventAtRest> {
+    /// Removes the oldest `count` events, and returns their entries without contents.
+    pub fn drain_oldest(&mut self, count: usize) -> impl Iterator<Item = EventEntry> {
         let Self { events, hashes, weight, saved } = self;
-        events.drain(..count).zip(hashes.drain(..count)).map(move |((summary, event), message)| {
+        events.drain(..count).zip(hashes.drain(..count)).map(move |((summary, event), message_id_hash)| {
             *weight -= summary.weight();
-            *saved -= event.saves();
-            summary.on_disk(message)
+            *saved -= event.saved_bytes();
+            summary.to_entry(message_id_hash)
         })
     }
 
-    /// Removes the oldest, if it is one of those.
-    pub fn pop_oldest_if(&mut self, is: impl Fn(&EventSummary) -> bool) -> Option<(EventSummary, EventInMemory)> {
-        let oldest = self.events.pop_front_if(|(summary, _)| is(summary))?;
+    /// Removes the oldest event if it satisfies `predicate`.
+    pub fn pop_oldest_if(
+        &mut self,
+        predicate: impl Fn(&EventSummary) -> bool,
+    ) -> Option<(EventSummary, EventInMemory)> {
+        let oldest = self.events.pop_front_if(|(summary, _)| predicate(summary))?;
         self.hashes.pop_front();
-        self.count_out(&oldest);
+        self.subtract_weight(&oldest);
         Some(oldest)
     }
 
-    /// Removes the newest, if it is one of those.
-    pub fn pop_newest_if(&mut self, is: impl Fn(&EventSummary) -> bool) -> Option<(EventSummary, EventInMemory)> {
-        let newest = self.events.pop_back_if(|(summary, _)| is(summary))?;
+    /// Removes the newest event if it satisfies `predicate`.
+    pub fn pop_newest_if(
+        &mut self,
+        predicate: impl Fn(&EventSummary) -> bool,
+    ) -> Option<(EventSummary, EventInMemory)> {
+        let newest = self.events.pop_back_if(|(summary, _)| predicate(summary))?;
         self.hashes.pop_back();
-        self.count_out(&newest);
+        self.subtract_weight(&newest);
         Some(newest)
     }
 
-    fn count_out(&mut self, (summary, event): &(EventSummary, EventInMemory)) {
+    fn subtract_weight(&mut self, (summary, event): &(EventSummary, EventInMemory)) {
         self.weight -= summary.weight();
-        self.saved -= event.saves();
+        self.saved -= event.saved_bytes();
     }
 
-    /// Replaces the rows of events that were read by these.
-    pub fn forget_rows(&mut self) {
+    /// Frees the encoded rows of the events that have been decoded.
+    pub fn drop_decoded_rows(&mut self) {
         if self.saved == 0 {
             return;
         }
@@ -120,50 +127,49 @@ impl EventsInMemory {
             if let EventInMemory::Row(row) = event
                 && let Some(read) = row.1.take()
             {
-                *event = EventInMemory::Read(read);
-                self.saved -= ROW_SAVES;
+                *event = EventInMemory::Decoded(read);
+                self.saved -= UNDECODED_SAVING_BYTES;
             }
         }
     }
 
-    /// What they weigh once all were read.
+    /// Returns the total weight of the events when decoded.
     pub fn weight(&self) -> usize {
         self.weight
     }
 
-    /// What they take in memory, roughly.
+    /// Returns the approximate memory use in bytes.
     pub fn memory(&self, all_were_read: bool) -> usize {
         if all_were_read { self.weight } else { self.weight - self.saved }
     }
 }
 
 impl EventInMemory {
-    /// The event from there, unless it is on disk.
-    pub fn of(event: EventSource) -> Option<Self> {
+    /// Returns `None` if the contents are only on disk.
+    pub fn from_content(event: EventContent) -> Option<Self> {
         match event {
-            EventSource::OnDisk => None,
-            EventSource::Row(row) => Some(Self::Row(Box::new((row, OnceCell::new())))),
-            EventSource::Read(event) => Some(Self::Read(event)),
+            EventContent::OnDisk => None,
+            EventContent::Row(row) => Some(Self::Row(Box::new((row, OnceCell::new())))),
+            EventContent::Decoded(event) => Some(Self::Decoded(event)),
         }
     }
 
-    /// What of the weight of its event it does not take before that was read.
-    fn saves(&self) -> usize {
+    fn saved_bytes(&self) -> usize {
         match self {
-            Self::Row(_) => ROW_SAVES,
-            Self::Read(_) => 0,
+            Self::Row(_) => UNDECODED_SAVING_BYTES,
+            Self::Decoded(_) => 0,
         }
     }
 
-    /// The event; reads its row if nobody has. An event that is read now goes through `change` first.
+    /// Returns the event. If it has to be decoded first, `change` is applied before it is cached.
     pub fn read(&self, change: impl FnOnce(&mut StoredEvent)) -> &Arc<StoredEvent> {
         match self {
             Self::Row(row) => row.1.get_or_init(|| {
-                let mut event = (row.0.read)(&row.0.bytes);
+                let mut event = (row.0.decode)(&row.0.bytes);
                 change(&mut event);
                 Arc::new(event)
             }),
-            Self::Read(event) => event,
+            Self::Decoded(event) => event,
         }
     }
 }

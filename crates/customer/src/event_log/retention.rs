@@ -1,19 +1,19 @@
-//! Which events are removed, from memory and disk alike, and what is remembered of them.
+//! Limits the size of a customer's event log, and keeps the ids of removed events for deduplication.
 
 use baton_model::history::{EventHistory, InputNumber};
 use jiff::Timestamp;
 
 use super::EventLog;
-use super::seen::Seen;
+use super::dedup::DedupEntry;
 
-/// The most bytes of the events that are kept of a customer, roughly; the oldest are removed first. As much as the most events of an
-/// ordinary size, so that few large ones cannot fill the memory of a node.
+/// The approximate limit on the bytes of a customer's events. It matches the maximum number of ordinary events, so that
+/// a few large ones cannot fill a node's memory. The oldest are removed first.
 const WEIGHT_MAX: usize = 8 * 1024 * 1024;
 
 impl EventLog {
     /// Whether there are events below `number` that rules see.
     pub fn has_before(&self, number: InputNumber) -> bool {
-        self.summaries().take_while(|event| event.number < number).any(|event| event.counts)
+        self.summaries().take_while(|event| event.number < number).any(|event| event.is_visible_to_rules)
     }
 
     /// The number below which events are to be removed so that no more than [`EventHistory::LEN_MAX`] and
@@ -36,31 +36,31 @@ impl EventLog {
         end
     }
 
-    /// Whether the events take nine tenths of the room for them.
+    /// Whether the events have reached 90% of the count or size limit.
     pub fn is_nearly_full(&self) -> bool {
         self.on_disk.len() + self.in_memory.len() >= EventHistory::LEN_MAX / 10 * 9
             || self.on_disk.weight() + self.in_memory.weight() >= WEIGHT_MAX / 10 * 9
     }
 
-    /// What outlives the events below `number` that were taken since then: their message ids.
-    pub fn outliving(&self, number: InputNumber, since: Timestamp) -> Vec<Seen> {
+    /// Returns the message ids to keep when the events below `number` are removed: those received at or after `since`.
+    pub fn dedup_entries_before(&self, number: InputNumber, since: Timestamp) -> Vec<DedupEntry> {
         let removed = self.summaries().enumerate().take_while(|(_, event)| event.number < number);
         let outliving = removed.filter(|(_, event)| event.received_at() >= since);
-        let event = |place: usize| {
-            let event = place.checked_sub(self.on_disk.len()).and_then(|place| self.in_memory.get(place));
+        let event = |index: usize| {
+            let event = index.checked_sub(self.on_disk.len()).and_then(|index| self.in_memory.get(index));
             if event.is_none() {
                 self.miss();
             }
             event
         };
-        outliving.filter_map(|(place, _)| event(place)).map(|event| Seen::from(event.as_ref())).collect()
+        outliving.filter_map(|(index, _)| event(index)).map(|event| DedupEntry::from(event.as_ref())).collect()
     }
 
     /// Removes the events below `number`.
     pub fn remove_before(&mut self, number: InputNumber) {
         self.on_disk.remove_before(number);
         while let Some((summary, event)) = self.in_memory.pop_oldest_if(|oldest| oldest.number < number) {
-            self.forget(summary, &event);
+            self.remove_from_history(summary, &event);
         }
     }
 }

@@ -1,55 +1,55 @@
-//! What every decision must know of an event, wherever the event is.
+//! The metadata that is available for every event, whether or not its contents are in memory.
 
 use baton_model::history::InputNumber;
 use baton_model::time::from_millis;
 use jiff::Timestamp;
 
-use super::at_rest::{EventAtRest, EventSource};
+use super::entry::{EventContent, EventEntry};
 
 /// An event without its contents.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct EventSummary {
     pub number: InputNumber,
-    /// In milliseconds since 1970, as the clock of a shard gives it.
+    /// In Unix milliseconds, the precision of a shard's clock.
     received_at: i64,
     pub fields_weight: u32,
-    /// Rules see it. Else it only makes a retry a repeat.
-    pub counts: bool,
+    /// If `false`, the event is kept only for deduplication.
+    pub is_visible_to_rules: bool,
 }
 
-/// What an event takes in memory beside its fields.
+/// The bytes that a decoded event needs besides its properties and context.
 const EVENT_WEIGHT: usize = 300;
 
-impl From<&EventAtRest> for EventSummary {
-    fn from(event: &EventAtRest) -> Self {
+impl From<&EventEntry> for EventSummary {
+    fn from(event: &EventEntry) -> Self {
         Self {
             number: event.number,
             received_at: event.received_at.as_millisecond(),
             fields_weight: u32::try_from(event.fields_weight).unwrap_or(u32::MAX),
-            counts: event.counts,
+            is_visible_to_rules: event.is_visible_to_rules,
         }
     }
 }
 
 impl EventSummary {
-    /// The event as it is once it is only on disk.
-    pub fn on_disk(self, message: u64) -> EventAtRest {
-        EventAtRest {
+    /// Returns the entry that represents the event once its contents are only on disk.
+    pub fn to_entry(self, message_id_hash: u64) -> EventEntry {
+        EventEntry {
             number: self.number,
-            message,
+            message_id_hash,
             received_at: self.received_at(),
             fields_weight: self.fields_weight as usize,
-            counts: self.counts,
-            event: EventSource::OnDisk,
+            is_visible_to_rules: self.is_visible_to_rules,
+            event: EventContent::OnDisk,
         }
     }
 
-    /// What the event takes in memory once it was read.
+    /// Returns the approximate size of the decoded event in bytes.
     pub fn weight(&self) -> usize {
         EVENT_WEIGHT + self.fields_weight as usize
     }
 
-    /// When it was taken.
+    /// Returns when the event was received.
     pub fn received_at(&self) -> Timestamp {
         from_millis(self.received_at)
     }

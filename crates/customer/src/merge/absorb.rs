@@ -1,4 +1,5 @@
-//! The primary takes the secondary's events, and with the last of them its state.
+//! The absorb step of a merge: the surviving customer (the *primary*) takes the events of the other (the *secondary*)
+//! in batches, and its state with the last batch.
 
 use std::sync::Arc;
 
@@ -10,22 +11,22 @@ use baton_model::send::{Category, SendState};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 
-use super::{MergeStep, Piece, claim, enrolments, profile, seal};
+use super::{MergeBatch, MergeStep, claim, enrolments, profile, seal};
 use crate::commands::ingest;
-use crate::phases::{fire, pass, running, segments, withdrawal};
-use crate::profile::addresses::address;
+use crate::phases::{fire_timers, migration, pass, segments, withdrawal};
+use crate::profile::addresses::address_hash;
 use crate::steps::emit;
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
-use crate::{Answer, Claim, Handover, Input, Membership, MergeCause, OutboxChange};
+use crate::turn::{AbortReason, Turn};
+use crate::{CommandResponse, HistoryInput, MergeCause, MergeClaim, MergeHandover, OutboxChange, SegmentMemberChange};
 
-pub(super) fn run(turn: &mut Turn<'_>, piece: Piece) -> Result<Answer, GivenUp> {
-    let Piece { secondary, is_first, events, state, .. } = piece;
-    let claim = turn.state.identity.claim_on(&secondary).cloned().ok_or(GivenUp::Unknown)?;
+pub(super) fn run(turn: &mut Turn<'_>, batch: MergeBatch) -> Result<CommandResponse, AbortReason> {
+    let MergeBatch { secondary, is_first, events, state, .. } = batch;
+    let claim = turn.state.identity.claim_on(&secondary).cloned().ok_or(AbortReason::Unknown)?;
     if state.as_ref().is_some_and(|state| state.version > turn.current.version) {
-        return Err(GivenUp::Answered(Answer::Later));
+        return Err(AbortReason::Respond(CommandResponse::Later));
     }
-    fire::due(turn);
+    fire_timers::fire_due(turn);
     let mut dropped = 0;
     for (event, traits) in events {
         // Absorbed events count as the newest, so in a full history the next events would displace the primary's own.
@@ -35,27 +36,27 @@ pub(super) fn run(turn: &mut Turn<'_>, piece: Piece) -> Result<Answer, GivenUp> 
             dropped += 1;
         }
     }
-    let noted = Piece {
+    let noted = MergeBatch {
         secondary,
         is_first,
         events: Vec::new(),
         rendered: Vec::new(),
         state: state.as_ref().map(seal::without_sensitive),
     };
-    claim::note(turn, MergeStep::Absorb(noted));
+    claim::record_step(turn, MergeStep::Absorb(noted));
     if dropped > 0 {
         let detail = format!("the history is too long, so older events of {} were dropped: {dropped}", claim.secondary);
-        turn.record_bound(Reason::new(ReasonCode::CustomerTooLarge, detail));
+        turn.record_limit_reached(Reason::new(ReasonCode::CustomerTooLarge, detail));
     }
-    turn.touched.all = true;
+    turn.changed_facts.all = true;
     match state {
         Some(state) => complete(turn, claim, &state),
-        None => pass::absorb(turn),
+        None => pass::react_to_historical(turn),
     }
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
-/// Adds an event to the history without acting on it. A piece that comes again adds nothing.
+/// Adds an event to the history without acting on it. Events of a repeated batch are skipped.
 fn append(turn: &mut Turn<'_>, secondary: &CustomerId, event: &StoredEvent, traits: Fields) {
     let has_expired = turn.at.duration_since(event.received_at) > turn.environment.settings.history_retention;
     if has_expired || turn.log.has_same(event) {
@@ -69,19 +70,19 @@ fn append(turn: &mut Turn<'_>, secondary: &CustomerId, event: &StoredEvent, trai
     event.occurred_at = event.occurred_at.min(turn.at);
     turn.log.share_name(&mut event.name);
     let event = Arc::new(event);
-    turn.open_input(DecisionCause::Event(event.message_id.clone()), |_| Input::Absorbed {
+    turn.open_input(DecisionCause::Event(event.message_id.clone()), |_| HistoryInput::Absorbed {
         event: Arc::clone(&event),
         traits,
     });
     turn.log.insert(event);
 }
 
-fn complete(turn: &mut Turn<'_>, claim: Claim, state: &Handover) {
+fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
     let secondary = claim.secondary.clone();
     let is_live = claim.cause == MergeCause::Event { is_live: true };
     let identity = Arc::make_mut(&mut turn.state.identity);
     identity.claims.retain(|open| open.secondary != secondary);
-    identity.aliases.extend(state.aliases.iter().cloned().chain([Claim { at: turn.at, ..claim }]));
+    identity.aliases.extend(state.aliases.iter().cloned().chain([MergeClaim { at: turn.at, ..claim }]));
 
     profile::absorb(turn, &state.profile, secondary.is_visitor());
     absorb_sends(turn, state);
@@ -89,33 +90,34 @@ fn complete(turn: &mut Turn<'_>, claim: Claim, state: &Handover) {
         crate::conversation::absorb(turn, *theirs);
     }
     inherit_segments(turn, state);
-    let announced = turn.inner.len();
+    let announced = turn.internal_inputs.len();
     segments::update(turn);
     if !is_live {
-        turn.inner.truncate(announced);
+        turn.internal_inputs.truncate(announced);
     }
     enrolments::absorb(turn, &secondary, state);
     if state.version < turn.current.version {
-        // A publish has passed both customers, and missed the enrolments that were between them.
-        let withdrawn = withdrawal::forget_entries(turn);
-        running::follow(turn, state.version, &withdrawn);
+        // Documents were published while these enrolments were in transit, so they have not adopted them.
+        let withdrawn = withdrawal::withdraw_entries(turn);
+        migration::migrate_enrolments(turn, state.version, &withdrawn);
     }
-    let event = ingest::emitted(turn, emit::merged(&secondary, turn.state.head.next_input));
-    if is_live { pass::react(turn, Stimulus::Event(event)) } else { pass::absorb(turn) }
+    let event = ingest::ingest_emitted(turn, emit::merged(&secondary, turn.state.head.next_input));
+    if is_live { pass::react(turn, Stimulus::Event(event)) } else { pass::react_to_historical(turn) }
 }
 
-fn absorb_sends(turn: &mut Turn<'_>, state: &Handover) {
+fn absorb_sends(turn: &mut Turn<'_>, state: &MergeHandover) {
     if state.ledger == baton_governance::Ledger::default() {
         return;
     }
     // A late bounce is about the address that the message went to.
     let mut ledger = state.ledger.clone();
     for channel in turn.current.taxonomy.channels.values() {
-        if let Some(address) = address(channel, &state.profile) {
+        if let Some(address) = address_hash(channel, &state.profile) {
             ledger.note_address(&channel.id, address);
         }
     }
-    // The caps have not counted the secondary's messages for the primary's released ones.
+    // The primary's released marketing messages must pass the frequency caps again, which now include the secondary's
+    // messages.
     let own = Arc::make_mut(&mut turn.state.ledger);
     let released = seal::defer_released(own, turn.at, |send| {
         matches!(send.state, SendState::Released { .. }) && send.kind.category == Category::Marketing
@@ -124,13 +126,13 @@ fn absorb_sends(turn: &mut Turn<'_>, state: &Handover) {
     own.absorb(&ledger);
 }
 
-/// The person has entered the secondary's segments already, so that does not start a journey again.
-fn inherit_segments(turn: &mut Turn<'_>, state: &Handover) {
+/// Copies the secondary's memberships. The person has already entered these segments, so no journey is triggered.
+fn inherit_segments(turn: &mut Turn<'_>, state: &MergeHandover) {
     for (segment, since) in &state.segments {
         let exists = turn.current.segments.iter().any(|known| known.id == *segment);
         if exists && !turn.state.segments.members.contains_key(segment) {
             Arc::make_mut(&mut turn.state.segments).members.insert(segment.clone(), *since);
-            turn.output.memberships.push(Membership { segment: segment.clone(), entered: true });
+            turn.output.memberships.push(SegmentMemberChange { segment: segment.clone(), entered: true });
         }
     }
 }

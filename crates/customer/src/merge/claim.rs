@@ -1,4 +1,5 @@
-//! The primary begins a merge, or records why it does not happen.
+//! The first step of a merge: the surviving customer (the *primary*) records a *claim* on the other (the *secondary*),
+//! or why the merge is refused. A *visitor* is a customer with only an anonymous id.
 
 use std::sync::Arc;
 
@@ -11,22 +12,23 @@ use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{MergeStep, Request, Task};
-use crate::phases::{fire, pass};
+use super::{CrossCustomerRequest, CrossCustomerTask, MergeStep};
+use crate::phases::{fire_timers, pass};
 use crate::stimulus::Stimulus;
-use crate::turn::{GivenUp, Turn};
+use crate::turn::{AbortReason, Turn};
 use crate::unsigned::is_unsigned;
-use crate::{Answer, Claim, Identity, Input, MergeCause, Refused, Settings};
+use crate::{CommandResponse, CustomerIdentity, DecisionSettings, HistoryInput, MergeCause, MergeClaim, RefusedMerge};
 
 /// The most visitors that events merge into one customer within a day. A person does not use more browsers than that.
 const MERGES_PER_DAY_MAX: usize = 20;
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 
-/// The refusals that a customer remembers. Pages send `identify` on every load, and a refused merge is not tried again for a day.
+/// The most refusals that a customer remembers. Pages send `identify` on every load, and a refused merge is not tried
+/// again for a day.
 const REFUSED_MAX: usize = 20;
 
 /// The visitor that the event merges into its customer if merging is on.
-pub(crate) fn named_by(event: &Event) -> Option<CustomerId> {
+pub(crate) fn visitor_in(event: &Event) -> Option<CustomerId> {
     let is_merging = matches!(event.kind, EventKind::Identify | EventKind::Alias);
     if !is_merging || is_unsigned(event) || is_from_visitor(&event.context) {
         return None;
@@ -39,9 +41,10 @@ pub(crate) fn named_by(event: &Event) -> Option<CustomerId> {
     }
 }
 
-/// The visitor of an event, and why they cannot be merged, if so. `None` if that merge was already made or refused.
-pub(crate) fn asked_by(turn: &Turn<'_>, event: &Event) -> Option<(CustomerId, Option<ReasonCode>)> {
-    let visitor = (turn.environment.settings.merge.mode == MergeMode::On).then(|| named_by(event))??;
+/// Returns the visitor that an event asks to merge, with the reason if that must be refused. Returns `None` if there is
+/// none, or the merge was already claimed or recently refused.
+pub(crate) fn requested_by(turn: &Turn<'_>, event: &Event) -> Option<(CustomerId, Option<ReasonCode>)> {
+    let visitor = (turn.environment.settings.merge.mode == MergeMode::On).then(|| visitor_in(event))??;
     let identity = &turn.state.identity;
     let at = turn.at;
     let is_recent = |then: Timestamp| at.duration_since(then) < DAY;
@@ -55,8 +58,8 @@ pub(crate) fn asked_by(turn: &Turn<'_>, event: &Event) -> Option<(CustomerId, Op
     Some((visitor, refusal))
 }
 
-/// Begins or refuses the merge that an event has [asked for](asked_by).
-pub(crate) fn by_event(turn: &mut Turn<'_>, (visitor, refusal): (CustomerId, Option<ReasonCode>), is_live: bool) {
+/// Begins or refuses the merge that [`requested_by`] has found. `is_live` means that the event is not historical.
+pub(crate) fn open_or_refuse(turn: &mut Turn<'_>, (visitor, refusal): (CustomerId, Option<ReasonCode>), is_live: bool) {
     match refusal {
         Some(reason) => refuse(turn, visitor, None, reason),
         None => open(turn, visitor, MergeCause::Event { is_live }),
@@ -66,10 +69,10 @@ pub(crate) fn by_event(turn: &mut Turn<'_>, (visitor, refusal): (CustomerId, Opt
 /// Why the primary cannot absorb a secondary that has those aliases of its own.
 pub(crate) fn refusal(
     primary: &CustomerId,
-    identity: &Identity,
+    identity: &CustomerIdentity,
     secondary: &CustomerId,
-    its_aliases: &[Claim],
-    settings: &Settings,
+    its_aliases: &[MergeClaim],
+    settings: &DecisionSettings,
 ) -> Option<ReasonCode> {
     if primary.is_visitor() || settings.merge.is_blocked(primary) || settings.merge.is_blocked(secondary) {
         return Some(ReasonCode::IllegalId);
@@ -77,15 +80,20 @@ pub(crate) fn refusal(
     let merges = identity.aliases.iter().chain(&identity.claims).chain(its_aliases);
     let ids = merges.map(|merge| &merge.secondary).chain([secondary]);
     let known = ids.clone().filter(|id| !id.is_visitor()).count();
-    (ids.count() > Identity::ALIASES_MAX || known > Identity::KNOWN_ALIASES_MAX).then_some(ReasonCode::TooManyIds)
+    (ids.count() > CustomerIdentity::ALIASES_MAX || known > CustomerIdentity::KNOWN_ALIASES_MAX)
+        .then_some(ReasonCode::TooManyIds)
 }
 
-pub(super) fn run(turn: &mut Turn<'_>, secondary: CustomerId, cause: MergeCause) -> Result<Answer, GivenUp> {
+pub(super) fn run(
+    turn: &mut Turn<'_>,
+    secondary: CustomerId,
+    cause: MergeCause,
+) -> Result<CommandResponse, AbortReason> {
     if is_claimed(&turn.state.identity, &secondary) {
-        return Err(GivenUp::Nothing);
+        return Err(AbortReason::NoChange);
     }
     open(turn, secondary, cause);
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
 /// Ends a claim that the secondary has refused.
@@ -94,50 +102,54 @@ pub(super) fn close(
     secondary: CustomerId,
     claim: Option<InputNumber>,
     reason: ReasonCode,
-) -> Result<Answer, GivenUp> {
+) -> Result<CommandResponse, AbortReason> {
     if turn.state.identity.claim_on(&secondary).map(|open| open.number) != claim {
-        return Err(GivenUp::Nothing);
+        return Err(AbortReason::NoChange);
     }
-    fire::due(turn);
+    fire_timers::fire_due(turn);
     refuse(turn, secondary, claim, reason);
     // Messages may have waited for the merge.
     pass::react(turn, Stimulus::Fact);
-    Ok(Answer::Done)
+    Ok(CommandResponse::Done)
 }
 
 /// The requests for the claims that a decision has made.
-pub(crate) fn requests(customer: &CustomerId, before: &Identity, after: &Identity) -> Vec<Request> {
-    let request = |claim: &Claim| Request {
+pub(crate) fn requests(
+    customer: &CustomerId,
+    before: &CustomerIdentity,
+    after: &CustomerIdentity,
+) -> Vec<CrossCustomerRequest> {
+    let request = |claim: &MergeClaim| CrossCustomerRequest {
         customer: customer.clone(),
         other: claim.secondary.clone(),
-        task: Task::Merge(claim.clone()),
+        task: CrossCustomerTask::Merge(claim.clone()),
     };
     after.claims.iter().filter(|claim| !before.claims.contains(claim)).map(request).collect()
 }
 
 /// Adds a step to the history.
-pub(super) fn note(turn: &mut Turn<'_>, step: MergeStep) {
-    turn.open_input(DecisionCause::Operator("merge".to_owned()), |_| Input::Merge(Arc::new(step)));
+pub(super) fn record_step(turn: &mut Turn<'_>, step: MergeStep) {
+    turn.open_input(DecisionCause::Operator("merge".to_owned()), |_| HistoryInput::Merge(Arc::new(step)));
 }
 
-fn is_claimed(identity: &Identity, id: &CustomerId) -> bool {
+fn is_claimed(identity: &CustomerIdentity, id: &CustomerId) -> bool {
     identity.has_alias(id) || identity.claim_on(id).is_some()
 }
 
 fn open(turn: &mut Turn<'_>, secondary: CustomerId, cause: MergeCause) {
-    note(turn, MergeStep::Claim { secondary: secondary.clone(), cause: cause.clone() });
+    record_step(turn, MergeStep::Claim { secondary: secondary.clone(), cause: cause.clone() });
     let identity = Arc::make_mut(&mut turn.state.identity);
     identity.refused.retain(|refused| refused.secondary != secondary);
-    identity.claims.push(Claim { secondary, number: turn.input, at: turn.at, cause });
+    identity.claims.push(MergeClaim { secondary, number: turn.input, at: turn.at, cause });
 }
 
 fn refuse(turn: &mut Turn<'_>, secondary: CustomerId, claim: Option<InputNumber>, reason: ReasonCode) {
-    note(turn, MergeStep::Refuse { secondary: secondary.clone(), claim, reason });
+    record_step(turn, MergeStep::Refuse { secondary: secondary.clone(), claim, reason });
     let identity = Arc::make_mut(&mut turn.state.identity);
     identity.claims.retain(|open| open.secondary != secondary);
     identity.refused.retain(|refused| refused.secondary != secondary);
     if identity.refused.len() >= REFUSED_MAX {
         identity.refused.remove(0);
     }
-    identity.refused.push(Refused { secondary, at: turn.at, reason });
+    identity.refused.push(RefusedMerge { secondary, at: turn.at, reason });
 }

@@ -1,4 +1,5 @@
-//! Unites the enrolments, entry counts and experiments of two customers.
+//! Merges the enrolments, entry counts and experiments of two customers. `ours` belongs to the surviving customer (the
+//! *primary*), and `theirs` to the one who is merged in (the *secondary*).
 
 use std::collections::BTreeSet;
 use std::mem;
@@ -17,22 +18,22 @@ use baton_model::text_id::{CorrelationKey, CustomerId};
 use baton_stats::Scope;
 use jiff::Timestamp;
 
-use crate::phases::enrolments::in_order;
-use crate::phases::exits::{self, Ending};
-use crate::phases::goals::Signal;
+use crate::phases::enrolments::in_priority_order;
+use crate::phases::exits::{self, EnrolmentExit};
+use crate::phases::goals::GoalSignal;
 use crate::phases::goals::is_watching;
-use crate::phases::pass::touched::Touched;
+use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::phases::{attribution, entries, goals, waits};
 use crate::state::participant::ParticipantKind;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::{Enrolment, Enrolments, Experiments, Exposure, Handover, RunCounts, Runs, provenance};
+use crate::{Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, MergeHandover, RunCounts, provenance};
 
-/// The secondary's events and sends must have been added.
-pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handover) {
+/// Merges the secondary's enrolments into the primary. Its events and sends must already have been added.
+pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &MergeHandover) {
     let mut theirs = Arc::new(state.enrolments.clone());
     if secondary.is_visitor() {
-        distrust(turn, Arc::make_mut(&mut theirs), secondary, &state.profile);
+        restrict_trust(turn, Arc::make_mut(&mut theirs), secondary, &state.profile);
     }
 
     if is_watching(&theirs) || is_watching(&turn.state.enrolments) {
@@ -40,20 +41,20 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handov
             state.aliases.iter().map(|alias| alias.secondary.as_str()).chain([secondary.as_str()]).collect();
         let is_theirs = |event: &Arc<StoredEvent>| merged_from(&event.context).is_some_and(|id| ids.contains(id));
         let (their_events, our_events): (Vec<_>, Vec<_>) = turn.log.trusted_events().into_iter().partition(is_theirs);
-        show(turn, &their_events);
+        apply_missed_events(turn, &their_events);
         let ours = replace(turn, theirs);
-        show(turn, &our_events);
+        apply_missed_events(turn, &our_events);
         theirs = replace(turn, ours);
     }
     let our_runs = turn.state.enrolments.runs.clone();
-    unite_counts(Arc::make_mut(&mut turn.state.enrolments), &theirs);
-    unite_experiments(Arc::make_mut(&mut turn.state.enrolments), &theirs, secondary, turn.id);
+    merge_counts(Arc::make_mut(&mut turn.state.enrolments), &theirs);
+    merge_experiments(Arc::make_mut(&mut turn.state.enrolments), &theirs, secondary, turn.id);
     if turn.environment.settings.format < DataFormat::REVENUE {
         Arc::make_mut(&mut turn.state.enrolments).experiments.absorbed.clear();
     }
-    for id in in_order(turn) {
-        let ours = turn.enrolment(id).filter(|ours| rival(ours, &theirs).is_none());
-        if let Some(reason) = ours.and_then(|ours| forbidden(turn, ours, &theirs.runs)) {
+    for id in in_priority_order(turn) {
+        let ours = turn.enrolment(id).filter(|ours| find_duplicate(ours, &theirs).is_none());
+        if let Some(reason) = ours.and_then(|ours| reentry_refusal(turn, ours, &theirs.runs)) {
             end_duplicate(turn, id, &reason);
         }
     }
@@ -64,10 +65,11 @@ pub(super) fn absorb(turn: &mut Turn<'_>, secondary: &CustomerId, state: &Handov
     }
 }
 
-/// A visitor's enrolments do not gain the trust of the customer who signs in. A stranger keeps their own transactional messages.
-fn distrust(turn: &Turn<'_>, theirs: &mut Enrolments, visitor: &CustomerId, profile: &Profile) {
+/// Prevents an anonymous visitor's enrolments from gaining the trust of the customer who signs in. If the visitor gave
+/// another address, their transactional messages still go there.
+fn restrict_trust(turn: &Turn<'_>, theirs: &mut Enrolments, visitor: &CustomerId, profile: &Profile) {
     let guest = super::profile::is_stranger(turn, profile)
-        .then(|| provenance::of_guest(turn, visitor.clone(), &profile.trusted().traits));
+        .then(|| provenance::for_guest(turn, visitor.clone(), &profile.trusted().traits));
     for (_, enrolment) in theirs.live.iter_mut() {
         let mut provenance = Provenance { trust: Trust::Browser, ..enrolment.provenance() };
         if let Some(mut guest) = guest.clone().filter(|_| is_transactional(turn, enrolment)) {
@@ -84,15 +86,15 @@ fn is_transactional(turn: &Turn<'_>, enrolment: &Enrolment) -> bool {
 
 fn replace(turn: &mut Turn<'_>, enrolments: Arc<Enrolments>) -> Arc<Enrolments> {
     let before = mem::replace(&mut turn.state.enrolments, enrolments);
-    turn.state.note_live_journeys();
+    turn.state.refresh_live_journeys();
     before
 }
 
-/// Lets one side's exits, goals and waits see the events that were sent under the other id. No step runs in between, so an order
-/// ends a cart journey before any reminder is decided.
-fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
-    let order = in_order(turn);
-    let untouched = Touched::at_first(false, false);
+/// Lets one side's exits, goals and waits see the events that were sent under the other id. No step runs in between, so
+/// an order ends a cart journey before any reminder is decided.
+fn apply_missed_events(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
+    let order = in_priority_order(turn);
+    let untouched = ChangedFacts::new(false, false);
     for event in missed {
         let stimulus = Stimulus::Event(Arc::clone(event));
         let at = event.occurred_at;
@@ -101,7 +103,7 @@ fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
             let began_earlier = |it: &&Enrolment| it.entered_at.min(it.event.occurred_at) <= at;
             let Some(enrolment) = turn.enrolment(id).filter(began_earlier) else { continue };
             let was_on_its_step = enrolment.position.entered_at <= at;
-            reached.extend(goals::reach(turn, id, Signal::Event(event)));
+            reached.extend(goals::check_enrolment(turn, id, GoalSignal::Event(event)));
             if !event.historical && exits::check(turn, id, &stimulus, &untouched).is_continue() && was_on_its_step {
                 waits::check_or_exit(turn, id, &stimulus, &untouched);
             }
@@ -110,14 +112,15 @@ fn show(turn: &mut Turn<'_>, missed: &[Arc<StoredEvent>]) {
     }
 }
 
-/// Adds an enrolment of the secondary. Of two with the same journey and key, the one that has sent more stays, or else the primary's.
+/// Adds an enrolment of the secondary. Of two with the same journey and key, the one that has sent more stays, or else
+/// the primary's.
 fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
     let sent = |id| turn.state.ledger.sends().for_enrolment(id).filter(|send| send.counted_at().is_some()).count();
-    let ending = if let Some(ours) = rival(enrolment, &turn.state.enrolments) {
+    let ending = if let Some(ours) = find_duplicate(enrolment, &turn.state.enrolments) {
         let loser = if sent(enrolment.id) > sent(ours) { ours } else { enrolment.id };
         Some((loser, Reason::new(ReasonCode::AlreadyLive, "")))
     } else {
-        let refusal = forbidden(turn, enrolment, our_runs).or_else(|| entries::no_room_for(turn, enrolment));
+        let refusal = reentry_refusal(turn, enrolment, our_runs).or_else(|| entries::capacity_refusal(turn, enrolment));
         let is_held_out = turn.current.journeys.get(&enrolment.journey).is_some_and(|journey| {
             let side =
                 turn.state.enrolments.experiments.holdouts.get(&(journey.id.clone(), journey.holdout.seed.clone()));
@@ -127,19 +130,19 @@ fn add(turn: &mut Turn<'_>, enrolment: &Enrolment, our_runs: &RunCounts) {
         refusal.map(|reason| (enrolment.id, reason))
     };
     Arc::make_mut(&mut turn.state.enrolments).live.insert(enrolment.id, enrolment.clone());
-    turn.state.note_live_journeys();
+    turn.state.refresh_live_journeys();
     if let Some((id, reason)) = ending {
         end_duplicate(turn, id, &reason);
     }
 }
 
-fn rival(enrolment: &Enrolment, others: &Enrolments) -> Option<EnrolmentId> {
+fn find_duplicate(enrolment: &Enrolment, others: &Enrolments) -> Option<EnrolmentId> {
     let is_rival = |other: &&Enrolment| other.journey == enrolment.journey && other.key == enrolment.key;
     others.live.values().find(is_rival).map(|other| other.id)
 }
 
 /// Why the journey would not have been entered, had the other side's entries been known.
-fn forbidden(turn: &Turn<'_>, enrolment: &Enrolment, other_runs: &RunCounts) -> Option<Reason> {
+fn reentry_refusal(turn: &Turn<'_>, enrolment: &Enrolment, other_runs: &RunCounts) -> Option<Reason> {
     let journey = turn.journey_of(enrolment)?;
     let other = other_runs.get(&enrolment.journey, enrolment.key.as_ref())?;
     if journey.reentry.policy == ReentryPolicy::Never {
@@ -151,8 +154,8 @@ fn forbidden(turn: &Turn<'_>, enrolment: &Enrolment, other_runs: &RunCounts) -> 
     (second < allowed_from).then(|| Reason::new(ReasonCode::MinInterval, ""))
 }
 
-/// A transactional enrolment continues if it has a message pending, or is about something of its own. Two accounts may well have used
-/// the same key.
+/// Ends an enrolment that the merge makes redundant. A transactional one continues if it has a pending message, or its
+/// own context or address, because two accounts may have used the same key.
 fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
     let is_owed = |enrolment: &Enrolment| {
         let own = enrolment.provenance();
@@ -170,29 +173,30 @@ fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
     if turn.enrolment(id).is_some_and(|enrolment| is_transactional(turn, enrolment) && is_owed(enrolment)) {
         return;
     }
-    exits::exit(turn, id, Ending::of(ReasonCode::MergedDuplicate, reason.to_string()));
-    // The other run gets the goal.
+    exits::exit(turn, id, EnrolmentExit::from_code(ReasonCode::MergedDuplicate, reason.to_string()));
+    // Only the other enrolment may count the conversion.
     Arc::make_mut(&mut turn.state.enrolments).open_goals.retain(|goal| goal.enrolment != id);
 }
 
-fn unite_counts(ours: &mut Enrolments, theirs: &Enrolments) {
+fn merge_counts(ours: &mut Enrolments, theirs: &Enrolments) {
     for (journey, key, their_runs) in theirs.runs.iter() {
         let key = key.and_then(|key| CorrelationKey::new(key).ok());
         let known = ours.runs.get(journey, key.as_ref());
         if known.is_some() || ours.runs.len() < Enrolments::RUNS_MAX {
             // The primary's next enrolment id is derived from this number, so it must not decrease.
-            let Runs { last, last_entry } = known.unwrap_or(Runs { last: ours.runs_floor, last_entry: Timestamp::MIN });
-            let runs = Runs { last: last.max(their_runs.last), last_entry: last_entry.max(their_runs.last_entry) };
+            let LastRun { last, last_entry } =
+                known.unwrap_or(LastRun { last: ours.runs_floor, last_entry: Timestamp::MIN });
+            let runs = LastRun { last: last.max(their_runs.last), last_entry: last_entry.max(their_runs.last_entry) };
             ours.runs.insert(journey, key.as_ref(), runs);
         }
     }
-    for (key, places) in &theirs.throttles {
+    for (key, expiries) in &theirs.throttles {
         if ours.throttles.len() < Enrolments::THROTTLES_MAX || ours.throttles.contains_key(key) {
-            ours.throttles.entry(key.clone()).or_default().extend(places);
+            ours.throttles.entry(key.clone()).or_default().extend(expiries);
         }
     }
-    for (journey, due) in &theirs.invitations {
-        ours.invitations.entry(journey.clone()).or_insert(*due);
+    for (journey, due) in &theirs.scheduled_entries {
+        ours.scheduled_entries.entry(journey.clone()).or_insert(*due);
     }
     for (journey, their_time) in &theirs.served {
         let served = ours.served.entry(journey.clone()).or_insert(*their_time);
@@ -202,19 +206,21 @@ fn unite_counts(ours: &mut Enrolments, theirs: &Enrolments) {
     ours.open_goals.extend(theirs.open_goals.iter().rev().take(room).rev().cloned());
 }
 
-/// Where both have a variant or a side of a hold-out, the primary's decides from now on. The secondary's window is still observed:
-/// buyers sign in more often than others, so leaving them out would bias the results.
-fn unite_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &CustomerId, primary: &CustomerId) {
-    for (Exposure { experiment, unit }, variant) in &theirs.exposures {
+/// Where both have a variant or a side of a hold-out, the primary's decides from now on. The secondary's window is
+/// still observed: buyers sign in more often than others, so leaving them out would bias the results.
+fn merge_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &CustomerId, primary: &CustomerId) {
+    for (ExposureKey { experiment, unit }, variant) in &theirs.exposures {
         if ours.exposures.len() < Enrolments::EXPOSURES_MAX {
             let unit = if unit == secondary.as_str() { primary.to_string() } else { unit.clone() };
-            ours.exposures.entry(Exposure { experiment: experiment.clone(), unit }).or_insert_with(|| variant.clone());
+            ours.exposures
+                .entry(ExposureKey { experiment: experiment.clone(), unit })
+                .or_insert_with(|| variant.clone());
         }
     }
     ours.analytics.absorb(&theirs.analytics);
-    let Experiments { holdouts, assignments, absorbed, participants, .. } = &mut ours.experiments;
+    let ExperimentState { holdouts, assignments, absorbed, participants, .. } = &mut ours.experiments;
     for (id, side) in &theirs.experiments.holdouts {
-        if holdouts.contains_key(id) || holdouts.len() >= Experiments::HOLDOUTS_MAX {
+        if holdouts.contains_key(id) || holdouts.len() >= ExperimentState::HOLDOUTS_MAX {
             absorbed.push((Scope::Journey(id.0.clone()), side.clone()));
         } else {
             holdouts.insert(id.clone(), side.clone());
@@ -224,7 +230,7 @@ fn unite_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &Cus
         .extend(theirs.experiments.policies.iter().map(|((id, _), side)| (Scope::Policy(id.clone()), side.clone())));
     absorbed.extend(theirs.experiments.absorbed.iter().cloned());
     absorbed.retain(|(_, side)| side.trial.watch.until().is_some());
-    absorbed.truncate(Experiments::HOLDOUTS_MAX);
+    absorbed.truncate(ExperimentState::HOLDOUTS_MAX);
     let designs: BTreeSet<_> = participants.iter().map(|participant| participant.cohort.design).collect();
     for mut participant in theirs.experiments.participants.iter().cloned() {
         if designs.contains(&participant.cohort.design) {
@@ -232,7 +238,7 @@ fn unite_experiments(ours: &mut Enrolments, theirs: &Enrolments, secondary: &Cus
         }
         participants.push(participant);
     }
-    participants.truncate(Experiments::PARTICIPANTS_MAX);
-    let room = Experiments::ASSIGNMENTS_MAX.saturating_sub(assignments.len());
+    participants.truncate(ExperimentState::PARTICIPANTS_MAX);
+    let room = ExperimentState::ASSIGNMENTS_MAX.saturating_sub(assignments.len());
     assignments.extend(theirs.experiments.assignments.iter().rev().take(room).rev().cloned());
 }

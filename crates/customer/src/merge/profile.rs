@@ -1,7 +1,8 @@
-//! Unites two profiles, and limits what a merged visitor's later events can change.
+//! Merges the profile of one customer (the *secondary*, `theirs`) into another's (the *primary*, `ours`), and limits
+//! what later events under a merged anonymous id can change.
 //!
-//! The newest statement wins, as within one customer, with these exceptions: the primary keeps its addresses, a tie goes to the opt-out,
-//! and an opt-in does not pass to an address that it was not given for.
+//! The newest value wins, as within one customer, with these exceptions: the primary keeps its addresses, a tie goes to
+//! the opt-out, and an opt-in does not pass to an address that it was not given for.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -17,22 +18,23 @@ use baton_model::time::saturating_add;
 use baton_model::value::{Fields, Value, weight};
 use jiff::{SignedDuration, Timestamp};
 
-use crate::Rejection;
-use crate::profile::addresses::{UNREGISTERED, address, bar, remember_former};
-use crate::profile::{self, Moment, device};
+use crate::EventRejection;
+use crate::profile::addresses::{UNREGISTERED, address_hash, bar, remember_former};
+use crate::profile::{self, EventTimes, device};
 use crate::provenance::{is_same_address, is_same_person};
 use crate::turn::Turn;
 use crate::unsigned::{self, is_address, is_country, is_guarded, same_country};
 
-/// The person has not given up the secondary's addresses, and may yet reply STOP to a message that went there.
+/// How long the secondary's addresses still count as the person's. They may yet reply STOP to a message that went
+/// there.
 const REPLIES_EXPECTED_FOR: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
     let ours = Arc::clone(&turn.state.profile);
     let current = Arc::clone(&turn.current);
-    let mut united = Profile::clone(&ours);
+    let mut merged = Profile::clone(&ours);
     for statement in theirs.statements().filter_map(|statement| inherited(turn, statement, theirs, is_visitor)) {
-        united.record(statement);
+        merged.record(statement);
     }
     let mut shared = Cow::Borrowed(theirs);
     if is_visitor && is_stranger(turn, theirs) {
@@ -41,38 +43,38 @@ pub(super) fn absorb(turn: &mut Turn<'_>, theirs: &Profile, is_visitor: bool) {
         traits.retain(|name, _| !is_guarded(name, &current.taxonomy));
         unsigned.traits = traits.keys().cloned().collect();
     }
-    unite_devices(&mut united, theirs);
-    unite_tickets(&mut united, theirs);
-    unite_last_seen(&mut united, theirs);
-    united.pause = theirs.pause.iter().chain(&ours.pause).max_by_key(|it| it.until.unwrap_or(Timestamp::MAX)).cloned();
-    let dropped = unite_traits(&mut united, &shared, is_visitor, &current.taxonomy);
+    merge_devices(&mut merged, theirs);
+    merge_tickets(&mut merged, theirs);
+    merge_last_seen(&mut merged, theirs);
+    merged.pause = theirs.pause.iter().chain(&ours.pause).max_by_key(|it| it.until.unwrap_or(Timestamp::MAX)).cloned();
+    let dropped = merge_traits(&mut merged, &shared, is_visitor, &current.taxonomy);
     if dropped > 0 {
         let detail = format!("the profile is full, so traits of the merged customer were dropped: {dropped}");
-        turn.record_bound(Reason::new(ReasonCode::CustomerTooLarge, detail));
+        turn.record_limit_reached(Reason::new(ReasonCode::CustomerTooLarge, detail));
     }
     for former in &theirs.former_addresses {
-        united.add_former_address(former.clone());
+        merged.add_former_address(former.clone());
     }
-    remember_former(theirs, &mut united, &current.taxonomy, saturating_add(turn.at, REPLIES_EXPECTED_FOR));
-    profile::note_zone_change(&ours, &mut united, turn.at);
-    profile::take(turn, united);
+    remember_former(theirs, &mut merged, &current.taxonomy, saturating_add(turn.at, REPLIES_EXPECTED_FOR));
+    profile::note_zone_change(&ours, &mut merged, turn.at);
+    profile::replace(turn, merged);
 
-    let mut united = Profile::clone(&turn.state.profile);
-    unite_bounces(&mut united, theirs, &current.taxonomy);
-    profile::take(turn, united);
+    let mut merged = Profile::clone(&turn.state.profile);
+    merge_bounces(&mut merged, theirs, &current.taxonomy);
+    profile::replace(turn, merged);
 }
 
 /// The profile after an event under the id of a merged visitor; `None` if it stays the same.
 pub(crate) fn after_visitor_event(
     turn: &Turn<'_>,
     mut event: Event,
-    moment: Moment,
-) -> Result<Option<Profile>, Rejection> {
+    moment: EventTimes,
+) -> Result<Option<Profile>, EventRejection> {
     if device::is_removal(&event) {
         event.traits.clear();
-        return profile::after(&turn.state.profile, &event, moment, turn.log);
+        return profile::after_event(&turn.state.profile, &event, moment, turn.log);
     }
-    unsigned::restricted(turn, &mut event, moment, |before, after| {
+    unsigned::restricted_profile_after(turn, &mut event, moment, |before, after| {
         unsigned::mark_and_compare(turn, before, after) && before.suppressed == after.suppressed
     })
 }
@@ -91,7 +93,8 @@ fn has_other_address(turn: &Turn<'_>, channel: &Channel, theirs: &Profile) -> bo
         && !is_same_address(turn, channel, ours, theirs)
 }
 
-/// A statement of the secondary as it counts for the primary; `None` for an opt-in that does not.
+/// Adapts a consent or subscription of the secondary for the primary. Returns `None` for an opt-in that was given for
+/// another address.
 fn inherited(
     turn: &Turn<'_>,
     mut statement: PreferenceStatement,
@@ -121,8 +124,8 @@ fn inherited(
 }
 
 /// Returns how many traits did not fit.
-fn unite_traits(united: &mut Profile, theirs: &Profile, is_visitor: bool, taxonomy: &Taxonomy) -> usize {
-    let ours = united.clone();
+fn merge_traits(merged: &mut Profile, theirs: &Profile, is_visitor: bool, taxonomy: &Taxonomy) -> usize {
+    let ours = merged.clone();
     let mut dropped = 0;
     let our_times = ours.trait_times.others.decode();
     let their_times = theirs.trait_times.others.decode();
@@ -140,73 +143,73 @@ fn unite_traits(united: &mut Profile, theirs: &Profile, is_visitor: bool, taxono
             continue;
         }
         let stated = Fields::from_iter([(name.clone(), value.cloned().unwrap_or(Value::Null))]);
-        if united.weight() + weight(&stated) > Profile::WEIGHT_MAX {
+        if merged.weight() + weight(&stated) > Profile::WEIGHT_MAX {
             dropped += 1;
             continue;
         }
-        united.update_traits(&stated, at);
-        united.unsigned.traits.extend(is_unsigned.then(|| name.clone()));
+        merged.update_traits(&stated, at);
+        merged.unsigned.traits.extend(is_unsigned.then(|| name.clone()));
     }
-    // The same national digits are somebody else's number in another country.
-    if !ours.traits.contains_key("phone") && united.has_national_phone() && !same_country(theirs, united) {
-        united.traits.remove("phone");
+    // The same national digits are a different number in another country.
+    if !ours.traits.contains_key("phone") && merged.has_national_phone() && !same_country(theirs, merged) {
+        merged.traits.remove("phone");
     }
     dropped
 }
 
-fn unite_devices(united: &mut Profile, theirs: &Profile) {
+fn merge_devices(merged: &mut Profile, theirs: &Profile) {
     for (token, theirs) in &theirs.devices {
-        device::register(united, token, theirs.kind.clone(), theirs.seen_at);
+        device::register(merged, token, theirs.kind.clone(), theirs.seen_at);
     }
     for BlockedAddress { address, stated, .. } in
         theirs.barred.iter().filter(|barred| barred.stated.value == UNREGISTERED)
     {
         // At the same instant, the secondary has lost the token because the primary registered it.
-        united.devices.retain(|token, device| AddressHash::new(token) != *address || stated.at <= device.seen_at);
+        merged.devices.retain(|token, device| AddressHash::new(token) != *address || stated.at <= device.seen_at);
     }
 }
 
-fn unite_tickets(united: &mut Profile, theirs: &Profile) {
+fn merge_tickets(merged: &mut Profile, theirs: &Profile) {
     for (id, closed_at) in theirs.closed_tickets.decode() {
-        if let Some(id) = TicketId::new(&id).ok().filter(|id| !united.ticket_changed_after(id, closed_at)) {
-            united.tickets.remove(&id);
-            united.set_ticket_closed_at(&id, Some(closed_at));
+        if let Some(id) = TicketId::new(&id).ok().filter(|id| !merged.ticket_changed_after(id, closed_at)) {
+            merged.tickets.remove(&id);
+            merged.set_ticket_closed_at(&id, Some(closed_at));
         }
     }
     for (id, ticket) in &theirs.tickets {
-        if !united.ticket_changed_after(id, ticket.opened_at) {
-            united.set_ticket_closed_at(id, None);
-            united.tickets.insert(id.clone(), ticket.clone());
+        if !merged.ticket_changed_after(id, ticket.opened_at) {
+            merged.set_ticket_closed_at(id, None);
+            merged.tickets.insert(id.clone(), ticket.clone());
         }
     }
 }
 
-fn unite_last_seen(united: &mut Profile, theirs: &Profile) {
-    if united.last_seen.timezone.is_none() {
-        united.last_seen.timezone.clone_from(&theirs.last_seen.timezone);
+fn merge_last_seen(merged: &mut Profile, theirs: &Profile) {
+    if merged.last_seen.timezone.is_none() {
+        merged.last_seen.timezone.clone_from(&theirs.last_seen.timezone);
     }
     // The locale can complete a national phone number.
-    if united.last_seen.locale.is_none() && !united.has_national_phone() {
-        united.last_seen.locale.clone_from(&theirs.last_seen.locale);
-        united.unsigned.locale = theirs.unsigned.locale;
+    if merged.last_seen.locale.is_none() && !merged.has_national_phone() {
+        merged.last_seen.locale.clone_from(&theirs.last_seen.locale);
+        merged.unsigned.locale = theirs.unsigned.locale;
     }
 }
 
-/// Bounces and complaints stay with their address, whether or not the united profile uses it.
-fn unite_bounces(united: &mut Profile, theirs: &Profile, taxonomy: &Taxonomy) {
-    let address_of = |profile: &Profile, channel: &ChannelId| address(taxonomy.channels.get(channel)?, profile);
+/// Bounces and complaints stay with their address, whether or not the merged profile uses it.
+fn merge_bounces(merged: &mut Profile, theirs: &Profile, taxonomy: &Taxonomy) {
+    let address_of = |profile: &Profile, channel: &ChannelId| address_hash(taxonomy.channels.get(channel)?, profile);
     let current = theirs.suppressed.iter().filter_map(|(channel, stated)| {
         Some(BlockedAddress { channel: channel.clone(), address: address_of(theirs, channel)?, stated: stated.clone() })
     });
     for barred in current.chain(theirs.barred.iter().cloned()) {
         if barred.stated.value == UNREGISTERED {
-            if united.devices.keys().all(|token| AddressHash::new(token) != barred.address) {
-                bar(united, barred);
+            if merged.devices.keys().all(|token| AddressHash::new(token) != barred.address) {
+                bar(merged, barred);
             }
-        } else if address_of(united, &barred.channel) == Some(barred.address) {
-            profile::state(&mut united.suppressed, barred.channel, barred.stated);
+        } else if address_of(merged, &barred.channel) == Some(barred.address) {
+            profile::insert_if_newer(&mut merged.suppressed, barred.channel, barred.stated);
         } else {
-            bar(united, barred);
+            bar(merged, barred);
         }
     }
 }

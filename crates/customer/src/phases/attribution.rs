@@ -1,4 +1,5 @@
-//! Attribution: an event that reaches goals credits the messages of those enrolments. It counts once, however many journeys it converts.
+//! Attribution: an event that reaches goals credits the messages of those enrolments. It counts once, however many
+//! journeys it converts.
 
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
@@ -11,18 +12,18 @@ use baton_model::send::OutboundMessage;
 use baton_stats::{Amount, Attribution, Measure};
 use jiff::Timestamp;
 
-use super::goals::Reached;
-use super::goals::{Signal, concerns};
+use super::goals::ReachedGoal;
+use super::goals::{GoalSignal, concerns};
 use super::revenue;
 use crate::turn::Turn;
 
 /// Credits the messages that went out before an event. A refund is taken from those that its order has credited.
-pub(super) fn credit(turn: &mut Turn<'_>, signal: Signal<'_>, reached: &[Reached]) {
+pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) {
     let Some(event) = signal.event().filter(|_| !reached.is_empty()) else { return };
     // An order is worth something even if the goal of the message's journey has no value.
     let known = reached.iter().find_map(|(_, value)| *value);
     let fallback =
-        known.or_else(|| revenue::of_order(turn, &*turn.current.revenue.clone()?, event)?.ok()).unwrap_or_default();
+        known.or_else(|| revenue::order_value(turn, &*turn.current.revenue.clone()?, event)?.ok()).unwrap_or_default();
     let mut values: BTreeMap<_, _> = reached.iter().map(|(id, value)| (*id, value.unwrap_or(fallback))).collect();
     if signal.is_refund() {
         let others = other_goals(turn, event, reached).filter(|(_, goal)| goal.revenue.is_none());
@@ -48,8 +49,8 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: Signal<'_>, reached: &[Reached
     let conversion = if signal.is_refund() { 0 } else { Attribution::WHOLE };
     let whole = |&(_, send, value): &(_, _, f64)| (send, Amount { value, ..Amount::of(conversion) });
     let ends = [(Attribution::FirstTouch, whole(first)), (Attribution::LastTouch, whole(last))];
-    let shares = touches.iter().zip(0..).map(|(&(_, send, value), place)| {
-        let share = (conversion + place) / i64::from(count);
+    let shares = touches.iter().zip(0..).map(|(&(_, send, value), index)| {
+        let share = (conversion + index) / i64::from(count);
         (Attribution::EqualShares, (send, Amount { value: value / f64::from(count), ..Amount::of(share) }))
     });
     for (attribution, (send, amount)) in ends.into_iter().chain(shares) {
@@ -57,8 +58,9 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: Signal<'_>, reached: &[Reached
     }
 }
 
-/// The same for an event that was sent under another id before a merge, unless it may have credited a message there.
-pub(crate) fn credit_missed(turn: &mut Turn<'_>, signal: Signal<'_>, reached: &[Reached]) {
+/// Like `credit`, for an event that was sent under another id before a merge. Skips it if it may have credited a
+/// message there.
+pub(crate) fn credit_missed(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[ReachedGoal]) {
     if !reached.is_empty() && signal.event().is_some_and(|event| other_goals(turn, event, reached).next().is_none()) {
         credit(turn, signal, reached);
     }
@@ -68,12 +70,12 @@ pub(crate) fn credit_missed(turn: &mut Turn<'_>, signal: Signal<'_>, reached: &[
 fn other_goals<'a>(
     turn: &'a Turn<'_>,
     event: &'a StoredEvent,
-    reached: &'a [Reached],
+    reached: &'a [ReachedGoal],
 ) -> impl Iterator<Item = (EnrolmentId, &'a Goal)> {
     let sends = turn.state.ledger.sends().iter().filter(|send| reached.iter().all(|(id, _)| *id != send.enrolment));
     sends.filter_map(|send| {
         let journey = turn.current.journeys.get(&send.kind.journey)?;
-        let goal = journey.goal.as_ref().filter(|goal| concerns(goal, Signal::Event(event)))?;
+        let goal = journey.goal.as_ref().filter(|goal| concerns(goal, GoalSignal::Event(event)))?;
         let sent_at = sent_before(&send, event)?;
         let is_in_time =
             goal.within.is_none_or(|within| event.occurred_at <= within.after(sent_at, &turn.zone_for(journey)));

@@ -1,26 +1,25 @@
-//! Every live enrolment reacts to an input: first its ways out, then what it waits on. Highest priority first, then the
-//! oldest.
+//! Applies an input to every live enrolment: first its goal, then its exits, then the wait of its current step.
 
 use std::cmp::Reverse;
 
 use baton_model::ids::EnrolmentId;
 
 use super::attribution;
-use super::goals::Signal;
+use super::goals::GoalSignal;
 use super::{exits, goals, waits};
-use crate::phases::pass::touched::Touched;
+use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
 
 /// Lets every live enrolment react.
-pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, touched: &Touched) {
+pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, changed_facts: &ChangedFacts) {
     let mut reached = Vec::new();
-    for id in in_order(turn) {
+    for id in in_priority_order(turn) {
         if let Some(event) = stimulus.event() {
-            reached.extend(goals::reach(turn, id, Signal::Event(event)));
+            reached.extend(goals::check_enrolment(turn, id, GoalSignal::Event(event)));
         }
-        if exits::check(turn, id, stimulus, touched).is_continue() {
-            waits::check_or_exit(turn, id, stimulus, touched);
+        if exits::check(turn, id, stimulus, changed_facts).is_continue() {
+            waits::check_or_exit(turn, id, stimulus, changed_facts);
         }
     }
     if let Some(event) = stimulus.event() {
@@ -28,8 +27,8 @@ pub(crate) fn react(turn: &mut Turn<'_>, stimulus: &Stimulus, touched: &Touched)
     }
 }
 
-/// The live enrolments in the order in which they react.
-pub(crate) fn in_order(turn: &Turn<'_>) -> Vec<EnrolmentId> {
+/// Returns the live enrolments, highest priority first, then oldest first.
+pub(crate) fn in_priority_order(turn: &Turn<'_>) -> Vec<EnrolmentId> {
     let live = &turn.state.enrolments.live;
     let mut order: Vec<_> = live
         .values()

@@ -1,7 +1,8 @@
-//! Entries: an event lets the customer into journeys. Each entry is recorded, and each refusal of an event that is not [`ignored`].
+//! Enrols the customer in the journeys that an input triggers. Each entry and each refusal gets a decision record,
+//! unless the event is [`ignored`].
 
+mod explain;
 pub(crate) mod ignored;
-mod outlook;
 mod refusal;
 
 use std::sync::Arc;
@@ -17,52 +18,52 @@ use baton_model::send::Category;
 use baton_model::small_map::{SmallMap, insert_exact};
 use baton_model::text_id::{CorrelationKey, SegmentId};
 
-use super::depart::arrive;
-use super::exits::{Ending, exit};
-use super::participants::{self, Entry};
+use super::exits::{EnrolmentExit, exit};
+use super::participants::{self, ExperimentEntry};
+use super::transitions::arrive;
 use super::{experiments, patterns};
 use crate::commands::ingest;
 use crate::steps::emit;
 use crate::turn::Turn;
-use crate::{Enrolment, Enrolments, Position, Runs, Waiting, provenance};
-pub(crate) use outlook::{outlook, standing_refusal};
-use refusal::Admitted;
-pub(crate) use refusal::no_room_for;
+use crate::{Enrolment, Enrolments, LastRun, StepPosition, WaitState, provenance};
+pub(crate) use explain::{event_independent_refusal, explain_entry};
+use refusal::AdmittedEntry;
+pub(crate) use refusal::capacity_refusal;
 
-/// Lets the customer into the journeys that the event opens, highest priority first.
+/// Tries to enter the journeys that the event triggers, highest priority first.
 pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
     let current = Arc::clone(&turn.current);
     for journey in current.index.triggered_by(event) {
         if !ignored::is_ignored(turn, journey, event) {
-            let_in(turn, std::slice::from_ref(journey), event);
+            try_enter(turn, std::slice::from_ref(journey), event);
         }
     }
     if let Some(journey) = started(&event.name, &event.properties) {
-        let_in(turn, current.entered_by(&Trigger::Started(journey)), event);
+        try_enter(turn, current.entered_by(&Trigger::Started(journey)), event);
     }
 }
 
-/// The same for a segment that the customer entered or left. The change becomes an event, which enrolments carry.
+/// Tries to enter the journeys that a segment change triggers. The change becomes their entry event.
 pub(crate) fn react_to_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) {
     let current = Arc::clone(&turn.current);
     let journeys = current.entered_by(&Trigger::Segment { segment: segment.clone(), entered });
     if !journeys.is_empty() {
-        turn.note_provenance(provenance::of_segment(turn));
-        let event = ingest::emitted(turn, emit::segment_changed(segment, entered, turn.state.head.next_input));
-        let_in(turn, journeys, &event);
+        turn.note_provenance(provenance::for_segment_change(turn));
+        let event = ingest::ingest_emitted(turn, emit::segment_changed(segment, entered, turn.state.head.next_input));
+        try_enter(turn, journeys, &event);
     }
 }
 
-/// Lets the customer into one journey by an event that Baton made.
-pub(super) fn invite(turn: &mut Turn<'_>, journey: &Arc<Journey>, event: Event) {
+/// Tries to enter one journey with an event that Baton generated.
+pub(super) fn enter_with_generated_event(turn: &mut Turn<'_>, journey: &Arc<Journey>, event: Event) {
     if event.name.as_str() != emit::JOURNEY_SCHEDULED {
         turn.note_provenance(Provenance { acted_at: Some(Provenance::NEVER), ..Provenance::default() });
     }
-    let event = ingest::emitted(turn, event);
-    let_in(turn, std::slice::from_ref(journey), &event);
+    let event = ingest::ingest_emitted(turn, event);
+    try_enter(turn, std::slice::from_ref(journey), &event);
 }
 
-fn let_in(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEvent>) {
+fn try_enter(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEvent>) {
     // A pending sign-up is not a person yet, and enters only the journey of its form.
     if turn.id.is_sign_up() && started(&event.name, &event.properties).is_none() {
         return;
@@ -78,15 +79,20 @@ fn let_in(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEven
             );
             continue;
         }
-        let is_returning = has_side(turn, journey);
+        let is_returning = has_holdout_side(turn, journey);
         match refusal::admit(turn, journey, event, &mut checks) {
             Ok(admitted) => {
                 let key = admitted.key.clone();
                 let is_new = admitted.live.is_none();
                 let enrolment = enter(turn, journey, event, admitted, checks).filter(|_| is_new);
                 if is_new || is_returning {
-                    let entry = Entry { journey, key: key.as_ref(), context: &event.properties, enrolment };
-                    participants::at_holdout(turn, entry, !is_new && refusal::is_held_out(turn, journey), is_returning);
+                    let entry = ExperimentEntry { journey, key: key.as_ref(), context: &event.properties, enrolment };
+                    participants::join_holdout(
+                        turn,
+                        entry,
+                        !is_new && refusal::is_held_out(turn, journey),
+                        is_returning,
+                    );
                 }
             }
             Err(reason) => {
@@ -98,10 +104,11 @@ fn let_in(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEven
                 if held_out || (has_entered && is_returning) {
                     let key = patterns::key_of(turn, journey, event);
                     if held_out {
-                        experiments::take_side(turn, journey, event, key.as_ref(), true);
+                        experiments::record_holdout_side(turn, journey, event, key.as_ref(), true);
                     }
-                    let entry = Entry { journey, key: key.as_ref(), context: &event.properties, enrolment: None };
-                    participants::at_holdout(turn, entry, refusal::is_held_out(turn, journey), is_returning);
+                    let entry =
+                        ExperimentEntry { journey, key: key.as_ref(), context: &event.properties, enrolment: None };
+                    participants::join_holdout(turn, entry, refusal::is_held_out(turn, journey), is_returning);
                 }
                 refuse(turn, journey, reason, checks);
             }
@@ -109,7 +116,7 @@ fn let_in(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEven
     }
 }
 
-fn has_side(turn: &Turn<'_>, journey: &Journey) -> bool {
+fn has_holdout_side(turn: &Turn<'_>, journey: &Journey) -> bool {
     let sides = &turn.state.enrolments.experiments.holdouts;
     journey.holdout.share > 0.0 && sides.contains_key(&(journey.id.clone(), journey.holdout.seed.clone()))
 }
@@ -118,12 +125,13 @@ fn refuse(turn: &mut Turn<'_>, journey: &Journey, reason: Reason, checks: Vec<Ch
     turn.record(DecisionOutcome::EntryRefused { journey: journey.id.clone(), reason }, checks, None);
 }
 
-/// Enters, or does what an entry does while one with its key is live.
+/// Starts an enrolment and returns its id. If one with the same key is live, `on_duplicate_key` applies, and the result
+/// may be `None`.
 fn enter(
     turn: &mut Turn<'_>,
     journey: &Journey,
     event: &Arc<StoredEvent>,
-    admitted: Admitted,
+    admitted: AdmittedEntry,
     checks: Vec<CheckRecord>,
 ) -> Option<EnrolmentId> {
     let mut provenance = turn.provenance_of(event);
@@ -131,7 +139,8 @@ fn enter(
     if journey.category != Category::Transactional {
         provenance.traits.clear();
     }
-    // A guest and the customer neither replace nor block each other's enrolment.
+    // A guest (another person in the customer's browser) and the customer neither replace nor block each other's
+    // enrolment.
     let is_same_person = |other: &&Enrolment| {
         let theirs = other.provenance();
         other.journey == journey.id
@@ -161,17 +170,17 @@ fn enter(
                 update(turn, journey, event, live, checks);
                 return None;
             }
-            OnDuplicateKey::Restart => exit(turn, live, Ending::of(ReasonCode::Restarted, "")),
+            OnDuplicateKey::Restart => exit(turn, live, EnrolmentExit::from_code(ReasonCode::Restarted, "")),
         }
     }
     if admitted.live.is_none() {
-        experiments::take_side(turn, journey, event, admitted.key.as_ref(), false);
+        experiments::record_holdout_side(turn, journey, event, admitted.key.as_ref(), false);
     }
     Some(begin(turn, journey, event, admitted, checks))
 }
 
-/// The live enrolment takes the new event as its context and keeps its position. Its rules are looked at again in the next
-/// pass, as if they were due.
+/// Replaces a live enrolment's event and context, and keeps its position. Its rules are marked as due, so the next pass
+/// evaluates them again.
 fn update(
     turn: &mut Turn<'_>,
     journey: &Journey,
@@ -184,11 +193,11 @@ fn update(
         enrolment.event = Arc::clone(event);
         enrolment.context = None;
         enrolment.exit_flip = Some(due);
-        if let Waiting::Conditions { flip, .. } = &mut enrolment.position.waiting {
+        if let WaitState::Conditions { flip, .. } = &mut enrolment.position.waiting {
             *flip = Some(due);
         }
     }
-    turn.touched.context = true;
+    turn.changed_facts.context = true;
     let detail = format!("enrolment {live} was updated with the new context");
     refuse(turn, journey, Reason::new(ReasonCode::AlreadyLive, detail), checks);
 }
@@ -197,7 +206,7 @@ fn begin(
     turn: &mut Turn<'_>,
     journey: &Journey,
     event: &Arc<StoredEvent>,
-    admitted: Admitted,
+    admitted: AdmittedEntry,
     checks: Vec<CheckRecord>,
 ) -> EnrolmentId {
     let at = turn.at;
@@ -214,36 +223,36 @@ fn begin(
         expires_at: journey.limits.max_age.map(|age| age.after(at, &turn.zone_for(journey))),
         event: Arc::clone(event),
         context: None,
-        position: Position {
+        position: StepPosition {
             step: first.id.clone(),
             visit: baton_model::ids::Visit(0),
             entered_at: at,
             base: at,
             tries: 0,
-            waiting: Waiting::Arriving,
+            waiting: WaitState::Arriving,
         },
         visits: SmallMap::with_capacity(1),
         exit_flip: admitted.exit_flip,
         goal_reached: false,
-        held: None,
+        paused_departure: None,
     };
     let enrolled = enrolment.enrolled();
     insert_exact(&mut Arc::make_mut(&mut turn.state.enrolments).live, id, enrolment);
-    turn.state.note_live_journeys();
+    turn.state.refresh_live_journeys();
     experiments::note_cohort(turn, id, journey);
-    turn.touched.journeys.insert(journey.id.clone());
+    turn.changed_facts.journeys.insert(journey.id.clone());
     turn.record(DecisionOutcome::Entered(enrolled), checks, None);
     arrive(turn, id, journey, first.id.clone(), at);
     id
 }
 
-/// Counts the entry; the count outlives the exit.
+/// Counts the entry, and returns its run number. The count outlives the enrolment.
 fn count_run(turn: &mut Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Run {
     let at = turn.at;
     let enrolments = Arc::make_mut(&mut turn.state.enrolments);
     let last = enrolments.runs.get(&journey.id, key).map_or(enrolments.runs_floor.0, |runs| runs.last.0);
     let run = Run(last.saturating_add(1));
-    enrolments.runs.insert(&journey.id, key, Runs { last: run, last_entry: at });
+    enrolments.runs.insert(&journey.id, key, LastRun { last: run, last_entry: at });
     if enrolments.runs.len() > Enrolments::RUNS_MAX {
         forget_oldest_run(enrolments);
     }
@@ -254,7 +263,7 @@ fn forget_oldest_run(enrolments: &mut Enrolments) {
     let live = enrolments.live.values().map(|live| (&live.journey, live.key.as_ref().map(CorrelationKey::as_str)));
     let live: Vec<_> = live.collect();
     let ended = enrolments.runs.iter().filter(|(journey, key, _)| !live.contains(&(*journey, *key)));
-    // Thousands of receipts must not make Baton forget a broadcast or a welcome.
+    // Keyed counts go first, so that thousands of receipts do not displace the count of a broadcast or a welcome.
     let oldest = ended.min_by_key(|(_, key, runs)| (key.is_none(), runs.last_entry));
     if let Some((journey, key, runs)) =
         oldest.map(|(journey, key, runs)| (journey.clone(), key.map(str::to_owned), runs))

@@ -1,5 +1,7 @@
-//! The ways out of a journey that are open at every step. They come before waits and cancel timers and pending sends at
-//! once.
+//! Checks a journey's exits, and ends enrolments. Exits apply at every step, take precedence over waits, and cancel
+//! timers and pending sends at once.
+//!
+//! A *flip* is the next instant at which time alone can change a rule's value.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -13,56 +15,68 @@ use baton_model::small_map::SmallMap;
 use jiff::Timestamp;
 
 use super::{experiments, goals, patterns};
-use crate::phases::pass::touched::Touched;
+use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::steps::approval;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 use crate::turn::record::check as plain_check;
-use crate::{TimerKey, Waiting};
+use crate::{TimerKey, WaitState};
 
 /// How an enrolment ends.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Ending {
-    /// What the end is called in its record.
+pub(crate) struct EnrolmentExit {
+    /// The exit reason in the decision record.
     pub name: String,
     /// Why its pending sends are cancelled.
     pub reason: Reason,
-    /// It reached the goal.
+    /// Whether the exit counts as a conversion.
     pub goal: bool,
-    /// What led to it.
+    /// The checks that explain the exit.
     pub checks: Vec<CheckRecord>,
 }
 
-impl Ending {
-    /// The end at which a journey arrives by itself.
+impl EnrolmentExit {
+    /// Creates the exit of an enrolment that its steps have led to an end.
     pub fn natural(name: impl Into<String>, goal: bool) -> Self {
         let name = name.into();
         Self { reason: Reason::new(ReasonCode::Completed, name.as_str()), name, goal, checks: Vec::new() }
     }
 
-    /// The end of an enrolment whose rule or expression has no value. Every other way could lead to a message that it would have prevented.
-    pub fn without_value() -> Self {
-        Self::of(ReasonCode::StepBudget, "a rule has no value because it, or a segment that it reads, is too expensive")
+    /// Creates the exit for a rule or expression that was too expensive to evaluate. Continuing could send a message
+    /// that the rule would have prevented.
+    pub fn too_expensive() -> Self {
+        Self::from_code(
+            ReasonCode::StepBudget,
+            "a rule has no value because it, or a segment that it reads, is too expensive",
+        )
     }
 
-    /// An end by one of Baton's own words.
-    pub fn of(code: ReasonCode, detail: impl Into<String>) -> Self {
+    /// Creates an exit with a built-in reason.
+    pub fn from_code(code: ReasonCode, detail: impl Into<String>) -> Self {
         let detail = detail.into();
         let checks = if detail.is_empty() { Vec::new() } else { vec![plain_check(code.as_str(), false, &*detail)] };
         Self { name: code.as_str().to_owned(), reason: Reason::new(code, detail), goal: false, checks }
     }
 }
 
-/// Ends the enrolment if one of its ways out is open; breaks if it did.
-pub(crate) fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &Touched) -> ControlFlow<()> {
-    let stimulus =
-        if stimulus.event().is_some_and(|event| turn.is_foreign(event, id)) { &Stimulus::Fact } else { stimulus };
+/// Ends the enrolment if an exit applies. Returns `Break` if the enrolment is no longer live.
+pub(crate) fn check(
+    turn: &mut Turn<'_>,
+    id: EnrolmentId,
+    stimulus: &Stimulus,
+    changed_facts: &ChangedFacts,
+) -> ControlFlow<()> {
+    let stimulus = if stimulus.event().is_some_and(|event| turn.is_from_other_person(event, id)) {
+        &Stimulus::Fact
+    } else {
+        stimulus
+    };
     let Some(enrolment) = turn.enrolment(id) else {
         return ControlFlow::Break(());
     };
     if stimulus.is_timer(TimerKey::MaxAge(id)) {
-        exit(turn, id, Ending::of(ReasonCode::MaxAge, ""));
+        exit(turn, id, EnrolmentExit::from_code(ReasonCode::MaxAge, ""));
         return ControlFlow::Break(());
     }
     let Some(journey) = turn.journey_of(enrolment) else {
@@ -71,56 +85,56 @@ pub(crate) fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, t
     let flipped = enrolment.exit_flip.is_some_and(|flip| flip <= turn.due);
     let due = flipped || stimulus.is_timer(TimerKey::ExitFlip(id));
     let key = enrolment.key.clone();
-    let mut flips = Flips { due, next: None, all_seen: true };
+    let mut flips = FlipTracker { due, next: None, all_evaluated: true };
     let failures = turn.budget.failures();
     for rule in &journey.exits {
-        let open = match &rule.trigger {
+        let is_triggered = match &rule.trigger {
             ExitTrigger::Event(pattern) => stimulus
                 .event()
                 .is_some_and(|event| patterns::matches(turn, pattern, &journey, id, key.as_ref(), event)),
-            ExitTrigger::When(when) if flips.due || touched.concerns(when.reads()) => {
-                let outcome = turn.evaluate(when, View::of(&journey, id));
+            ExitTrigger::When(when) if flips.due || changed_facts.affects(when.reads()) => {
+                let outcome = turn.evaluate(when, EvaluationView::for_enrolment(&journey, id));
                 flips.note(outcome.next_flip);
                 outcome.value
             }
             ExitTrigger::When(_) => {
-                flips.all_seen = false;
+                flips.all_evaluated = false;
                 false
             }
         };
-        if open {
-            let ending = by_rule(turn, &journey, id, rule, stimulus);
+        if is_triggered {
+            let ending = exit_for_rule(turn, &journey, id, rule, stimulus);
             exit(turn, id, ending);
             return ControlFlow::Break(());
         }
     }
     if turn.budget.failures() > failures {
-        exit(turn, id, Ending::without_value());
+        exit(turn, id, EnrolmentExit::too_expensive());
         return ControlFlow::Break(());
     }
-    flips.keep(turn, id);
+    flips.store(turn, id);
     ControlFlow::Continue(())
 }
 
-/// The next flip of several rules, of which only some were looked at.
-struct Flips {
+/// Tracks the earliest flip of the exit rules, some of which may be skipped.
+struct FlipTracker {
     due: bool,
     next: Option<Timestamp>,
-    all_seen: bool,
+    all_evaluated: bool,
 }
 
-impl Flips {
+impl FlipTracker {
     fn note(&mut self, flip: Option<Timestamp>) {
         self.next = [self.next, flip].into_iter().flatten().min();
     }
 
-    /// Keeps the earliest flip. One that was kept for a rule that was not looked at now still counts.
-    fn keep(&self, turn: &mut Turn<'_>, id: EnrolmentId) {
+    /// Stores the earliest flip in the enrolment. The previous one still counts if a rule was skipped.
+    fn store(&self, turn: &mut Turn<'_>, id: EnrolmentId) {
         let due = turn.due;
         let Some(known) = turn.enrolment(id).map(|enrolment| enrolment.exit_flip) else {
             return;
         };
-        let still = known.filter(|_| !self.all_seen);
+        let still = known.filter(|_| !self.all_evaluated);
         let next = [still, self.next].into_iter().flatten().min().filter(|flip| *flip > due);
         if next != known
             && let Some(enrolment) = turn.enrolment_mut(id)
@@ -130,8 +144,13 @@ impl Flips {
     }
 }
 
-/// Looks at the rules of all ways out; the name of the first that holds, else when one can open by itself.
-pub(crate) fn standing(turn: &mut Turn<'_>, journey: &Journey, view: View<'_>) -> Result<Option<Timestamp>, Ending> {
+/// Evaluates the `when` exits before an entry. Fails with the first that applies, and otherwise returns their earliest
+/// flip.
+pub(crate) fn check_at_entry(
+    turn: &mut Turn<'_>,
+    journey: &Journey,
+    view: EvaluationView<'_>,
+) -> Result<Option<Timestamp>, EnrolmentExit> {
     let mut next: Option<Timestamp> = None;
     for rule in &journey.exits {
         let ExitTrigger::When(when) = &rule.trigger else {
@@ -140,40 +159,46 @@ pub(crate) fn standing(turn: &mut Turn<'_>, journey: &Journey, view: View<'_>) -
         let failures = turn.budget.failures();
         let outcome = turn.evaluate(when, view);
         if turn.budget.failures() > failures {
-            return Err(Ending::without_value());
+            return Err(EnrolmentExit::too_expensive());
         }
         if outcome.value {
             let check = turn.check_rule(&format!("exit {}", rule.reason), when, view);
             let reason = Reason::new(ReasonCode::ExitHolds, rule.reason.as_str());
-            return Err(Ending { name: rule.reason.clone(), reason, goal: rule.goal, checks: vec![check] });
+            return Err(EnrolmentExit { name: rule.reason.clone(), reason, goal: rule.goal, checks: vec![check] });
         }
         next = [next, outcome.next_flip].into_iter().flatten().min();
     }
     Ok(next.filter(|flip| *flip > turn.due))
 }
 
-fn by_rule(turn: &mut Turn<'_>, journey: &Journey, id: EnrolmentId, rule: &ExitRule, stimulus: &Stimulus) -> Ending {
+fn exit_for_rule(
+    turn: &mut Turn<'_>,
+    journey: &Journey,
+    id: EnrolmentId,
+    rule: &ExitRule,
+    stimulus: &Stimulus,
+) -> EnrolmentExit {
     let name = format!("exit {}", rule.reason);
     let check = match (&rule.trigger, stimulus.event()) {
-        (ExitTrigger::When(when), _) => turn.check_rule(&name, when, View::of(journey, id)),
+        (ExitTrigger::When(when), _) => turn.check_rule(&name, when, EvaluationView::for_enrolment(journey, id)),
         (ExitTrigger::Event(_), Some(event)) => plain_check(name, true, format!("{} {}", event.name, event.message_id)),
         (ExitTrigger::Event(_), None) => plain_check(name, true, ""),
     };
     let reason = Reason::new(ReasonCode::ExitRule, rule.reason.as_str());
-    Ending { name: rule.reason.clone(), reason, goal: rule.goal, checks: vec![check] }
+    EnrolmentExit { name: rule.reason.clone(), reason, goal: rule.goal, checks: vec![check] }
 }
 
-/// Ends an enrolment that came to its end by itself, once the messages it left on the way (`advance: on_decision`) have ended;
-/// until then ways out still cancel them. Overdue messages keep it alive only for that purpose, because a live enrolment blocks the next
-/// entry.
-pub(crate) fn complete(turn: &mut Turn<'_>, id: EnrolmentId, ending: Ending) {
+/// Ends an enrolment that has run out of steps, once its pending messages (from `advance: on_decision`) have ended.
+/// Until then, exits can still cancel them. Messages that are overdue after a restore keep it alive only if the journey
+/// has exits, because a live enrolment blocks the next entry.
+pub(crate) fn complete(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentExit) {
     let ledger = &turn.state.ledger;
     let has_exits = || turn.enrolment(id).and_then(|it| turn.journey_of(it)).is_some_and(|it| !it.exits.is_empty());
     let is_only_overdue =
         || ledger.pending().all(|send| send.enrolment != id || ledger.resends().contains_key(&send.id));
     if ledger.is_awaited(id) && (!is_only_overdue() || has_exits()) {
         if let Some(enrolment) = turn.enrolment_mut(id) {
-            enrolment.position.waiting = Waiting::Finishing { reason: ending.name, goal: ending.goal };
+            enrolment.position.waiting = WaitState::Finishing { reason: ending.name, goal: ending.goal };
         }
     } else {
         exit(turn, id, ending);
@@ -181,15 +206,15 @@ pub(crate) fn complete(turn: &mut Turn<'_>, id: EnrolmentId, ending: Ending) {
 }
 
 /// Ends an enrolment: its timers go with it, its pending sends are cancelled.
-pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: Ending) {
+pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentExit) {
     let live = &mut Arc::make_mut(&mut turn.state.enrolments).live;
     let Some(enrolment) = live.remove(&id) else { return };
     if live.is_empty() {
-        // Most customers are in no journey, and need no room for one.
+        // Most customers are in no journey, so free the allocation.
         *live = SmallMap::default();
     }
-    turn.state.note_live_journeys();
-    turn.touched.journeys.insert(enrolment.journey.clone());
+    turn.state.refresh_live_journeys();
+    turn.changed_facts.journeys.insert(enrolment.journey.clone());
     turn.intents.retain(|intent| intent.enrolment != id);
     let verdict = DecisionOutcome::Exited {
         enrolled: enrolment.enrolled(),
@@ -199,14 +224,14 @@ pub(crate) fn exit(turn: &mut Turn<'_>, id: EnrolmentId, ending: Ending) {
     };
     turn.record(verdict, ending.checks, None);
     if let Some(journey) = turn.journey_of(&enrolment) {
-        approval::let_go(turn, id, &journey);
+        approval::release_pause(turn, id, &journey);
     }
     if ending.goal {
-        experiments::reach(turn, id);
+        experiments::convert_enrolment(turn, id);
     }
     goals::keep_open(turn, &enrolment, ending.goal);
     if ending.reason.code == ReasonCode::StepBudget && turn.environment.settings.format >= DataFormat::CATCH_UP {
-        baton_governance::detach_transactional(id, &enrolment.carried(), &mut turn.state.ledger);
+        baton_governance::detach_transactional(id, &enrolment.render_data(), &mut turn.state.ledger);
     }
     turn.cancel_sends(id, &ending.reason);
 }

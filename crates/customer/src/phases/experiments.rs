@@ -1,6 +1,9 @@
-//! Experiments: who is in which arm, and whether they reach the goal. One watch serves hold-outs, A/B tests and the trials
-//! of policies. It begins when the unit gets its arm and ignores what the enrolment does afterwards, so that the arms differ in nothing but
-//! their treatment.
+//! Records which arm of an experiment a customer is in, and whether they convert. This covers hold-outs, A/B tests and
+//! the trials of policies.
+//!
+//! A *unit* is the customer or enrolment that gets an arm, and its *trial* watches for the goal. The trial begins with
+//! the assignment and ignores what the enrolment does afterwards, so that the arms differ only in their treatment. A
+//! *stratum* groups the units that were assigned under the same weights.
 
 use std::sync::Arc;
 
@@ -15,24 +18,26 @@ use baton_model::value::EncodedFields;
 use baton_stats::{Amount, Fact, Figure, Measure, Subject, Variant, Weighting};
 use jiff::Timestamp;
 
-use super::goals::{self, Conversion, Signal, Watcher};
+use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
 use super::participants;
-use crate::state::experiments::Owner;
+use crate::state::experiments::ExperimentOwner;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
-use crate::{Analytics, Arm, Assignment, Experiments, Side, Stratum, Trial, Watch};
+use crate::turn::evaluate::EvaluationView;
+use crate::{
+    AnalyticsState, ConversionWatch, EnrolmentVariant, ExperimentState, HoldoutSide, TrialArm, TrialStratum, UnitTrial,
+};
 
 /// Under which weights a unit that is new to an A/B test got its variant.
-pub(crate) struct Assigned<'a> {
+pub(crate) struct VariantAllocation<'a> {
     /// The version of the journey that chose the variant.
     pub version: DefinitionsVersion,
     pub journey: &'a Journey,
     /// For a split that adapts: the stratum, and the chance that the variant had.
-    pub adapted: Option<(Stratum, f64)>,
+    pub adapted: Option<(TrialStratum, f64)>,
 }
 
 /// Notes the customer's side of a journey's hold-out, unless they have one.
-pub(super) fn take_side(
+pub(super) fn record_holdout_side(
     turn: &mut Turn<'_>,
     journey: &Journey,
     event: &StoredEvent,
@@ -44,45 +49,50 @@ pub(super) fn take_side(
     }
     let known = &turn.state.enrolments.experiments.holdouts;
     let id = (journey.id.clone(), journey.holdout.seed.clone());
-    if known.contains_key(&id) || known.len() >= Experiments::HOLDOUTS_MAX {
+    if known.contains_key(&id) || known.len() >= ExperimentState::HOLDOUTS_MAX {
         return;
     }
-    // The side is noted even if it cannot be counted. After a goal is added, re-entry rules treat the two sides differently.
+    // The side is noted even if it cannot be counted. After a goal is added, re-entry rules treat the two sides
+    // differently.
     let watch = journey.has_event_goal().then(|| watch_goal(turn, journey, key, &event.properties)).flatten();
-    let trial = Trial::new(turn.current.version, watch.unwrap_or(Watch::Closed));
-    let trial = Trial { segments: compared_segments(turn, journey), ..trial };
-    if trial.watch != Watch::Closed {
-        count_unit(turn, Arm::of_side(&journey.id, held_out), &trial, 0.0);
+    let trial = UnitTrial::new(turn.current.version, watch.unwrap_or(ConversionWatch::Closed));
+    let trial = UnitTrial { segments: compared_segments(turn, journey), ..trial };
+    if trial.watch != ConversionWatch::Closed {
+        count_unit(turn, TrialArm::for_holdout(&journey.id, held_out), &trial, 0.0);
     }
-    changed(turn).holdouts.insert(id, Side { held_out, trial });
+    experiments_mut(turn).holdouts.insert(id, HoldoutSide { held_out, trial });
 }
 
-/// Lets the customer take part in the trial of a policy that stands in the way of a message, unless they already do.
+/// Adds the customer to the trial of a policy that would block their message, unless they already take part.
 pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
     let current = Arc::clone(&turn.current);
     let Some(design) = current.policies.get(policy).and_then(|policy| policy.trial.as_ref()) else { return };
     let known = &turn.state.enrolments.experiments.policies;
     let id = (policy.clone(), design.seed.clone());
-    if known.contains_key(&id) || known.len() >= Experiments::HOLDOUTS_MAX {
+    if known.contains_key(&id) || known.len() >= ExperimentState::HOLDOUTS_MAX {
         return;
     }
     let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone);
     let held_out = design.waives(turn.id);
     let until = Some(design.within.after(turn.at, zone));
     let weighting = Arc::new(Weighting::Trial { design: design.design(), waived: to_parts(design.share) });
-    let stratum = Some(Stratum { version: DefinitionsVersion(0), weighting, until });
-    let trial = Trial { stratum, ..Trial::new(current.version, Watch::Goal { until, key: None, context: None }) };
+    let stratum = Some(TrialStratum { version: DefinitionsVersion(0), weighting, until });
+    let trial = UnitTrial {
+        stratum,
+        ..UnitTrial::new(current.version, ConversionWatch::Goal { until, key: None, context: None })
+    };
     count_unit(
         turn,
-        Arm::of_policy(policy, held_out),
+        TrialArm::for_policy(policy, held_out),
         &trial,
         if held_out { design.share } else { 1.0 - design.share },
     );
-    changed(turn).policies.insert(id, Side { held_out, trial });
+    experiments_mut(turn).policies.insert(id, HoldoutSide { held_out, trial });
 }
 
-/// Notes the variant of an enrolment, the first time that it passes the step. It is `counted` if its unit is new to the experiment.
-pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, counted: Option<Assigned<'_>>) {
+/// Notes the variant of an enrolment, the first time that it passes the step. It is `counted` if its unit is new to the
+/// experiment.
+pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, counted: Option<VariantAllocation<'_>>) {
     let enrolments = Arc::clone(&turn.state.enrolments);
     let format = turn.environment.settings.format;
     let Some(enrolment) = enrolments.live.get(&id).filter(|_| format >= DataFormat::STATISTICS) else { return };
@@ -90,35 +100,41 @@ pub(crate) fn assign(turn: &mut Turn<'_>, id: EnrolmentId, variant: Variant, cou
     if known.iter().any(|known| known.enrolment == id && known.variant.split == variant.split) {
         return;
     }
-    participants::at_split(turn, id, &variant, counted.as_ref());
-    if known.len() >= Experiments::ASSIGNMENTS_MAX {
-        let is_over = |known: &Assignment| {
+    participants::join_split(turn, id, &variant, counted.as_ref());
+    if known.len() >= ExperimentState::ASSIGNMENTS_MAX {
+        let is_over = |known: &EnrolmentVariant| {
             let until = known.trial.as_ref().and_then(|trial| trial.watch.until());
             enrolments.live.get(&known.enrolment).is_none() && until.is_none_or(|until| until < turn.at)
         };
-        // An assignment with a trial tells under which weights a returning customer got their variant.
+        // Prefer to evict an assignment without a trial, because the trial records under which weights a returning
+        // customer got their variant.
         let repeated = known.iter().position(|known| known.trial.is_none() && is_over(known));
         let Some(oldest) = repeated.or_else(|| known.iter().position(is_over)) else { return };
-        changed(turn).assignments.remove(oldest);
+        experiments_mut(turn).assignments.remove(oldest);
     }
     let chance = counted.as_ref().and_then(|counted| counted.adapted.as_ref()).map_or(0.0, |(_, chance)| *chance);
-    let trial = counted.and_then(|Assigned { version, journey, adapted }| {
+    let trial = counted.and_then(|VariantAllocation { version, journey, adapted }| {
         let watch = if journey.goal.is_some() && format >= DataFormat::TRIALS {
             watch_goal(turn, journey, enrolment.key.as_ref(), enrolment.context())?
         } else {
-            Watch::Enrolment
+            ConversionWatch::Enrolment
         };
-        let stratum = adapted.map(|(stratum, _)| Stratum { until: watch.until(), ..stratum });
-        Some(Trial { segments: enrolments.analytics.segments_of(id).to_vec(), stratum, ..Trial::new(version, watch) })
+        let stratum = adapted.map(|(stratum, _)| TrialStratum { until: watch.until(), ..stratum });
+        Some(UnitTrial {
+            segments: enrolments.analytics.segments_of(id).to_vec(),
+            stratum,
+            ..UnitTrial::new(version, watch)
+        })
     });
-    let assignment = Assignment { enrolment: id, journey: enrolment.journey.clone(), variant, at: turn.at, trial };
+    let assignment =
+        EnrolmentVariant { enrolment: id, journey: enrolment.journey.clone(), variant, at: turn.at, trial };
     if let Some(trial) = &assignment.trial {
         count_unit(turn, assignment.arm(), trial, chance);
     }
-    changed(turn).assignments.push(assignment);
+    experiments_mut(turn).assignments.push(assignment);
 }
 
-/// Notes which of the compared segments an enrolment begins in.
+/// Records which of the journey's `compare` segments the customer is in at entry.
 pub(super) fn note_cohort(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
     let segments = compared_segments(turn, journey);
     if segments.is_empty() {
@@ -126,7 +142,7 @@ pub(super) fn note_cohort(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journe
     }
     let enrolments = Arc::make_mut(&mut turn.state.enrolments);
     let cohorts = &mut enrolments.analytics.cohorts;
-    if cohorts.len() >= Analytics::COHORTS_MAX
+    if cohorts.len() >= AnalyticsState::COHORTS_MAX
         && let Some(oldest) = cohorts.iter().position(|(known, _)| enrolments.live.get(known).is_none())
     {
         cohorts.remove(oldest);
@@ -135,24 +151,25 @@ pub(super) fn note_cohort(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journe
 }
 
 /// Converts the trials whose goal the signal reaches, and closes those for which nothing can count any more.
-pub(super) fn watch(turn: &mut Turn<'_>, signal: Signal<'_>) {
+pub(super) fn observe(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
     update(turn, |turn, arm, trial| {
-        let Watch::Goal { until, key, context } = &trial.watch else { return None };
+        let ConversionWatch::Goal { until, key, context } = &trial.watch else { return None };
         if until.is_some_and(|until| until < goals::earliest_end(turn)) {
-            return Some(Trial { watch: Watch::Closed, segments: Vec::new(), ..trial.clone() });
+            return Some(UnitTrial { watch: ConversionWatch::Closed, segments: Vec::new(), ..trial.clone() });
         }
         if until.is_some_and(|until| until < signal.occurred_at(turn)) || (signal.is_refund() && !trial.converted) {
             return None;
         }
         let definitions = turn.environment.library.version(trial.version)?;
         let (conversion, window, zone) = match arm.owner {
-            Owner::Journey(id) => {
+            ExperimentOwner::Journey(id) => {
                 let journey = definitions.journeys.get(id)?;
-                let view = View { journey: Some(journey), context: context.as_ref(), ..View::default() };
-                let watcher = Watcher { view, enrolment: arm.enrolment, key: key.as_ref() };
+                let view =
+                    EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
+                let watcher = GoalWatcher { view, enrolment: arm.enrolment, key: key.as_ref() };
                 (goals::converts(turn, watcher, signal)?, journey.window(), turn.zone_for(journey))
             }
-            Owner::Policy(id) => {
+            ExperimentOwner::Policy(id) => {
                 let design = definitions.policies.get(id)?.trial.as_ref()?;
                 let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone).clone();
                 (converts_in_trial(turn, id, design, signal)?, Some(design.within), zone)
@@ -166,12 +183,12 @@ pub(super) fn watch(turn: &mut Turn<'_>, signal: Signal<'_>) {
                     && turn.at.duration_since(event.occurred_at) <= turn.environment.settings.trigger_max_age
             }),
         };
-        let worth = conversion.worth.filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
-        let value = signal.add(trial.value, worth.and_then(Result::ok).unwrap_or_default()) - trial.value;
+        let worth = conversion.amount.filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
+        let value = signal.add_to_total(trial.value, worth.and_then(Result::ok).unwrap_or_default()) - trial.value;
         is_within.then(|| convert(turn, arm, trial, value, worth.is_some() && until.is_some()))
     });
-    if turn.state.enrolments.experiments.absorbed.iter().any(|(_, side)| side.trial.watch == Watch::Closed) {
-        changed(turn).absorbed.retain(|(_, side)| side.trial.watch != Watch::Closed);
+    if turn.state.enrolments.experiments.absorbed.iter().any(|(_, side)| side.trial.watch == ConversionWatch::Closed) {
+        experiments_mut(turn).absorbed.retain(|(_, side)| side.trial.watch != ConversionWatch::Closed);
     }
 }
 
@@ -180,73 +197,75 @@ fn converts_in_trial(
     turn: &mut Turn<'_>,
     policy: &PolicyId,
     design: &PolicyTrial,
-    signal: Signal<'_>,
-) -> Option<Conversion> {
-    let Signal::Event(event) = signal else { return None };
-    let view = View { policy: Some(policy), event: Some(event), ..View::default() };
+    signal: GoalSignal<'_>,
+) -> Option<GoalConversion> {
+    let GoalSignal::Event(event) = signal else { return None };
+    let view = EvaluationView { policy: Some(policy), event: Some(event), ..EvaluationView::default() };
     let is_goal =
         design.event == event.name && design.filter.as_ref().is_none_or(|rule| turn.evaluate(rule, view).value);
-    is_goal.then(|| Conversion::valued(turn, design.value.as_ref(), view))
+    is_goal.then(|| GoalConversion::from_expression(turn, design.value.as_ref(), view))
 }
 
-/// An enrolment has reached its goal.
-pub(super) fn reach(turn: &mut Turn<'_>, id: EnrolmentId) {
+/// Converts the trials that wait for this enrolment to reach a goal.
+pub(super) fn convert_enrolment(turn: &mut Turn<'_>, id: EnrolmentId) {
     update(turn, |turn, arm, trial| {
-        (arm.enrolment == Some(id) && trial.watch == Watch::Enrolment).then(|| convert(turn, arm, trial, 0.0, false))
+        (arm.enrolment == Some(id) && trial.watch == ConversionWatch::Enrolment)
+            .then(|| convert(turn, arm, trial, 0.0, false))
     });
 }
 
 /// Replaces the trials for which `next` gives another.
-fn update(turn: &mut Turn<'_>, mut next: impl FnMut(&mut Turn<'_>, Arm<'_>, &Trial) -> Option<Trial>) {
+fn update(turn: &mut Turn<'_>, mut next: impl FnMut(&mut Turn<'_>, TrialArm<'_>, &UnitTrial) -> Option<UnitTrial>) {
     if turn.state.enrolments.experiments.trials().next().is_none() {
         return;
     }
     let before = Arc::clone(&turn.state.enrolments);
-    for (place, (arm, trial)) in before.experiments.trials().enumerate() {
+    for (index, (arm, trial)) in before.experiments.trials().enumerate() {
         if let Some(next) = next(turn, arm, trial)
-            && let Some(trial) = changed(turn).trials_mut().nth(place)
+            && let Some(trial) = experiments_mut(turn).trials_mut().nth(index)
         {
             *trial = next;
         }
     }
 }
 
-/// The watch of a trial that begins now. `None` if there is no room for the context: the unit could never convert, so it is not counted.
+/// Returns what a new trial waits for, or `None` if there is no room for the context. The unit could then never
+/// convert, so it is not counted.
 fn watch_goal(
     turn: &Turn<'_>,
     journey: &Journey,
     key: Option<&CorrelationKey>,
     context: &EncodedFields,
-) -> Option<Watch> {
+) -> Option<ConversionWatch> {
     let context = Some(context).filter(|_| journey.goal.as_ref().is_some_and(baton_journey::goal::Goal::reads_context));
     let until = journey.window().map(|window| window.after(turn.at, &turn.zone_for(journey)));
     let has_room = context.is_none_or(|context| turn.state.enrolments.experiments.has_room_for(context));
-    has_room.then(|| Watch::Goal { until, key: key.cloned(), context: context.cloned() })
+    has_room.then(|| ConversionWatch::Goal { until, key: key.cloned(), context: context.cloned() })
 }
 
-/// Counts a conversion, and gives the trial after it. One that `stays_open` adds up the value of further conversions.
-fn convert(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, value: f64, stays_open: bool) -> Trial {
+/// Counts a conversion, and returns the updated trial. One that `stays_open` adds up the value of further conversions.
+fn convert(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, value: f64, stays_open: bool) -> UnitTrial {
     let total = trial.value + value;
     let held_out = arm.held_out;
     let converted = Amount { value, ..Amount::of((!trial.converted).into()) };
     let squares = Amount { value: total * total - trial.value * trial.value, ..Amount::default() };
     count(turn, arm, trial, &Measure::Converted { held_out }, &converted);
     count(turn, arm, trial, &Measure::Squares { held_out }, &squares);
-    let watch = if stays_open { trial.watch.clone() } else { Watch::Closed };
-    Trial { converted: true, value: total, watch, ..trial.clone() }
+    let watch = if stays_open { trial.watch.clone() } else { ConversionWatch::Closed };
+    UnitTrial { converted: true, value: total, watch, ..trial.clone() }
 }
 
-/// `chance` is the one with which the unit got its arm, if the trial has a stratum.
-fn count_unit(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, chance: f64) {
+/// Counts a new unit. If the trial has a stratum, `chance` is the probability with which the unit got its arm.
+fn count_unit(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, chance: f64) {
     count(turn, arm, trial, &Measure::Units { held_out: arm.held_out }, &Amount { value: chance, ..Amount::of(1) });
 }
 
 /// Counts for the whole arm and for each of the trial's segments, on the day on which its window ends.
-fn count(turn: &mut Turn<'_>, arm: Arm<'_>, trial: &Trial, measure: &Measure, amount: &Amount) {
+fn count(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, measure: &Measure, amount: &Amount) {
     let version = match (&trial.stratum, arm.owner) {
         (Some(stratum), _) => stratum.version,
-        (None, Owner::Journey(journey)) => turn.environment.library.since(journey, trial.version),
-        (None, Owner::Policy(_)) => return,
+        (None, ExperimentOwner::Journey(journey)) => turn.environment.library.since(journey, trial.version),
+        (None, ExperimentOwner::Policy(_)) => return,
     };
     let at: Option<Timestamp> = trial.watch.until().filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);
     for segment in [None].into_iter().chain(trial.segments.iter().cloned().map(Some)) {
@@ -261,6 +280,6 @@ pub(super) fn compared_segments(turn: &Turn<'_>, journey: &Journey) -> Vec<Segme
     journey.compare.iter().filter(|segment| turn.state.segments.members.contains_key(*segment)).cloned().collect()
 }
 
-pub(super) fn changed<'t>(turn: &'t mut Turn<'_>) -> &'t mut Experiments {
+pub(super) fn experiments_mut<'t>(turn: &'t mut Turn<'_>) -> &'t mut ExperimentState {
     &mut Arc::make_mut(&mut turn.state.enrolments).experiments
 }

@@ -1,20 +1,21 @@
-//! The end of a turn: bounds, retention, timers, and the check of wake sources.
+//! The last phase of a decision: records exceeded limits, applies retention, arms timers, and checks that something
+//! will wake every enrolment.
 
 use std::sync::Arc;
 
 use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 
-use super::retention::Removed;
-use super::{arm, retention, wake_sources};
-use crate::turn::{GivenUp, Output, Turn};
-use crate::{Input, TimerChange, WakeViolation};
+use super::retention::ExpiredRows;
+use super::{arm_timers, retention, wake_sources};
+use crate::turn::{AbortReason, Turn, TurnOutput};
+use crate::{HistoryInput, TimerChange, WakeViolation};
 
-/// What the end of a turn adds to it.
+/// The results of the last phase.
 #[derive(Debug)]
-pub(crate) struct Finished {
+pub(crate) struct FinishOutput {
     /// Rows that are too old.
-    pub removed: Removed,
+    pub removed: ExpiredRows,
     /// Timer rows to change.
     pub timers: Vec<TimerChange>,
     /// Enrolments that nothing would wake.
@@ -23,15 +24,15 @@ pub(crate) struct Finished {
     pub too_expensive: Vec<String>,
 }
 
-/// Ends a turn; gives it up if somebody was asked who waited for nothing.
-pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<Finished, GivenUp> {
+/// Completes the decision. Aborts it if its only input was a lifted kill switch that did not affect the customer.
+pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<FinishOutput, AbortReason> {
     // A failure is recorded without adopting the documents, because their filters may have caused it.
     if turn.state.head.version == turn.current.version {
         turn.update_rule_state();
     }
     let too_expensive: Vec<_> = turn.budget.too_expensive().map(|it| format!("{} {}", it.kind, it.id)).collect();
     for document in &too_expensive {
-        turn.record_bound(Reason::new(
+        turn.record_limit_reached(Reason::new(
             ReasonCode::StepBudget,
             format!("{document}: a rule is too expensive and has no value"),
         ));
@@ -41,16 +42,16 @@ pub(crate) fn finish(turn: &mut Turn<'_>) -> Result<Finished, GivenUp> {
     // Earlier formats do not store which segments have no value, so the next decision finds that out again.
     let is_unstored =
         !turn.state.segments.undecided.is_empty() && turn.environment.settings.format < DataFormat::RULE_STATE;
-    let is_behind = is_unstored || !turn.touched.is_empty();
-    if turn.state.enrolments.is_behind != is_behind {
-        Arc::make_mut(&mut turn.state.enrolments).is_behind = is_behind;
+    let is_behind = is_unstored || !turn.changed_facts.is_empty();
+    if turn.state.enrolments.has_stale_rules != is_behind {
+        Arc::make_mut(&mut turn.state.enrolments).has_stale_rules = is_behind;
     }
-    let timers = arm::rearm(turn, &removed);
-    let Output { rows, records, outbox, .. } = &turn.output;
-    let asked_only = matches!(rows.as_slice(), [row] if row.input == Input::Unheld);
-    if asked_only && records.is_empty() && outbox.is_empty() && timers.is_empty() {
-        return Err(GivenUp::Nothing);
+    let timers = arm_timers::rearm(turn, &removed);
+    let TurnOutput { rows, records, outbox, .. } = &turn.output;
+    let is_only_unhold = matches!(rows.as_slice(), [row] if row.input == HistoryInput::Unheld);
+    if is_only_unhold && records.is_empty() && outbox.is_empty() && timers.is_empty() {
+        return Err(AbortReason::NoChange);
     }
     let wake_violations = wake_sources::violations(turn);
-    Ok(Finished { removed, timers, wake_violations, too_expensive })
+    Ok(FinishOutput { removed, timers, wake_violations, too_expensive })
 }

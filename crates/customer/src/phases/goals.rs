@@ -1,5 +1,5 @@
-//! Goals: what a journey is for, while an enrolment is live and for a while after its end. An event counts by the time at
-//! which it occurred, and a refund by the time of its order.
+//! Detects conversions: signals that reach a journey's goal while an enrolment is live, or within the goal's window
+//! after it has ended. An event counts by the time at which it occurred, and a refund by the time of its order.
 
 use std::sync::Arc;
 
@@ -17,31 +17,31 @@ use baton_rules::Expression;
 use baton_stats::{Amount, Measure, Unvalued};
 use jiff::Timestamp;
 
-use super::enrolments::in_order;
-use super::revenue::Refunded;
+use super::enrolments::in_priority_order;
+use super::revenue::RefundShare;
 use super::{attribution, experiments, patterns};
 use super::{participants, revenue};
 use crate::state::experiments::CONTEXTS_WEIGHT_MAX;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 use crate::turn::record::check;
 use crate::{Enrolment, Enrolments, OpenGoal};
 
 /// The largest value of one conversion or observation. The sum of the squares of such values stays finite.
-const WORTH_MAX: f64 = 1e15;
+const AMOUNT_MAX: f64 = 1e15;
 
 /// Something that may reach goals.
 #[derive(Clone, Copy)]
-pub(crate) enum Signal<'s> {
+pub(crate) enum GoalSignal<'s> {
     /// An event.
     Event(&'s StoredEvent),
     /// A message has just reached these statuses.
     Statuses(&'s OutboundMessage, &'s [MessageStatus]),
-    /// An order is refunded.
-    Refund(&'s StoredEvent, Refunded),
+    /// This order is refunded.
+    Refund(&'s StoredEvent, RefundShare),
 }
 
-impl<'s> Signal<'s> {
+impl<'s> GoalSignal<'s> {
     pub(super) fn event(self) -> Option<&'s StoredEvent> {
         match self {
             Self::Event(event) | Self::Refund(event, _) => Some(event),
@@ -57,7 +57,8 @@ impl<'s> Signal<'s> {
         self.event().map_or(turn.at, |event| event.occurred_at)
     }
 
-    /// Whether it belongs to a window, and has arrived in time. Timestamps often lack the fraction of a second.
+    /// Whether the signal occurred within a window, and has arrived in time. The start is compared in whole seconds,
+    /// because timestamps often lack the fraction.
     pub(super) fn is_within(self, turn: &Turn<'_>, since: Timestamp, until: Timestamp) -> bool {
         let at = self.occurred_at(turn);
 
@@ -66,56 +67,60 @@ impl<'s> Signal<'s> {
         !is_trigger && since.as_second() <= at.as_second() && at <= until && earliest_end(turn) <= until
     }
 
-    /// A total after this has added its value. A refund takes no more than was counted.
-    pub(super) fn add(self, total: f64, value: f64) -> f64 {
+    /// Adds `value` to `total`. A refund subtracts no more than was counted.
+    pub(super) fn add_to_total(self, total: f64, value: f64) -> f64 {
         if self.is_refund() { (total + value).max(total.min(0.0)) } else { total + value }
     }
 }
 
-/// For whom a goal is watched.
+/// The enrolment or experiment participant for whom a goal is evaluated.
 #[derive(Clone, Copy)]
-pub(super) struct Watcher<'w> {
+pub(super) struct GoalWatcher<'w> {
     /// The journey, and the context that the goal reads.
-    pub view: View<'w>,
+    pub view: EvaluationView<'w>,
     /// The enrolment whose messages count.
     pub enrolment: Option<EnrolmentId>,
     pub key: Option<&'w CorrelationKey>,
 }
 
 /// A goal that is reached.
-pub(super) struct Conversion {
-    /// For the record.
+pub(super) struct GoalConversion {
+    /// The value to show in the decision record.
     pub value: Option<Value>,
-    /// `None` if the goal has no value. It is negative for a refund.
-    pub worth: Option<Result<f64, Unvalued>>,
+    /// The numeric value, or why it is unknown. It is `None` if the goal defines no value, and negative for a refund.
+    pub amount: Option<Result<f64, Unvalued>>,
 }
 
-impl Conversion {
-    /// With what the expression of a goal gives, if it has one.
-    pub(super) fn valued(turn: &mut Turn<'_>, expression: Option<&Expression>, view: View<'_>) -> Self {
+impl GoalConversion {
+    /// Creates a conversion with the value of the goal's expression, if it has one.
+    pub(super) fn from_expression(
+        turn: &mut Turn<'_>,
+        expression: Option<&Expression>,
+        view: EvaluationView<'_>,
+    ) -> Self {
         let value = expression.and_then(|expression| turn.value(expression, view));
-        Self { worth: expression.map(|_| worth(value.as_ref()).ok_or(Unvalued::MissingValue)), value }
+        Self { amount: expression.map(|_| worth(value.as_ref()).ok_or(Unvalued::MissingValue)), value }
     }
 }
 
 /// An enrolment whose goal a signal has reached, with the value if there is one.
-pub(crate) type Reached = (EnrolmentId, Option<f64>);
+pub(crate) type ReachedGoal = (EnrolmentId, Option<f64>);
 
-/// Shows a report about a message to every goal.
-pub(crate) fn reach_by_report(turn: &mut Turn<'_>, send: &OutboundMessage, statuses: &[MessageStatus]) {
-    let signal = Signal::Statuses(send, statuses);
-    reach(turn, send.enrolment, signal);
-    reach_others(turn, signal, Vec::new());
+/// Checks a delivery report against the goals.
+pub(crate) fn observe_report(turn: &mut Turn<'_>, send: &OutboundMessage, statuses: &[MessageStatus]) {
+    let signal = GoalSignal::Statuses(send, statuses);
+    check_enrolment(turn, send.enrolment, signal);
+    check_others(turn, signal, Vec::new());
 }
 
-/// Shows a historical event to every goal.
-pub(crate) fn reach_late(turn: &mut Turn<'_>, event: &StoredEvent) {
-    let reached = reach_live(turn, Signal::Event(event));
+/// Checks a historical event against the goals.
+pub(crate) fn observe_historical(turn: &mut Turn<'_>, event: &StoredEvent) {
+    let reached = check_live(turn, GoalSignal::Event(event));
     finish(turn, event, reached, attribution::credit);
 }
 
-/// Shows a signal to the goal of a live enrolment. Only revenue counts again after the first time.
-pub(crate) fn reach(turn: &mut Turn<'_>, id: EnrolmentId, signal: Signal<'_>) -> Option<Reached> {
+/// Checks a signal against the goal of a live enrolment. Only a revenue goal counts more than once.
+pub(crate) fn check_enrolment(turn: &mut Turn<'_>, id: EnrolmentId, signal: GoalSignal<'_>) -> Option<ReachedGoal> {
     let enrolment = turn.enrolment(id)?;
     let journey = turn.journey_of(enrolment)?;
     let is_reached = enrolment.goal_reached;
@@ -127,33 +132,35 @@ pub(crate) fn reach(turn: &mut Turn<'_>, id: EnrolmentId, signal: Signal<'_>) ->
     }
     let key = enrolment.key.clone();
     let enrolled = enrolment.enrolled();
-    let watcher = Watcher { view: View::of(&journey, id), enrolment: Some(id), key: key.as_ref() };
+    let watcher =
+        GoalWatcher { view: EvaluationView::for_enrolment(&journey, id), enrolment: Some(id), key: key.as_ref() };
     let conversion = converts(turn, watcher, signal)?;
     let reached = count(turn, enrolled, conversion, signal, is_reached)?;
     turn.enrolment_mut(id)?.goal_reached = true;
     Some(reached)
 }
 
-/// After the live enrolments have `reached` their goals, shows the event to everything else, and applies any refund that follows from it.
+/// Checks the event against ended enrolments and experiments, credits messages, and applies any resulting refund.
+/// `reached` has the conversions of the live enrolments.
 pub(crate) fn finish(
     turn: &mut Turn<'_>,
     event: &StoredEvent,
-    reached: Vec<Reached>,
-    credit: fn(&mut Turn<'_>, Signal<'_>, &[Reached]),
+    reached: Vec<ReachedGoal>,
+    credit: fn(&mut Turn<'_>, GoalSignal<'_>, &[ReachedGoal]),
 ) {
-    let reached = reach_others(turn, Signal::Event(event), reached);
-    credit(turn, Signal::Event(event), &reached);
+    let reached = check_others(turn, GoalSignal::Event(event), reached);
+    credit(turn, GoalSignal::Event(event), &reached);
     if is_watching(&turn.state.enrolments)
-        && let Some((order, refunded)) = revenue::refunded(turn, event)
+        && let Some((order, refunded)) = revenue::find_refund(turn, event)
     {
-        let signal = Signal::Refund(&order, refunded);
-        let reached = reach_live(turn, signal);
-        let reached = reach_others(turn, signal, reached);
+        let signal = GoalSignal::Refund(&order, refunded);
+        let reached = check_live(turn, signal);
+        let reached = check_others(turn, signal, reached);
         credit(turn, signal, &reached);
     }
 }
 
-/// Whether anything may count an event.
+/// Whether any enrolment or experiment may still convert.
 pub(crate) fn is_watching(Enrolments { live, open_goals, experiments, .. }: &Enrolments) -> bool {
     !live.is_empty()
         || !open_goals.is_empty()
@@ -161,40 +168,41 @@ pub(crate) fn is_watching(Enrolments { live, open_goals, experiments, .. }: &Enr
         || experiments.trials().next().is_some()
 }
 
-/// Nothing counts any more for a window that ended before this.
+/// Returns the cut-off for late events: a window that ended before it is closed.
 pub(super) fn earliest_end(turn: &Turn<'_>) -> Timestamp {
     turn.at.checked_sub(LATENESS_MAX).unwrap_or(Timestamp::MIN)
 }
 
-fn reach_live(turn: &mut Turn<'_>, signal: Signal<'_>) -> Vec<Reached> {
-    in_order(turn).into_iter().filter_map(|id| reach(turn, id, signal)).collect()
+fn check_live(turn: &mut Turn<'_>, signal: GoalSignal<'_>) -> Vec<ReachedGoal> {
+    in_priority_order(turn).into_iter().filter_map(|id| check_enrolment(turn, id, signal)).collect()
 }
 
-fn reach_others(turn: &mut Turn<'_>, signal: Signal<'_>, mut reached: Vec<Reached>) -> Vec<Reached> {
-    let mut place = 0;
-    while let Some(ended) = turn.state.enrolments.open_goals.get(place) {
+/// Checks a signal against ended enrolments and experiments. Returns `reached` with the converted enrolments added.
+fn check_others(turn: &mut Turn<'_>, signal: GoalSignal<'_>, mut reached: Vec<ReachedGoal>) -> Vec<ReachedGoal> {
+    let mut index = 0;
+    while let Some(ended) = turn.state.enrolments.open_goals.get(index) {
         let mut stays = earliest_end(turn) <= ended.until;
         if signal.occurred_at(turn) <= ended.until
             && reached.iter().all(|(id, _)| *id != ended.enrolment)
             && let ended = ended.clone()
-            && let Some((one, is_revenue)) = reach_ended(turn, &ended, signal)
+            && let Some((one, is_revenue)) = check_ended(turn, &ended, signal)
         {
             reached.push(one);
-            Arc::make_mut(&mut turn.state.enrolments).open_goals[place].is_reached = true;
+            Arc::make_mut(&mut turn.state.enrolments).open_goals[index].is_reached = true;
             stays = is_revenue;
         }
         if stays {
-            place += 1;
+            index += 1;
         } else {
-            Arc::make_mut(&mut turn.state.enrolments).open_goals.remove(place);
+            Arc::make_mut(&mut turn.state.enrolments).open_goals.remove(index);
         }
     }
-    experiments::watch(turn, signal);
+    experiments::observe(turn, signal);
     participants::watch(turn, signal);
     reached
 }
 
-/// Watches the goal of an enrolment that has ended, for as long as it counts.
+/// Keeps watching the goal of an ended enrolment until its window closes.
 pub(crate) fn keep_open(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
     let is_reached = reached || ended.goal_reached;
     let Some(journey) = turn.journey_of(ended) else { return };
@@ -219,7 +227,7 @@ pub(crate) fn keep_open(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
         is_reached,
     });
     if open_goals.len() > Enrolments::OPEN_GOALS_MAX
-        && let Some(soonest) = (0..open_goals.len()).min_by_key(|place| open_goals[*place].until)
+        && let Some(soonest) = (0..open_goals.len()).min_by_key(|index| open_goals[*index].until)
     {
         open_goals.remove(soonest);
     }
@@ -233,16 +241,20 @@ pub(crate) fn keep_open(turn: &mut Turn<'_>, ended: &Enrolment, reached: bool) {
 }
 
 /// Whether the signal reaches the goal of the watcher's journey.
-pub(super) fn converts(turn: &mut Turn<'_>, watcher: Watcher<'_>, signal: Signal<'_>) -> Option<Conversion> {
+pub(super) fn converts(
+    turn: &mut Turn<'_>,
+    watcher: GoalWatcher<'_>,
+    signal: GoalSignal<'_>,
+) -> Option<GoalConversion> {
     let journey = watcher.view.journey?;
     let mut view = watcher.view;
     let goal = journey.goal.as_ref().filter(|goal| concerns(goal, signal))?;
     let is_reached = match (&goal.trigger, signal) {
-        (GoalTrigger::Event(pattern), Signal::Event(event) | Signal::Refund(event, _)) => {
+        (GoalTrigger::Event(pattern), GoalSignal::Event(event) | GoalSignal::Refund(event, _)) => {
             view.event = Some(event);
             patterns::matches_in(turn, pattern, journey, view, watcher.key, event)
         }
-        (GoalTrigger::Status { step, .. }, Signal::Statuses(send, _)) => {
+        (GoalTrigger::Status { step, .. }, GoalSignal::Statuses(send, _)) => {
             watcher.enrolment == Some(send.enrolment) && step.as_ref().is_none_or(|step| *step == send.kind.step)
         }
         _ => false,
@@ -250,40 +262,42 @@ pub(super) fn converts(turn: &mut Turn<'_>, watcher: Watcher<'_>, signal: Signal
     if !is_reached {
         return None;
     }
-    let Some(revenue) = &goal.revenue else { return Some(Conversion::valued(turn, goal.value.as_ref(), view)) };
-    let mut worth = revenue::of_order(turn, revenue, signal.event()?)?;
-    if let Signal::Refund(_, Refunded { share, .. }) = signal {
+    let Some(revenue) = &goal.revenue else {
+        return Some(GoalConversion::from_expression(turn, goal.value.as_ref(), view));
+    };
+    let mut worth = revenue::order_value(turn, revenue, signal.event()?)?;
+    if let GoalSignal::Refund(_, RefundShare { share, .. }) = signal {
         worth = Ok(-share * worth.ok()?);
     }
-    Some(Conversion { value: worth.ok().map(Value::Double), worth: Some(worth) })
+    Some(GoalConversion { value: worth.ok().map(Value::Double), amount: Some(worth) })
 }
 
-/// The number in a value. Shops also send prices as text.
+/// Converts a value to a finite amount. Numeric strings count, because shops also send prices as strings.
 pub fn worth(value: Option<&Value>) -> Option<f64> {
     let number = value.and_then(|value| value.as_number().or_else(|| value.as_str()?.trim().parse().ok()));
-    number.filter(|number| number.is_finite()).map(|number| number.clamp(-WORTH_MAX, WORTH_MAX))
+    number.filter(|number| number.is_finite()).map(|number| number.clamp(-AMOUNT_MAX, AMOUNT_MAX))
 }
 
-pub(super) fn concerns(goal: &Goal, signal: Signal<'_>) -> bool {
+pub(super) fn concerns(goal: &Goal, signal: GoalSignal<'_>) -> bool {
     match (&goal.trigger, signal) {
-        (GoalTrigger::Event(pattern), Signal::Event(event)) => pattern.event == event.name,
-        (GoalTrigger::Status { status, .. }, Signal::Statuses(_, statuses)) => statuses.contains(status),
-        (_, Signal::Refund(..)) => goal.revenue.is_some(),
+        (GoalTrigger::Event(pattern), GoalSignal::Event(event)) => pattern.event == event.name,
+        (GoalTrigger::Status { status, .. }, GoalSignal::Statuses(_, statuses)) => statuses.contains(status),
+        (_, GoalSignal::Refund(..)) => goal.revenue.is_some(),
         _ => false,
     }
 }
 
-/// Also returns whether the goal is revenue.
-fn reach_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: Signal<'_>) -> Option<(Reached, bool)> {
+/// Checks a signal against an ended enrolment's goal. The `bool` is whether it is a revenue goal.
+fn check_ended(turn: &mut Turn<'_>, ended: &OpenGoal, signal: GoalSignal<'_>) -> Option<(ReachedGoal, bool)> {
     let journey = turn.environment.library.version(ended.version)?.journeys.get(&ended.journey)?;
     let goal = journey.goal.as_ref().filter(|goal| concerns(goal, signal))?;
     let since = ended.since.or_else(|| Some(goal.within?.before(ended.until, &turn.zone_for(journey))))?;
     if !signal.is_within(turn, since, ended.until) {
         return None;
     }
-    let view = View { journey: Some(journey), context: ended.context.as_ref(), ..View::default() };
+    let view = EvaluationView { journey: Some(journey), context: ended.context.as_ref(), ..EvaluationView::default() };
     let conversion =
-        converts(turn, Watcher { view, enrolment: Some(ended.enrolment), key: ended.key.as_ref() }, signal)?;
+        converts(turn, GoalWatcher { view, enrolment: Some(ended.enrolment), key: ended.key.as_ref() }, signal)?;
     let enrolled = EnrolmentRef { enrolment: ended.enrolment, journey: ended.journey.clone(), version: ended.version };
     Some((count(turn, enrolled, conversion, signal, ended.is_reached)?, goal.revenue.is_some()))
 }
@@ -298,28 +312,28 @@ fn last_instant(turn: &Turn<'_>, journey: &Journey, goal: &Goal, entered_at: Tim
 fn count(
     turn: &mut Turn<'_>,
     enrolled: EnrolmentRef,
-    conversion: Conversion,
-    signal: Signal<'_>,
+    conversion: GoalConversion,
+    signal: GoalSignal<'_>,
     is_reached: bool,
-) -> Option<Reached> {
-    let Conversion { value, worth } = conversion;
+) -> Option<ReachedGoal> {
+    let GoalConversion { value, amount: worth } = conversion;
     let cause = match signal {
         _ if is_reached => None,
-        Signal::Event(event) => Some(format!("{} {}", event.name, event.message_id)),
-        Signal::Statuses(send, _) => Some(format!("message {}", send.id)),
-        Signal::Refund(..) => return None,
+        GoalSignal::Event(event) => Some(format!("{} {}", event.name, event.message_id)),
+        GoalSignal::Statuses(send, _) => Some(format!("message {}", send.id)),
+        GoalSignal::Refund(..) => return None,
     };
     let at = signal.occurred_at(turn);
     let reached = (enrolled.enrolment, worth.and_then(Result::ok));
     let amount =
         Amount { count: (!is_reached).into(), value: reached.1.unwrap_or_default(), last: Some(turn.id.clone()) };
     turn.count_enrolment(&enrolled, at, Measure::Goal, amount);
-    let lacks_value = matches!(signal, Signal::Refund(_, refunded) if refunded.lacks_value);
+    let lacks_value = matches!(signal, GoalSignal::Refund(_, refunded) if refunded.lacks_value);
     if let Some(reason) = worth.and_then(Result::err).or(lacks_value.then_some(Unvalued::MissingValue)) {
         turn.count_enrolment(&enrolled, at, Measure::Unvalued(reason), Amount::of(1));
     }
     if let Some(cause) = cause {
-        experiments::reach(turn, enrolled.enrolment);
+        experiments::convert_enrolment(turn, enrolled.enrolment);
         turn.record(DecisionOutcome::GoalReached { enrolled, value }, vec![check("goal", true, cause)], None);
     }
     Some(reached)

@@ -1,4 +1,5 @@
-//! Measures observe events by the time at which they occurred, so that an import of old events counts too.
+//! Feeds events to `Measure` documents, which define custom counts, values and durations. Events count by the time at
+//! which they occurred, so imported old events count too.
 
 use std::sync::Arc;
 
@@ -15,22 +16,22 @@ use jiff::Timestamp;
 use super::goals::worth;
 use super::patterns::as_key;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
-use crate::{Analytics, Stopwatch};
+use crate::turn::evaluate::EvaluationView;
+use crate::{AnalyticsState, Stopwatch};
 
 /// The most characters of a group's name.
 const GROUP_CHARS_MAX: usize = 100;
 
-type Key = (MeasureId, Option<CorrelationKey>);
+type StopwatchKey = (MeasureId, Option<CorrelationKey>);
 
-/// Shows an event to the measures that read it.
+/// Counts an event in the measures that read it.
 pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
     if turn.current.index.measures.is_empty() {
         return;
     }
     let current = Arc::clone(&turn.current);
     for measure in current.index.measures.get(&event.name).into_iter().flatten() {
-        let view = View { measure: Some(&measure.id), event: Some(event), ..View::default() };
+        let view = EvaluationView { measure: Some(&measure.id), event: Some(event), ..EvaluationView::default() };
         let key = measure.key.as_ref().map(|key| turn.value(key, view).and_then(as_key));
         if key == Some(None) {
             continue;
@@ -41,24 +42,31 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
             *name == event.name && filter.as_ref().is_none_or(|filter| turn.evaluate(filter, view).value)
         };
         if matches(turn, &measure.observed)
-            && let Some(value) = take(turn, measure, &key, at, view)
+            && let Some(value) = measure_quantity(turn, measure, &key, at, view)
         {
-            let figure = observed(turn, measure, value, view);
+            let figure = histogram_bucket(turn, measure, value, view);
             count(turn, measure, at, figure, value);
         }
         // After the observation, so that an event can end one duration and start the next.
         if matches!(&measure.quantity, Quantity::Duration { since, .. } if matches(turn, since)) {
             let known = turn.state.enrolments.analytics.stopwatches.get(&key);
             if known.is_none_or(|known| !measure.first && known.started_at <= at) {
-                keep(turn, key, Stopwatch { started_at: at, is_completed: false });
+                store_stopwatch(turn, key, Stopwatch { started_at: at, is_completed: false });
                 count(turn, measure, at, Measure::Started, 0.0);
             }
         }
     }
 }
 
-/// The quantity of an event that matches, if it counts.
-fn take(turn: &mut Turn<'_>, measure: &EventMeasure, key: &Key, at: Timestamp, view: View<'_>) -> Option<f64> {
+/// Returns the quantity that a matching event contributes, and updates its stopwatch. Returns `None` if the event does
+/// not count.
+fn measure_quantity(
+    turn: &mut Turn<'_>,
+    measure: &EventMeasure,
+    key: &StopwatchKey,
+    at: Timestamp,
+    view: EvaluationView<'_>,
+) -> Option<f64> {
     let known = turn.state.enrolments.analytics.stopwatches.get(key).copied();
     if measure.first && known.is_some_and(|known| known.is_completed) {
         return None;
@@ -70,19 +78,19 @@ fn take(turn: &mut Turn<'_>, measure: &EventMeasure, key: &Key, at: Timestamp, v
             let Stopwatch { started_at, is_completed } = known?;
             let elapsed = Some(at.duration_since(started_at).as_secs_f64()).filter(|it| seconds.contains(it))?;
             if !is_completed {
-                keep(turn, key.clone(), Stopwatch { started_at, is_completed: true });
+                store_stopwatch(turn, key.clone(), Stopwatch { started_at, is_completed: true });
                 count(turn, measure, started_at, Measure::Completed, 0.0);
             }
             return Some(elapsed);
         }
     };
     if measure.first {
-        keep(turn, key.clone(), Stopwatch { started_at: at, is_completed: true });
+        store_stopwatch(turn, key.clone(), Stopwatch { started_at: at, is_completed: true });
     }
     Some(value)
 }
 
-fn observed(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: View<'_>) -> Measure {
+fn histogram_bucket(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: EvaluationView<'_>) -> Measure {
     let bounds: &[f64] = match &measure.quantity {
         _ if !measure.bounds.is_empty() => &measure.bounds,
         Quantity::Count => &[],
@@ -97,20 +105,20 @@ fn observed(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: View<
     Measure::Observed { group, up_to: Bound::of(value, bounds) }
 }
 
-fn keep(turn: &mut Turn<'_>, key: Key, stopwatch: Stopwatch) {
+fn store_stopwatch(turn: &mut Turn<'_>, key: StopwatchKey, stopwatch: Stopwatch) {
     let stopwatches = &mut Arc::make_mut(&mut turn.state.enrolments).analytics.stopwatches;
     stopwatches.insert(key, stopwatch);
-    if stopwatches.len() > Analytics::STOPWATCHES_MAX
+    if stopwatches.len() > AnalyticsState::STOPWATCHES_MAX
         && let Some((oldest, _)) = stopwatches.iter().min_by_key(|((_, key), it)| (key.is_none(), it.started_at))
     {
         stopwatches.remove(&oldest.clone());
     }
 }
 
-fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, what: Measure, value: f64) {
+fn count(turn: &mut Turn<'_>, measure: &EventMeasure, at: Timestamp, statistic: Measure, value: f64) {
     let version =
         if turn.environment.settings.format >= DataFormat::REVENUE { measure.edition } else { DefinitionsVersion(0) };
     let subject = Subject { scope: Scope::Measure(measure.id.clone()), version };
     let amount = Amount { value, ..Amount::of(1) };
-    turn.output.counted.push(Fact { subject, at: Some(at), figure: Figure::of(what), amount });
+    turn.output.counted.push(Fact { subject, at: Some(at), figure: Figure::of(statistic), amount });
 }

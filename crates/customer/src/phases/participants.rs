@@ -1,4 +1,8 @@
-//! Lets customers join the present design of an experiment, and observes their value. Costs are counted with the facts of messages.
+//! Adds customers to experiments as *participants*, and counts the value of their conversions. Costs are counted with
+//! the statistics of messages.
+//!
+//! A *design* identifies one configuration of an experiment. A *cohort* groups the participants who got their arms
+//! under the same weights.
 
 use std::sync::Arc;
 
@@ -11,16 +15,16 @@ use baton_model::text_id::CorrelationKey;
 use baton_model::value::EncodedFields;
 use baton_stats::{Amount, Cohort, Horizon, Statistic, Variant, Weighting};
 
-use super::experiments::{Assigned, changed, compared_segments};
-use super::goals::{self, Conversion, Signal, Watcher};
-use crate::state::experiments::{Experiments, Stratum};
+use super::experiments::{VariantAllocation, compared_segments, experiments_mut};
+use super::goals::{self, GoalConversion, GoalSignal, GoalWatcher};
+use crate::state::experiments::{ExperimentState, TrialStratum};
 use crate::state::participant::{Participant, ParticipantKind};
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
 /// An occasion on which a customer is given an arm, or keeps it.
 #[derive(Clone, Copy)]
-pub(super) struct Entry<'e> {
+pub(super) struct ExperimentEntry<'e> {
     pub journey: &'e Journey,
     pub key: Option<&'e CorrelationKey>,
     pub context: &'e EncodedFields,
@@ -29,18 +33,18 @@ pub(super) struct Entry<'e> {
 }
 
 /// How a customer has got an arm.
-struct Allocation<'a> {
+struct ArmAllocation<'a> {
     version: DefinitionsVersion,
     cohort: Cohort,
     arm: &'a str,
     kind: ParticipantKind,
-    /// 0 if it is no longer known.
+    /// The probability of getting this arm, or 0 if it is no longer known.
     chance: f64,
 }
 
-/// The customer qualifies for a journey. The caller includes those whom only their earlier entries keep out, because no such rule keeps
-/// out their counterparts in the hold-out.
-pub(super) fn at_holdout(turn: &mut Turn<'_>, entry: Entry<'_>, held_out: bool, is_returning: bool) {
+/// Adds a customer who qualifies for a journey to its hold-out experiment. The caller includes customers whom only
+/// re-entry rules refuse, because those rules never refuse their counterparts in the hold-out.
+pub(super) fn join_holdout(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, held_out: bool, is_returning: bool) {
     let journey = entry.journey;
     if journey.holdout.share <= 0.0 || !journey.has_event_goal() || (is_returning && !journey.allows_reentry()) {
         return;
@@ -52,28 +56,30 @@ pub(super) fn at_holdout(turn: &mut Turn<'_>, entry: Entry<'_>, held_out: bool, 
         let (arm, chance) =
             if held_out { (HELD_OUT, journey.holdout.share) } else { (ENTERED, 1.0 - journey.holdout.share) };
         let cohort = Cohort { is_returning, ..cohort(design, since, None) };
-        join(turn, entry, Allocation { version, cohort, arm, kind: ParticipantKind::Side, chance });
+        join(turn, entry, ArmAllocation { version, cohort, arm, kind: ParticipantKind::Side, chance });
     }
 }
 
-/// An enrolment passes a split for the first time. It is `counted` if its unit is new to the experiment.
-pub(super) fn at_split(
+/// Adds an enrolment that passes a split for the first time. `counted` is set if the customer or enrolment is new to
+/// the experiment.
+pub(super) fn join_split(
     turn: &mut Turn<'_>,
     id: EnrolmentId,
     variant: &Variant,
-    counted: Option<&Assigned<'_>>,
+    counted: Option<&VariantAllocation<'_>>,
 ) -> Option<()> {
     let enrolments = Arc::clone(&turn.state.enrolments);
     let enrolment = enrolments.live.get(&id)?;
     let journey = &*turn.journey_of(enrolment)?;
     let split = split_of(journey, variant).filter(|split| !split.has_shared_units())?;
     let design = journey.design(Some(split));
-    let entry = Entry { journey, key: enrolment.key.as_ref(), context: enrolment.context(), enrolment: Some(id) };
+    let entry =
+        ExperimentEntry { journey, key: enrolment.key.as_ref(), context: enrolment.context(), enrolment: Some(id) };
     if reenter(turn, entry, design) {
         return None;
     }
     let library = turn.environment.library;
-    let (kind, cohort) = if let Some(Assigned { version, adapted, .. }) = counted {
+    let (kind, cohort) = if let Some(VariantAllocation { version, adapted, .. }) = counted {
         let kind =
             if matches!(split.unit, Unit::Enrolment) { ParticipantKind::Enrolment } else { ParticipantKind::Customer };
         (kind, cohort(design, library.since(&journey.id, *version), adapted.as_ref().map(|(stratum, _)| stratum)))
@@ -81,29 +87,30 @@ pub(super) fn at_split(
         (ParticipantKind::Customer, original_cohort(turn, journey, split, variant)?)
     };
     let chance = match counted {
-        Some(Assigned { adapted: Some((_, chance)), .. }) => *chance,
+        Some(VariantAllocation { adapted: Some((_, chance)), .. }) => *chance,
         Some(counted) => split_of(counted.journey, variant)?.variants.iter().find(|it| it.id == variant.id)?.weight,
-        // Those who return lack the variants that were stopped or removed, so the sizes of their arms cannot be checked.
+        // Returning customers lack the variants that were stopped or removed, so the sizes of their arms cannot be
+        // checked.
         None => 0.0,
     };
-    join(turn, entry, Allocation { version: enrolment.version, cohort, arm: &variant.id, kind, chance })
+    join(turn, entry, ArmAllocation { version: enrolment.version, cohort, arm: &variant.id, kind, chance })
 }
 
 /// Counts the value of a conversion or refund for each participant whom it concerns.
-pub(super) fn watch(turn: &mut Turn<'_>, signal: Signal<'_>) {
+pub(super) fn watch(turn: &mut Turn<'_>, signal: GoalSignal<'_>) {
     if turn.state.enrolments.experiments.participants.is_empty() {
         return;
     }
     let before = Arc::clone(&turn.state.enrolments);
-    for (place, participant) in before.experiments.participants.iter().enumerate() {
+    for (index, participant) in before.experiments.participants.iter().enumerate() {
         if let Some(next) = observe(turn, participant, signal) {
-            changed(turn).participants[place] = next;
+            experiments_mut(turn).participants[index] = next;
         }
     }
     forget_finished(turn);
 }
 
-fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: Signal<'_>) -> Option<Participant> {
+fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: GoalSignal<'_>) -> Option<Participant> {
     let library = turn.environment.library;
     let at = signal.occurred_at(turn);
     let is_first = at <= participant.until;
@@ -112,10 +119,10 @@ fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: Signal<'_>) -
         return None;
     }
     let pinned = || library.version(participant.version)?.journeys.get(&participant.journey);
-    let journey = participant.running(library, at).or_else(pinned)?;
-    let Conversion { worth, .. } = participant.entries.iter().rev().find_map(|(key, context)| {
-        let view = View { journey: Some(journey), context: context.as_ref(), ..View::default() };
-        goals::converts(turn, Watcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
+    let journey = participant.running_journey(library, at).or_else(pinned)?;
+    let GoalConversion { amount: worth, .. } = participant.entries.iter().rev().find_map(|(key, context)| {
+        let view = EvaluationView { journey: Some(journey), context: context.as_ref(), ..EvaluationView::default() };
+        goals::converts(turn, GoalWatcher { view, enrolment: participant.enrolment, key: key.as_ref() }, signal)
     })?;
     let mut next = participant.clone();
     let mut count =
@@ -130,19 +137,19 @@ fn observe(turn: &mut Turn<'_>, participant: &Participant, signal: Signal<'_>) -
         if !signal.is_refund() {
             count(horizon, if worth.is_ok() { Statistic::Valued } else { Statistic::Unvalued }, Amount::of(1));
         }
-        let after = signal.add(*total, worth.unwrap_or_default());
+        let after = signal.add_to_total(*total, worth.unwrap_or_default());
         Statistic::of_change(*total, after).for_each(|(statistic, amount)| count(horizon, statistic, amount));
         *total = after;
     }
     Some(next)
 }
 
-fn join(turn: &mut Turn<'_>, entry: Entry<'_>, allocation: Allocation<'_>) -> Option<()> {
-    let Allocation { version, cohort, arm, kind, chance } = allocation;
+fn join(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, allocation: ArmAllocation<'_>) -> Option<()> {
+    let ArmAllocation { version, cohort, arm, kind, chance } = allocation;
     let journey = entry.journey;
     let window = journey.window().filter(|_| turn.environment.settings.format >= DataFormat::REVENUE)?;
     forget_finished(turn);
-    if turn.state.enrolments.experiments.participants.len() >= Experiments::PARTICIPANTS_MAX {
+    if turn.state.enrolments.experiments.participants.len() >= ExperimentState::PARTICIPANTS_MAX {
         return None;
     }
     let has_value = journey.has_event_goal() && journey.goal.as_ref()?.value.is_some();
@@ -157,7 +164,7 @@ fn join(turn: &mut Turn<'_>, entry: Entry<'_>, allocation: Allocation<'_>) -> Op
         since: turn.at,
         until: window.after(turn.at, &turn.zone_for(journey)),
         enrolment: entry.enrolment,
-        entries: vec![read_by_goal(turn, entry)?],
+        entries: vec![goal_inputs(turn, entry)?],
         converted: false,
         value: 0.0,
         total: (has_value && journey.allows_reentry() && kind != ParticipantKind::Enrolment).then_some(0.0),
@@ -166,18 +173,18 @@ fn join(turn: &mut Turn<'_>, entry: Entry<'_>, allocation: Allocation<'_>) -> Op
     for horizon in [Horizon::FirstWindow].into_iter().chain(participant.total.map(|_| Horizon::Continuous)) {
         turn.output.counted.extend(participant.facts(horizon, turn.at, Statistic::Units, unit.clone()));
     }
-    changed(turn).participants.push(participant);
+    experiments_mut(turn).participants.push(participant);
     Some(())
 }
 
 /// Notes a further entry, and returns whether the customer takes part already.
-fn reenter(turn: &mut Turn<'_>, entry: Entry<'_>, design: u64) -> bool {
+fn reenter(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, design: u64) -> bool {
     let all = &turn.state.enrolments.experiments.participants;
-    let Some(place) = all.iter().position(|it| it.cohort.design == design && it.kind != ParticipantKind::Enrolment)
+    let Some(index) = all.iter().position(|it| it.cohort.design == design && it.kind != ParticipantKind::Enrolment)
     else {
         return false;
     };
-    let participant = &all[place];
+    let participant = &all[index];
     if entry.enrolment.is_some_and(|id| participant.enrolment != Some(id))
         && participant.continues(turn.environment.library, turn.at)
     {
@@ -188,8 +195,8 @@ fn reenter(turn: &mut Turn<'_>, entry: Entry<'_>, design: u64) -> bool {
             Amount::of(1),
         ));
     }
-    if let Some(read) = read_by_goal(turn, entry).filter(|read| !participant.entries.contains(read)) {
-        let entries = &mut changed(turn).participants[place].entries;
+    if let Some(read) = goal_inputs(turn, entry).filter(|read| !participant.entries.contains(read)) {
+        let entries = &mut experiments_mut(turn).participants[index].entries;
         if entries.len() == Participant::ENTRIES_MAX {
             entries.remove(0);
         }
@@ -198,8 +205,9 @@ fn reenter(turn: &mut Turn<'_>, entry: Entry<'_>, design: u64) -> bool {
     true
 }
 
-/// `None` if there is no room for the context.
-fn read_by_goal(turn: &Turn<'_>, entry: Entry<'_>) -> Option<(Option<CorrelationKey>, Option<EncodedFields>)> {
+/// Returns the entry's key and context, each only if the goal reads it. Returns `None` if there is no goal, or no room
+/// for the context.
+fn goal_inputs(turn: &Turn<'_>, entry: ExperimentEntry<'_>) -> Option<(Option<CorrelationKey>, Option<EncodedFields>)> {
     let goal = entry.journey.goal.as_ref()?;
     let context = goal.reads_context().then_some(entry.context);
     let has_room = context.is_none_or(|context| turn.state.enrolments.experiments.has_room_for(context));
@@ -219,7 +227,7 @@ fn original_cohort(turn: &Turn<'_>, journey: &Journey, split: &Split, variant: &
     Some(Cohort { is_returning: true, ..cohort(design, since, trial.stratum.as_ref()) })
 }
 
-fn cohort(design: u64, version: DefinitionsVersion, adapted: Option<&Stratum>) -> Cohort {
+fn cohort(design: u64, version: DefinitionsVersion, adapted: Option<&TrialStratum>) -> Cohort {
     let fixed = Cohort { design, version, fit: None, group: None, is_returning: false };
     match adapted.map(|stratum| (stratum.version, &*stratum.weighting)) {
         Some((version, Weighting::Fit { number, group })) => {
@@ -238,10 +246,11 @@ fn forget_finished(turn: &mut Turn<'_>) {
     let library = turn.environment.library;
     let earliest = goals::earliest_end(turn);
     let is_needed = |participant: &Participant| {
-        let may_return = || participant.running(library, earliest).is_some_and(|journey| journey.allows_reentry());
+        let may_return =
+            || participant.running_journey(library, earliest).is_some_and(|journey| journey.allows_reentry());
         earliest <= participant.until || (participant.kind != ParticipantKind::Enrolment && may_return())
     };
     if !turn.state.enrolments.experiments.participants.iter().all(is_needed) {
-        changed(turn).participants.retain(is_needed);
+        experiments_mut(turn).participants.retain(is_needed);
     }
 }

@@ -1,10 +1,10 @@
-//! One input through all phases, and every inner input after it, in the same decision, at the same instant.
+//! Runs a *pass*: one input through schedules, enrolments, entries, steps and message checks. The *internal inputs*
+//! that it causes get further passes in the same decision.
 //!
-//! Each pass takes the facts that changed since the one before, and asks everybody who reads facts: journeys that follow the customer's
-//! clock, the ways out and the waits of each enrolment, the messages. Segments are brought up to date before it. What a bound keeps
-//! from being looked at stays touched, and is looked at with the next input.
+//! Segments are updated first. The pass then consumes the facts that have changed since the previous one, and offers
+//! them to every reader. If a limit stops the passes, the remaining changes are handled with the next input.
 
-pub(crate) mod touched;
+pub(crate) mod changed_facts;
 
 use baton_governance::Provenance;
 use baton_model::event::Event;
@@ -12,108 +12,111 @@ use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::SegmentId;
 
-use super::{enrolments, entries, exits, invitations, measures, rounds, segments};
+use super::{enrolments, entries, exits, measures, rounds, scheduled_entries, segments};
 use crate::TimerKey;
 use crate::commands::ingest;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use touched::Touched;
+use changed_facts::ChangedFacts;
 
-/// The most inner inputs of one input: a chain of segments is as long as segments are deep, so more means a circle. The rest
-/// is dropped and `inner_budget` recorded; rules see the facts at the next input.
-pub(crate) const INNER_INPUTS_MAX: usize = 64;
+/// The most internal inputs that one input may cause. A chain of segment changes is only as long as segments are
+/// nested, so more indicates a loop. The rest are dropped and `inner_budget` is recorded. Rules see the facts with the
+/// next input.
+pub(crate) const INTERNAL_INPUTS_MAX: usize = 64;
 
-/// What follows from an input and waits for it to be through.
+/// A consequence of an input, queued until the current pass has ended.
 #[derive(Debug, Clone)]
-pub(crate) enum Inner {
+pub(crate) enum InternalInput {
     /// The customer entered or left a segment.
     Segment {
-        /// Which.
+        /// The segment.
         segment: SegmentId,
-        /// In or out.
+        /// `true` if the customer entered it, `false` if they left it.
         entered: bool,
     },
-    /// A step has an event happen.
+    /// A step emitted an event.
     Emitted(Box<Event>, Provenance),
 }
 
-/// Lets everything react to an input.
+/// Runs the passes for an input and its consequences.
 pub(crate) fn react(turn: &mut Turn<'_>, stimulus: Stimulus) {
     segments::update(turn);
     pass(turn, stimulus);
-    follow(turn);
+    drain_internal_inputs(turn);
 }
 
-/// Lets everything see facts that happened long ago. They are no input to anybody, and nor are the segments that they change.
-pub(crate) fn absorb(turn: &mut Turn<'_>) {
-    let before = turn.inner.len();
+/// Re-evaluates rules after historical events. Neither those events nor the segment changes that they cause act as
+/// triggers.
+pub(crate) fn react_to_historical(turn: &mut Turn<'_>) {
+    let before = turn.internal_inputs.len();
     segments::update(turn);
-    turn.inner.truncate(before);
-    pass(turn, Stimulus::Past);
-    follow(turn);
+    turn.internal_inputs.truncate(before);
+    pass(turn, Stimulus::Historical);
+    drain_internal_inputs(turn);
 }
 
-/// Lets enrolments go on that new documents moved. Everybody else looks at the documents with the current input.
-pub(crate) fn go_on(turn: &mut Turn<'_>, moved: &[EnrolmentId]) {
-    let everything = Touched::everything();
+/// Checks the exits of enrolments that a publish has moved, and runs their steps. Other enrolments see the new
+/// documents with the current input.
+pub(crate) fn advance_migrated(turn: &mut Turn<'_>, moved: &[EnrolmentId]) {
+    let everything = ChangedFacts::everything();
     for id in moved {
-        // Whoever has ended needs nothing more.
+        // An enrolment that exits here needs no further handling.
         let _ = exits::check(turn, *id, &Stimulus::Fact, &everything);
     }
     rounds::run(turn, &everything);
 }
 
-/// Everything that follows from the input.
-fn follow(turn: &mut Turn<'_>) {
-    for _ in 0..INNER_INPUTS_MAX {
-        let Some(inner) = next_inner(turn) else {
+/// Runs a pass for each internal input, up to the limit.
+fn drain_internal_inputs(turn: &mut Turn<'_>) {
+    for _ in 0..INTERNAL_INPUTS_MAX {
+        let Some(inner) = next_internal_input(turn) else {
             return;
         };
         pass(turn, inner);
     }
     segments::update(turn);
-    if !turn.inner.is_empty() || !turn.touched.is_empty() {
-        turn.inner.clear();
-        let detail = format!("more than {INNER_INPUTS_MAX} internal inputs in one decision");
-        turn.record_bound(Reason::new(ReasonCode::InnerBudget, detail));
+    if !turn.internal_inputs.is_empty() || !turn.changed_facts.is_empty() {
+        turn.internal_inputs.clear();
+        let detail = format!("more than {INTERNAL_INPUTS_MAX} internal inputs in one decision");
+        turn.record_limit_reached(Reason::new(ReasonCode::InnerBudget, detail));
     }
 }
 
-/// The next inner input: a transition that waits, or facts that the last pass changed.
-fn next_inner(turn: &mut Turn<'_>) -> Option<Stimulus> {
+/// Returns the next queued input, or else `Fact` if the last pass changed any facts.
+fn next_internal_input(turn: &mut Turn<'_>) -> Option<Stimulus> {
     segments::update(turn);
-    match turn.inner.pop_front() {
-        Some(Inner::Segment { segment, entered }) => Some(Stimulus::Segment { segment, entered }),
-        Some(Inner::Emitted(mut event, mut provenance)) => {
+    match turn.internal_inputs.pop_front() {
+        Some(InternalInput::Segment { segment, entered }) => Some(Stimulus::Segment { segment, entered }),
+        Some(InternalInput::Emitted(mut event, mut provenance)) => {
             provenance.sensitive.0.extend(turn.current.index.conceal(&mut event).0);
             turn.note_provenance(provenance);
-            let event = ingest::emitted(turn, *event);
+            let event = ingest::ingest_emitted(turn, *event);
             segments::update(turn);
             Some(Stimulus::Event(event))
         }
-        None => (!turn.touched.is_empty()).then_some(Stimulus::Fact),
+        None => (!turn.changed_facts.is_empty()).then_some(Stimulus::Fact),
     }
 }
 
-/// One input through enrolments, entries, steps and governance, on segments that are up to date.
+/// Runs one pass. Segments must be up to date.
 #[expect(clippy::needless_pass_by_value, reason = "an input is used up")]
 fn pass(turn: &mut Turn<'_>, stimulus: Stimulus) {
-    let touched = turn.touched.take();
-    if touched.concerns_clocks() {
-        invitations::follow_zone(turn);
+    let changed_facts = turn.changed_facts.take();
+    if changed_facts.affects_local_times() {
+        scheduled_entries::on_zone_change(turn);
     }
     if !turn.current.index.scheduled.is_empty() {
-        invitations::follow_facts(turn, &touched, &stimulus);
+        scheduled_entries::on_facts_change(turn, &changed_facts, &stimulus);
     }
     if let Some(event) = stimulus.event() {
         measures::observe(turn, event);
     }
-    enrolments::react(turn, &stimulus, &touched);
+    enrolments::react(turn, &stimulus, &changed_facts);
     match &stimulus {
         Stimulus::Event(event) => entries::react(turn, event),
         Stimulus::Segment { segment, entered } => entries::react_to_segment(turn, segment, *entered),
-        Stimulus::Timer(TimerKey::Invitations) => invitations::accept(turn),
-        Stimulus::Timer(_) | Stimulus::Fact | Stimulus::Past => {}
+        Stimulus::Timer(TimerKey::Invitations) => scheduled_entries::enter_due(turn),
+        Stimulus::Timer(_) | Stimulus::Fact | Stimulus::Historical => {}
     }
-    rounds::run(turn, &touched);
+    rounds::run(turn, &changed_facts);
 }

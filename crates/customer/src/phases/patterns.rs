@@ -7,7 +7,7 @@ use baton_model::text_id::CorrelationKey;
 use baton_model::value::Value;
 
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
 /// Whether `event` matches `pattern` for an enrolment of `journey` with that key.
 pub(crate) fn matches(
@@ -18,16 +18,16 @@ pub(crate) fn matches(
     key: Option<&CorrelationKey>,
     event: &StoredEvent,
 ) -> bool {
-    matches_in(turn, pattern, journey, View::of(journey, enrolment).with_event(event), key, event)
+    matches_in(turn, pattern, journey, EvaluationView::for_enrolment(journey, enrolment).with_event(event), key, event)
 }
 
-/// The same for whoever has that view of the event.
+/// Whether `event` matches `pattern`, with the filter evaluated in `view`. It needs no live enrolment.
 #[inline]
 pub(super) fn matches_in(
     turn: &mut Turn<'_>,
     pattern: &EventPattern,
     journey: &Journey,
-    view: View<'_>,
+    view: EvaluationView<'_>,
     key: Option<&CorrelationKey>,
     event: &StoredEvent,
 ) -> bool {
@@ -40,14 +40,14 @@ pub(super) fn matches_in(
     pattern.filter.as_ref().is_none_or(|filter| turn.evaluate(filter, view).value)
 }
 
-/// The value of an event at the key of a journey's entry, if it has one that tells enrolments apart: text, or a number.
+/// Evaluates the journey's `entry.key` for an event. Returns `None` unless it is a string or a number.
 pub(crate) fn key_of(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Option<CorrelationKey> {
     let expression = journey.entry.key.as_ref()?;
-    let view = View { journey: Some(journey), event: Some(event), ..View::default() };
+    let view = EvaluationView { journey: Some(journey), event: Some(event), ..EvaluationView::default() };
     as_key(turn.value(expression, view)?)
 }
 
-/// A value as a correlation key, if it is text or a number.
+/// Converts a string or a number to a correlation key.
 pub(super) fn as_key(value: Value) -> Option<CorrelationKey> {
     match value {
         Value::String(text) => CorrelationKey::new(&text).ok(),

@@ -11,18 +11,23 @@ use baton_stats::Unvalued;
 use super::goals::worth;
 use super::patterns::as_key;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
 /// How much of an order is refunded.
 #[derive(Clone, Copy)]
-pub(crate) struct Refunded {
+pub(crate) struct RefundShare {
     pub share: f64,
     /// The refund should have had an amount, and is taken as a full one.
     pub lacks_value: bool,
 }
 
-/// The value in the currency of reports. `None` if the event is no order.
-pub(super) fn of_order(turn: &mut Turn<'_>, revenue: &Revenue, event: &StoredEvent) -> Option<Result<f64, Unvalued>> {
+/// Returns an order's value in the reporting currency, or why it is unknown. Returns `None` if the event is not an
+/// order.
+pub(super) fn order_value(
+    turn: &mut Turn<'_>,
+    revenue: &Revenue,
+    event: &StoredEvent,
+) -> Option<Result<f64, Unvalued>> {
     let view = view(event);
     if event.name != revenue.orders.name
         || revenue.orders.filter.as_ref().is_some_and(|rule| !turn.evaluate(rule, view).value)
@@ -46,9 +51,9 @@ pub(super) fn of_order(turn: &mut Turn<'_>, revenue: &Revenue, event: &StoredEve
     Some(rate.and_then(|rate| worth(Some(&Value::Double(amount * rate)))).ok_or(Unvalued::UnknownCurrency))
 }
 
-/// The order that is refunded now that this event is known, and which share of it. The event is a refund, or an order that has arrived
-/// after its refund. No order is refunded by more than its value.
-pub(super) fn refunded(turn: &mut Turn<'_>, event: &StoredEvent) -> Option<(Arc<StoredEvent>, Refunded)> {
+/// The order that is refunded now that this event is known, and which share of it. The event is a refund, or an order
+/// that has arrived after its refund. No order is refunded by more than its value.
+pub(super) fn find_refund(turn: &mut Turn<'_>, event: &StoredEvent) -> Option<(Arc<StoredEvent>, RefundShare)> {
     let revenue = turn.current.revenue.clone()?;
     let refund = revenue.refund.as_ref()?;
     let is_refund = event.name == refund.event;
@@ -70,27 +75,27 @@ pub(super) fn refunded(turn: &mut Turn<'_>, event: &StoredEvent) -> Option<(Arc<
             && (it.received_at, it.number) <= (event.received_at, event.number)
             && if key.is_some() { key_of(turn, refund, it) == key } else { it.occurred_at <= event.occurred_at }
     });
-    let place = related.iter().rposition(|it| of_order(turn, &revenue, it).is_some())?;
-    let order = &related[place];
+    let index = related.iter().rposition(|it| order_value(turn, &revenue, it).is_some())?;
+    let order = &related[index];
     let amount = worth(turn.value(&revenue.value, view(order)).as_ref()).filter(|amount| *amount > 0.0)?;
     let mut share_of = |event: &StoredEvent| {
         let value = refund.value.as_ref().and_then(|value| turn.value(value, view(event)));
         worth(value.as_ref()).map_or(1.0, |refunded| refunded.abs() / amount)
     };
-    let others = related[if key.is_some() { 0 } else { place }..]
+    let others = related[if key.is_some() { 0 } else { index }..]
         .iter()
         .filter(|it| it.name == refund.event && it.number != event.number);
     let earlier = others.map(|it| share_of(it)).sum::<f64>().min(1.0);
     let share = if is_refund { share_of(event).min(1.0 - earlier) } else { earlier };
     let lacks_value = is_refund
         && refund.value.as_ref().is_some_and(|value| worth(turn.value(value, view(event)).as_ref()).is_none());
-    (share > 0.0).then(|| (Arc::clone(order), Refunded { share, lacks_value }))
+    (share > 0.0).then(|| (Arc::clone(order), RefundShare { share, lacks_value }))
 }
 
 fn key_of(turn: &mut Turn<'_>, refund: &Refund, event: &StoredEvent) -> Option<CorrelationKey> {
     as_key(turn.value(refund.key.as_ref()?, view(event))?)
 }
 
-fn view(event: &StoredEvent) -> View<'_> {
-    View { is_revenue: true, event: Some(event), ..View::default() }
+fn view(event: &StoredEvent) -> EvaluationView<'_> {
+    EvaluationView { is_revenue: true, event: Some(event), ..EvaluationView::default() }
 }

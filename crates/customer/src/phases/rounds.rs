@@ -1,21 +1,21 @@
-//! Rounds: runnable enrolments do their steps up to the next wait, then governance decides about all their messages
-//! together; what it decides may make enrolments runnable again.
+//! Runs *rounds*. In each, the runnable enrolments execute steps up to their next wait, and governance (consent and
+//! policy checks) then decides all their messages together. That may make enrolments runnable again.
 
 use baton_governance::Decisions;
 use baton_model::ids::EnrolmentId;
 
-use super::enrolments::in_order;
-use super::{depart, experiments};
-use crate::Waiting;
-use crate::phases::pass::touched::Touched;
+use super::enrolments::in_priority_order;
+use super::{experiments, transitions};
+use crate::WaitState;
+use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::steps;
 use crate::turn::Turn;
 
-/// Runs rounds until nobody can go on. Each enrolment's steps are bounded, and so are the rounds. Ways that a pause held are
-/// gone first, once nothing holds them.
-pub(crate) fn run(turn: &mut Turn<'_>, touched: &Touched) {
-    depart::release_held(turn);
-    let mut sends_changed = touched.concerns_sends();
+/// Resumes enrolments whose pause has ended, then runs rounds until none can advance. The limit on each enrolment's
+/// steps also limits the rounds.
+pub(crate) fn run(turn: &mut Turn<'_>, changed_facts: &ChangedFacts) {
+    transitions::resume_paused(turn);
+    let mut sends_changed = changed_facts.affects_sends();
     loop {
         let ran = run_steps(turn);
         sends_changed |= govern(turn);
@@ -28,10 +28,10 @@ pub(crate) fn run(turn: &mut Turn<'_>, touched: &Touched) {
     }
 }
 
-/// Runs every runnable enrolment to its next wait; whether there was one.
+/// Runs every runnable enrolment to its next wait. Returns whether any ran.
 fn run_steps(turn: &mut Turn<'_>) -> bool {
     let mut ran = false;
-    for id in in_order(turn) {
+    for id in in_priority_order(turn) {
         while is_runnable(turn, id) {
             steps::run(turn, id);
             ran = true;
@@ -42,18 +42,18 @@ fn run_steps(turn: &mut Turn<'_>) -> bool {
 
 fn is_runnable(turn: &Turn<'_>, id: EnrolmentId) -> bool {
     let enrolment = turn.enrolment(id);
-    enrolment.is_some_and(|enrolment| enrolment.position.waiting == Waiting::Arriving && !turn.is_held(enrolment))
+    enrolment.is_some_and(|enrolment| enrolment.position.waiting == WaitState::Arriving && !turn.is_paused(enrolment))
 }
 
-/// Asks governance about new messages and every pending send; whether an enrolment may have to go on. Also with nothing
-/// pending: governance notes when a rule that silences begins and ceases to hold.
+/// Decides the new messages and all pending sends. Returns whether an enrolment may be able to advance. It runs even
+/// without sends, because governance tracks when suppression rules start and stop applying.
 fn govern(turn: &mut Turn<'_>) -> bool {
     let intents = std::mem::take(&mut turn.intents);
-    let Decisions { decided, tried } =
-        turn.govern(|ledger, world, budget| baton_governance::decide(&intents, ledger, world, budget));
-    turn.take_decided(decided);
+    let Decisions { decided, tried } = turn
+        .govern(|ledger, policy_context, budget| baton_governance::decide(&intents, ledger, policy_context, budget));
+    turn.record_send_decisions(decided);
     for policy in &tried {
         experiments::join_trial(turn, policy);
     }
-    !intents.is_empty() || turn.touched.sends
+    !intents.is_empty() || turn.changed_facts.sends
 }

@@ -1,4 +1,8 @@
-//! Segments: memberships follow the facts in the same decision, and each change is an inner input.
+//! Updates segment memberships in the decision that changes their facts. Each change is queued as an input for
+//! journeys.
+//!
+//! A *flip* is the next instant at which time alone can change a rule's value. A rule that is too expensive has no
+//! value, and its segment is *undecided*.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -10,32 +14,32 @@ use baton_model::decision::DecisionOutcome;
 use baton_model::text_id::SegmentId;
 use baton_rules::Rule;
 
-use crate::Membership;
-use crate::phases::pass::Inner;
+use crate::SegmentMemberChange;
+use crate::phases::pass::InternalInput;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
-/// Evaluates the segments that the facts changed since the last time, or that change by themselves by now.
+/// Evaluates the segments whose facts have changed, or whose flip is due.
 pub(crate) fn update(turn: &mut Turn<'_>) {
     let current = Arc::clone(&turn.current);
     let readers = &current.index.segments;
     let any_due = turn.state.segments.flips.values().any(|flip| *flip <= turn.due);
-    let mut pending = if any_due { (0..readers.count).collect() } else { turn.touched.readers(readers) };
+    let mut pending = if any_due { (0..readers.count).collect() } else { turn.changed_facts.readers(readers) };
     while let Some(position) = pending.pop_first() {
         let segment = &current.segments[position];
         let due = any_due && turn.state.segments.flips.get(&segment.id).is_some_and(|flip| *flip <= turn.due);
-        if due || turn.touched.concerns(segment.rule.reads()) {
-            follow(turn, segment, true);
+        if due || turn.changed_facts.affects(segment.rule.reads()) {
+            update_segment(turn, segment, true);
         }
-        if turn.touched.segments.contains(&segment.id) {
-            // These come later in the order.
+        if turn.changed_facts.segments.contains(&segment.id) {
+            // Segments that depend on this one come later in the order.
             pending.extend(readers.of_segment.get(&segment.id).into_iter().flatten());
         }
     }
 }
 
-/// Takes over the segments of newly published documents: who is in a new one was in it before, and enters it without an input. `before`
-/// are the documents of the last decision; what changes by itself since then in a segment that they had as well is an input as always.
+/// Updates the memberships for newly published documents, without triggering journeys. `before` are the documents of
+/// the last decision. In unchanged segments, flips that have become due since then still trigger journeys afterwards.
 pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
     let current = Arc::clone(&turn.current);
     let known = |id: &SegmentId| current.segments.iter().any(|segment| segment.id == *id);
@@ -43,7 +47,7 @@ pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
     for segment in gone {
         let segments = Arc::make_mut(&mut turn.state.segments);
         segments.members.remove(&segment);
-        turn.output.memberships.push(Membership { segment, entered: false });
+        turn.output.memberships.push(SegmentMemberChange { segment, entered: false });
     }
     if !turn.state.segments.undecided.iter().chain(turn.state.segments.flips.keys()).all(known) {
         let segments = Arc::make_mut(&mut turn.state.segments);
@@ -55,46 +59,46 @@ pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
         if !is_known {
             turn.new_segments.insert(segment.id.clone());
         }
-        follow(turn, segment, false);
+        update_segment(turn, segment, false);
     }
 }
 
-/// Brings one membership up to date. A new segment has no past that would have to be made up for.
-fn follow(turn: &mut Turn<'_>, segment: &Segment, announced: bool) {
+/// Updates one membership. A new segment is evaluated as of now, because it has no missed flips to catch up on.
+fn update_segment(turn: &mut Turn<'_>, segment: &Segment, triggers_journeys: bool) {
     let due = turn.due;
     if turn.new_segments.contains(&segment.id) {
         turn.due = turn.at;
     }
-    look(turn, segment, announced);
+    evaluate_and_record(turn, segment, triggers_journeys);
     turn.due = due;
 }
 
 /// Brings one membership up to date without a record, in a turn that is not stored.
-pub(crate) fn assume(turn: &mut Turn<'_>, segment: &Segment) {
+pub(crate) fn update_without_record(turn: &mut Turn<'_>, segment: &Segment) {
     if let Some(entered) = evaluate(turn, segment) {
         set_member(turn, segment, entered);
     }
 }
 
-fn look(turn: &mut Turn<'_>, segment: &Segment, announced: bool) {
+fn evaluate_and_record(turn: &mut Turn<'_>, segment: &Segment, triggers_journeys: bool) {
     let had_value = !turn.state.segments.undecided.contains(&segment.id);
     if let Some(entered) = evaluate(turn, segment) {
         // After a time without a value it is unknown when the membership changed, so the change triggers nothing.
-        change(turn, segment, entered, announced && had_value);
+        record_change(turn, segment, entered, triggers_journeys && had_value);
     }
 }
 
 /// Notes whether the rule has a value, and when that can flip. Returns the membership if it has changed.
 fn evaluate(turn: &mut Turn<'_>, segment: &Segment) -> Option<bool> {
     let failures = turn.budget.failures();
-    let outcome = turn.evaluate(&rule_in_effect(turn, segment), View::of_segment(&segment.id));
+    let outcome = turn.evaluate(&rule_in_effect(turn, segment), EvaluationView::for_segment(&segment.id));
     let has_value = turn.budget.failures() == failures;
     let had_value = !turn.state.segments.undecided.contains(&segment.id);
     if has_value != had_value {
         let undecided = &mut Arc::make_mut(&mut turn.state.segments).undecided;
         undecided.retain(|id| *id != segment.id);
         undecided.extend((!has_value).then(|| segment.id.clone()));
-        turn.touched.segments.insert(segment.id.clone());
+        turn.changed_facts.segments.insert(segment.id.clone());
     }
 
     // A flip that is not in the future would fire without end.
@@ -109,7 +113,8 @@ fn evaluate(turn: &mut Turn<'_>, segment: &Segment) -> Option<bool> {
     (has_value && turn.state.segments.members.contains_key(&segment.id) != outcome.value).then_some(outcome.value)
 }
 
-/// In a frozen segment, a score without a fit counts towards the membership that the customer has.
+/// Returns the rule to evaluate. While a segment is frozen for a rebuild, a score without a fitted model counts in
+/// favour of the customer's current membership.
 pub(crate) fn rule_in_effect<'s>(turn: &Turn<'_>, segment: &'s Segment) -> Cow<'s, Rule> {
     if turn.current.rebuilds.get(&segment.id) != Some(&Rebuild::Frozen) {
         return Cow::Borrowed(&segment.rule);
@@ -127,13 +132,13 @@ fn set_member(turn: &mut Turn<'_>, segment: &Segment, entered: bool) {
     }
 }
 
-fn change(turn: &mut Turn<'_>, segment: &Segment, entered: bool, announced: bool) {
+fn record_change(turn: &mut Turn<'_>, segment: &Segment, entered: bool, triggers_journeys: bool) {
     set_member(turn, segment, entered);
-    turn.touched.segments.insert(segment.id.clone());
-    turn.output.memberships.push(Membership { segment: segment.id.clone(), entered });
-    let check = turn.check_rule("segment", &segment.rule, View::of_segment(&segment.id));
+    turn.changed_facts.segments.insert(segment.id.clone());
+    turn.output.memberships.push(SegmentMemberChange { segment: segment.id.clone(), entered });
+    let check = turn.check_rule("segment", &segment.rule, EvaluationView::for_segment(&segment.id));
     turn.record(DecisionOutcome::Segment { segment: segment.id.clone(), entered }, vec![check], None);
-    if announced {
-        turn.inner.push_back(Inner::Segment { segment: segment.id.clone(), entered });
+    if triggers_journeys {
+        turn.internal_inputs.push_back(InternalInput::Segment { segment: segment.id.clone(), entered });
     }
 }

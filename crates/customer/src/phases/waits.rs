@@ -1,91 +1,98 @@
-//! What an enrolment waits on, when an input comes.
+//! Checks whether an input ends or changes the wait at an enrolment's current step.
 
 use baton_journey::step::StepKind;
 use baton_model::ids::EnrolmentId;
 
-use crate::phases::pass::touched::Touched;
+use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::steps::{
-    self, Outcome, Visiting, approval, call, delay, digest, elapsed, follow, recommend, throttle, time_window, wait_for,
+    self, StepOutcome, StepVisit, apply_outcome, approval, call, delay, digest, elapsed, recommend, throttle,
+    time_window, wait_for,
 };
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::{Enrolment, TimerKey, Waiting};
+use crate::{Enrolment, TimerKey, WaitState};
 
-/// Lets an enrolment react on its step, and ends it if a rule has no value.
+/// Applies an input to the enrolment's step, and ends the enrolment if a rule was too expensive to evaluate.
 #[inline]
-pub(crate) fn check_or_exit(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &Touched) {
+pub(crate) fn check_or_exit(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, changed_facts: &ChangedFacts) {
     let failures = turn.budget.failures();
-    check(turn, id, stimulus, touched);
+    check(turn, id, stimulus, changed_facts);
     if turn.budget.failures() > failures {
-        super::exits::exit(turn, id, super::exits::Ending::without_value());
+        super::exits::exit(turn, id, super::exits::EnrolmentExit::too_expensive());
     }
 }
 
-/// One whose way on is held by a pause has reacted already.
-fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, touched: &Touched) {
-    let Some(enrolment) = turn.enrolment(id).filter(|enrolment| enrolment.held.is_none()) else {
+/// Applies an input to the step. Skips a paused enrolment that has already chosen its next transition.
+fn check(turn: &mut Turn<'_>, id: EnrolmentId, stimulus: &Stimulus, changed_facts: &ChangedFacts) {
+    let Some(enrolment) = turn.enrolment(id).filter(|enrolment| enrolment.paused_departure.is_none()) else {
         return;
     };
-    if !concerns(turn, enrolment, stimulus, touched) {
+    if !may_affect(turn, enrolment, stimulus, changed_facts) {
         return;
     }
     let position = enrolment.position.clone();
     let journey = turn.journey_of(enrolment);
     let Some(journey) = journey else {
-        return steps::park(turn, id, "the enrolment's version is no longer available");
+        return steps::mark_faulted(turn, id, "the enrolment's version is no longer available");
     };
     let Some((_, step)) = journey.find(&position.step) else {
-        return steps::park(turn, id, "the step does not exist in the enrolment's version");
+        return steps::mark_faulted(turn, id, "the step does not exist in the enrolment's version");
     };
-    let visiting = Visiting { id, journey: &journey, step, position: &position };
+    let step_visit = StepVisit { id, journey: &journey, step, position: &position };
     let due = stimulus.is_timer(TimerKey::Step(id));
-    let clocks = touched.concerns_clocks();
+    let clocks = changed_facts.affects_local_times();
     let outcome = match (&position.waiting, &step.kind) {
-        // Another one may have taken the place that is free now.
-        (Waiting::Until { .. }, StepKind::Throttle(throttle)) if due => Some(throttle::enter(turn, visiting, throttle)),
-        (Waiting::Until { deadline }, _) if due => Some(Outcome::Go(elapsed(visiting, "elapsed", *deadline))),
-        (Waiting::Until { .. }, StepKind::Delay(delay)) => delay::follow(turn, visiting, delay, touched),
-        (Waiting::Until { .. }, StepKind::TimeWindow(window)) if clocks => {
-            time_window::follow_zone(turn, visiting, window)
+        // Another enrolment may have used the capacity that has become free.
+        (WaitState::Until { .. }, StepKind::Throttle(throttle)) if due => {
+            Some(throttle::enter(turn, step_visit, throttle))
         }
-        (Waiting::Until { .. }, StepKind::Digest(digest)) if clocks => digest::follow_zone(turn, visiting, digest),
-        (Waiting::Approval { deadline: Some(deadline), .. }, StepKind::Approval(approval)) if due => {
-            Some(approval::timed_out(visiting, approval, *deadline))
+        (WaitState::Until { deadline }, _) if due => {
+            Some(StepOutcome::Advance(elapsed(step_visit, "elapsed", *deadline)))
         }
-        (Waiting::Approval { deadline: Some(deadline), .. }, StepKind::Recommend(recommend)) if due => {
-            Some(recommend::timed_out(turn, visiting, recommend, *deadline))
+        (WaitState::Until { .. }, StepKind::Delay(delay)) => delay::reschedule(turn, step_visit, delay, changed_facts),
+        (WaitState::Until { .. }, StepKind::TimeWindow(window)) if clocks => {
+            time_window::on_zone_change(turn, step_visit, window)
         }
-        (Waiting::Sends { deadline: Some(deadline) }, StepKind::Call(call)) if due => {
-            Some(call::timed_out(turn, visiting, call, *deadline))
+        (WaitState::Until { .. }, StepKind::Digest(digest)) if clocks => {
+            digest::on_zone_change(turn, step_visit, digest)
         }
-        (Waiting::Sends { deadline: Some(deadline) }, _) if due => {
-            Some(Outcome::Go(elapsed(visiting, "timeout", *deadline)))
+        (WaitState::Approval { deadline: Some(deadline), .. }, StepKind::Approval(approval)) if due => {
+            Some(approval::timed_out(step_visit, approval, *deadline))
         }
-        (Waiting::Retry { .. }, _) if due => {
-            steps::try_again(turn, id);
+        (WaitState::Approval { deadline: Some(deadline), .. }, StepKind::Recommend(recommend)) if due => {
+            Some(recommend::timed_out(turn, step_visit, recommend, *deadline))
+        }
+        (WaitState::Sends { deadline: Some(deadline) }, StepKind::Call(call)) if due => {
+            Some(call::timed_out(turn, step_visit, call, *deadline))
+        }
+        (WaitState::Sends { deadline: Some(deadline) }, _) if due => {
+            Some(StepOutcome::Advance(elapsed(step_visit, "timeout", *deadline)))
+        }
+        (WaitState::Retry { .. }, _) if due => {
+            steps::retry_step(turn, id);
             None
         }
-        (Waiting::Conditions { .. }, StepKind::WaitFor(wait)) => {
-            wait_for::react(turn, visiting, wait, stimulus, touched)
+        (WaitState::Conditions { .. }, StepKind::WaitFor(wait)) => {
+            wait_for::react(turn, step_visit, wait, stimulus, changed_facts)
         }
         _ => None,
     };
     if let Some(outcome) = outcome {
-        follow(turn, visiting, outcome);
+        apply_outcome(turn, step_visit, outcome);
     }
 }
 
-/// Whether an input can be of any interest to what is waited on; spares most enrolments the look at their documents.
-fn concerns(turn: &Turn<'_>, enrolment: &Enrolment, stimulus: &Stimulus, touched: &Touched) -> bool {
+/// Whether the input can affect the wait. This saves looking up the journey for most enrolments.
+fn may_affect(turn: &Turn<'_>, enrolment: &Enrolment, stimulus: &Stimulus, changed_facts: &ChangedFacts) -> bool {
     let is_due = || stimulus.is_timer(TimerKey::Step(enrolment.id));
     match &enrolment.position.waiting {
-        Waiting::Arriving | Waiting::Finishing { .. } | Waiting::Faulted { .. } => false,
-        Waiting::Until { deadline } => {
+        WaitState::Arriving | WaitState::Finishing { .. } | WaitState::Faulted { .. } => false,
+        WaitState::Until { deadline } => {
             is_due()
                 || (*deadline > turn.due
-                    && touched.concerns_deadlines(turn.environment.library.dates(enrolment.version)))
+                    && changed_facts.affects_deadlines(turn.environment.library.dates(enrolment.version)))
         }
-        Waiting::Sends { .. } | Waiting::Retry { .. } | Waiting::Approval { .. } => is_due(),
-        Waiting::Conditions { .. } => true,
+        WaitState::Sends { .. } | WaitState::Retry { .. } | WaitState::Approval { .. } => is_due(),
+        WaitState::Conditions { .. } => true,
     }
 }

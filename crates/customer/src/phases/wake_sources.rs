@@ -1,12 +1,12 @@
-//! The check that nothing waits for ever: each live enrolment has a timer, a subscription or a pending send, is held by a
-//! pause, or is parked.
+//! Checks that no enrolment waits forever: each must have a timer, a condition, an approval or a pending send, or be
+//! paused or faulted.
 
 use baton_governance::{VisitStatus, visit_status};
 
 use crate::turn::Turn;
-use crate::{Enrolment, TimerKey, Waiting, WakeViolation};
+use crate::{Enrolment, TimerKey, WaitState, WakeViolation};
 
-/// The live enrolments that nothing would wake. None, unless there is a fault in Baton.
+/// Returns the live enrolments that nothing would wake. Any result indicates a bug.
 pub(crate) fn violations(turn: &Turn<'_>) -> Vec<WakeViolation> {
     let live = turn.state.enrolments.live.values();
     live.filter_map(|enrolment| {
@@ -18,33 +18,33 @@ pub(crate) fn violations(turn: &Turn<'_>) -> Vec<WakeViolation> {
 }
 
 fn missing(turn: &Turn<'_>, enrolment: &Enrolment) -> Option<&'static str> {
-    let paused = turn.is_held(enrolment);
+    let paused = turn.is_paused(enrolment);
     let timer = turn.state.timers.armed.contains_key(&TimerKey::Step(enrolment.id));
-    if enrolment.held.is_some() {
+    if enrolment.paused_departure.is_some() {
         return (!paused).then_some("its next transition is paused, but no pause is active");
     }
     match &enrolment.position.waiting {
-        Waiting::Arriving => (!paused).then_some("it is ready to run, but is not running"),
-        Waiting::Until { .. }
-        | Waiting::Retry { .. }
-        | Waiting::Conditions { deadline: Some(_), .. }
-        | Waiting::Sends { deadline: Some(_) }
-        | Waiting::Approval { deadline: Some(_), .. } => (!timer).then_some("its deadline has no timer"),
-        // Every input asks what it waits for: it has at least one condition.
-        // An approval without a deadline is listed until somebody answers.
-        Waiting::Conditions { deadline: None, .. }
-        | Waiting::Approval { deadline: None, .. }
-        | Waiting::Faulted { .. } => None,
-        Waiting::Sends { deadline: None } => {
+        WaitState::Arriving => (!paused).then_some("it is ready to run, but is not running"),
+        WaitState::Until { .. }
+        | WaitState::Retry { .. }
+        | WaitState::Conditions { deadline: Some(_), .. }
+        | WaitState::Sends { deadline: Some(_) }
+        | WaitState::Approval { deadline: Some(_), .. } => (!timer).then_some("its deadline has no timer"),
+        // A `wait_for` has at least one condition, which every input checks. An approval without a deadline stays
+        // listed until it gets a response.
+        WaitState::Conditions { deadline: None, .. }
+        | WaitState::Approval { deadline: None, .. }
+        | WaitState::Faulted { .. } => None,
+        WaitState::Sends { deadline: None } => {
             let position = &enrolment.position;
             let status = visit_status(&turn.state.ledger, enrolment.id, &position.step, position.visit);
             let waits = paused || status == VisitStatus::Waiting;
             (!waits).then_some("it is waiting for messages that have already finished")
         }
-        Waiting::Finishing { .. } => {
+        WaitState::Finishing { .. } => {
             let pending = turn.state.ledger.is_awaited(enrolment.id);
-            // What rules have not seen yet is looked at with the next input.
-            (!pending && !turn.state.enrolments.is_behind)
+            // If the decision left changes unhandled, the next input ends the enrolment.
+            (!pending && !turn.state.enrolments.has_stale_rules)
                 .then_some("its messages have finished, but it has not exited")
         }
     }

@@ -1,5 +1,5 @@
-//! An entry into a broadcast can be taken back until it has had an effect: by a cancellation, a later time or a narrower
-//! audience.
+//! Withdraws entries into a broadcast that is cancelled, postponed or given a narrower audience, provided that they
+//! have had no effect yet.
 
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
@@ -15,9 +15,9 @@ use super::entries;
 use crate::Enrolment;
 use crate::turn::Turn;
 
-/// Forgets the entries that new documents take back, so that the broadcast can still reach these customers. Returns
-/// their enrolments, which must exit. The next entry gets a higher run, and therefore new message ids.
-pub(crate) fn forget_entries(turn: &mut Turn<'_>) -> Vec<EnrolmentId> {
+/// Removes the entry counts of withdrawn entries, so that the broadcast can still reach these customers. Returns their
+/// enrolments, which must exit. The next entry gets a higher run number, and therefore new message ids.
+pub(crate) fn withdraw_entries(turn: &mut Turn<'_>) -> Vec<EnrolmentId> {
     let mut withdrawn = Vec::new();
     for enrolment in Arc::clone(&turn.state.enrolments).live.values() {
         let is_cancelled = turn.current.deletions.ends(&enrolment.journey, enrolment.version)
@@ -43,7 +43,7 @@ fn is_overruled(turn: &mut Turn<'_>, enrolment: &Enrolment) -> bool {
     let has_new_segment =
         new.entry.schedule.iter().any(|schedule| !schedule.candidates.reads.segments.is_disjoint(&turn.new_segments));
     let is_left_out = (old.digest != new.digest || has_new_segment)
-        && entries::standing_refusal(turn, new) == Some(ReasonCode::EntryWhere);
+        && entries::event_independent_refusal(turn, new) == Some(ReasonCode::EntryWhere);
     turn.environment.settings.format >= DataFormat::CAMPAIGNS
         && (is_left_out || (is_ahead && start(&old) != start(new)))
 }
@@ -54,7 +54,8 @@ pub(super) fn cancelling_version<'t>(turn: &Turn<'t>, journey: &JourneyId) -> Op
     turn.environment.library.version(*version).filter(|set| set.is_cancelled(journey))
 }
 
-/// It looks at all messages of the journey, because a merged customer may have had it under another id.
+/// Whether the enrolment may have sent a message, emitted an event or changed the profile. All messages of the journey
+/// count, because a merged customer may have received one under another id.
 fn has_had_effect(turn: &Turn<'_>, enrolment: &Enrolment) -> bool {
     let ledger = &turn.state.ledger;
     let was_done = |step: &Step| {

@@ -1,7 +1,8 @@
-//! What is known of an address: that the customer must not be reached there, and which messages went to it.
+//! Keeps bounces, complaints and sent messages tied to their address when the customer's address changes.
 //!
-//! As long as the customer has the address, the first stands with its channel, and messages do not say where they went. Once the
-//! customer has another, both say which address it was. If it comes back, so does what is known of it.
+//! For the current address, a suppression is stored by channel, and sends store no address. After a change, the
+//! suppression moves to the *barred* list, and both record a hash of the old address. If that address returns, so does
+//! its suppression.
 
 use std::sync::Arc;
 
@@ -14,23 +15,23 @@ use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
-use crate::Rejection;
+use crate::EventRejection;
 
-/// Why a device is not reached any more: its token is nobody's. Unlike an address it can be stated anew.
+/// The reason for barring a push token that is no longer registered. Unlike a bounce, a new registration lifts it.
 pub(crate) const UNREGISTERED: &str = "unregistered";
 
-/// The most addresses of a customer that are remembered as barred: more than anybody changes. Tokens leave first, as only an old event
-/// could bring one back.
+/// The most barred addresses per customer, which is more than a person changes. Push tokens are evicted first, because
+/// only an old event could bring one back.
 const BARRED_MAX: usize = 20;
 
-/// Follows a change of addresses from `before` to `after`.
-pub(super) fn follow(before: &Profile, after: &mut Profile, ledger: &mut Arc<Ledger>, taxonomy: &Taxonomy) {
+/// Moves suppressions and labels sends, for each channel whose address differs between `before` and `after`.
+pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut Arc<Ledger>, taxonomy: &Taxonomy) {
     for channel in taxonomy.channels.values() {
         if channel.address(before) == channel.address(after) {
             continue;
         }
-        let old = address(channel, before);
-        let new = address(channel, after);
+        let old = address_hash(channel, before);
+        let new = address_hash(channel, after);
         if old == new {
             continue;
         }
@@ -66,22 +67,25 @@ pub(crate) fn remember_former(before: &Profile, after: &mut Profile, taxonomy: &
     }
 }
 
-/// `Suppression Lifted {channels}`: earlier bounces and complaints no longer apply on those channels. The suppression list is checked
-/// before each attempt whatever the profile says, so this event alone does not let a message through.
-pub(super) fn lift(profile: &mut Profile, properties: &EncodedFields, at: Timestamp) -> Result<(), Rejection> {
+/// `Suppression Lifted {channels}`: earlier bounces and complaints no longer apply on those channels. The suppression
+/// list is checked before each attempt whatever the profile says, so this event alone does not let a message through.
+pub(super) fn lift(profile: &mut Profile, properties: &EncodedFields, at: Timestamp) -> Result<(), EventRejection> {
     let Some(Value::List(channels)) = properties.get(LIFTED_CHANNELS) else {
-        return Err(super::invalid(LIFTED_CHANNELS, "missing: use `baton suppression lift`, which sends this event"));
+        return Err(super::invalid_property(
+            LIFTED_CHANNELS,
+            "missing: use `baton suppression lift`, which sends this event",
+        ));
     };
     profile.suppressed.retain(|channel, stated| stated.at > at || !channels.contains(&Value::from(channel.as_str())));
     Ok(())
 }
 
-/// The address at which a channel reaches the customer.
-pub(crate) fn address(channel: &Channel, profile: &Profile) -> Option<AddressHash> {
+/// Returns the hash of the customer's address on a channel.
+pub(crate) fn address_hash(channel: &Channel, profile: &Profile) -> Option<AddressHash> {
     channel.address(profile).as_deref().map(AddressHash::new)
 }
 
-/// Remembers an address that the customer does not have now, unless something newer is known of it.
+/// Bars an address that the customer does not currently have, unless it has a newer entry.
 pub(crate) fn bar(profile: &mut Profile, barred: BlockedAddress) {
     let all = &mut profile.barred;
     let is_it = |known: &BlockedAddress| (&known.channel, known.address) == (&barred.channel, barred.address);

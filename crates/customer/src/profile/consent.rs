@@ -1,24 +1,30 @@
-//! `Consent Changed {purpose, status: granted|denied, source}`.
+//! Parses the event `Consent Changed {purpose, status: granted|denied, source}`.
 
 use baton_model::permission::{Preference, PreferenceStatement};
 use baton_model::profile::Consent;
 use baton_model::text_id::PurposeId;
 use baton_model::value::EncodedFields;
 
-use super::{id, invalid, text};
-use crate::Rejection;
+use super::{id, invalid_property, string_property};
+use crate::EventRejection;
 
 /// The event's name.
 pub(crate) const CHANGED: &str = "Consent Changed";
 
-/// What the properties state.
-pub(super) fn parse(properties: &EncodedFields) -> Result<Preference, Rejection> {
+/// Reads the purpose and status from the event's properties.
+pub(super) fn parse(properties: &EncodedFields) -> Result<Preference, EventRejection> {
     let purpose = id(properties, "purpose", "a purpose id")?;
-    let purpose = PurposeId::new(&purpose).map_err(|error| invalid("purpose", error.to_string()))?;
-    let value = match text(properties, "status", "`granted` or `denied`")?.trim().to_ascii_lowercase().as_str() {
+    let purpose = PurposeId::new(&purpose).map_err(|error| invalid_property("purpose", error.to_string()))?;
+    let value = match string_property(properties, "status", "`granted` or `denied`")?
+        .trim()
+        .to_ascii_lowercase()
+        .as_str()
+    {
         "granted" => Consent::Granted,
         "denied" => Consent::Denied,
-        other => return Err(invalid("status", format!("invalid value `{other}`: expected `granted` or `denied`"))),
+        other => {
+            return Err(invalid_property("status", format!("invalid value `{other}`: expected `granted` or `denied`")));
+        }
     };
     Ok(Preference::Consent(purpose, value))
 }

@@ -1,4 +1,5 @@
-//! `context.device {token, type}`: a device that push messages reach. The token of a browser is its subscription as JSON, with its keys.
+//! `context.device {token, type}`: a device that push messages reach. The token of a browser is its subscription as
+//! JSON, with its keys.
 //!
 //! Any trusted event with a token registers the device. `Device Removed` removes it.
 
@@ -24,11 +25,12 @@ pub(crate) const DELETED: &str = "Device Deleted";
 /// The field of an event's context.
 pub(crate) const FIELD: &str = "device";
 
-/// The most devices that are kept of a customer: more than anybody carries, few enough to look through for every message.
-/// The one that was not seen for longest leaves.
+/// The most devices per customer: more than a person owns, and few enough to scan for every message. The least recently
+/// seen one is evicted.
 const DEVICES_MAX: usize = 20;
 
-/// The push token that an event registers for its customer. `None` for an event that removes a device, and for an unsigned event.
+/// The push token that an event registers for its customer. `None` for an event that removes a device, and for an
+/// unsigned event.
 pub fn registered_device(event: &Event) -> Option<String> {
     registration(event).map(|(token, _)| token)
 }
@@ -43,14 +45,16 @@ pub(crate) fn is_removal(event: &Event) -> bool {
     event.kind == EventKind::Track && [REMOVED, DELETED].contains(&event.name.as_str())
 }
 
-/// The token that a removal names. Properties come first, because a library adds the sending device to the context of every call.
+/// The token that a removal names. Properties come first, because a library adds the sending device to the context of
+/// every call.
 pub(crate) fn removed_token(event: &Event) -> Option<String> {
     let properties = Value::Map(event.properties.to_fields());
-    let places = [event.properties.get(FIELD), Some(properties), event.context.get(FIELD)];
-    places.iter().flatten().find_map(|device| Some(token(device)?.0.into_owned()))
+    let candidates = [event.properties.get(FIELD), Some(properties), event.context.get(FIELD)];
+    candidates.iter().flatten().find_map(|device| Some(token(device)?.0.into_owned()))
 }
 
-/// Removes the token or subscription from a context, and keeps the description of the device. Returns the removed fields.
+/// Removes the token or subscription from a context, and keeps the description of the device. Returns the removed
+/// fields.
 pub(crate) fn remove_token(context: &mut EncodedFields) -> Vec<String> {
     let Some(Value::Map(mut device)) = context.get(FIELD) else { return Vec::new() };
     let removed = ["token", "endpoint", "keys"].into_iter().filter(|name| device.remove(*name).is_some());
@@ -70,7 +74,8 @@ pub(super) fn apply(profile: &mut Profile, event: &Event, at: Timestamp) {
     } else if is_removal(event)
         && !is_unsigned(event)
         && let Some(token) = removed_token(event)
-        // An alias is told that it has lost a token when its own primary registers it.
+        // When a customer registers a token, a removal with the same time goes to its previous owner. That may be an id
+        // that was merged into this customer.
         && (merged_from(&event.context).is_none() || profile.devices.get(token.as_str()).is_none_or(|it| it.seen_at != at))
     {
         remove(profile, &token, at);
@@ -85,13 +90,14 @@ fn registration(event: &Event) -> Option<(String, String)> {
     Some((token.into_owned(), device.at(["type"]).and_then(Value::as_str).unwrap_or(platform).to_owned()))
 }
 
-/// Removes a device, unless it was registered later. The token is barred, so that an older registration cannot bring it back.
+/// Removes a device, unless it was registered later. The token is barred, so that an older registration cannot bring it
+/// back.
 fn remove(profile: &mut Profile, token: &str, at: Timestamp) {
     if profile.devices.get(token).is_some_and(|device| device.seen_at > at) {
         return;
     }
     profile.devices.remove(token);
-    // No channel is concerned more than another, and registrations look for the token under any channel id.
+    // The channel id is a placeholder: registrations look for a barred token under any channel.
     let channel = ChannelId::new(FIELD).expect("it is a valid id");
     let stated = StatedFact::new(UNREGISTERED.to_owned(), at, REMOVED);
     bar(profile, BlockedAddress { channel, address: AddressHash::new(token), stated });
@@ -106,7 +112,7 @@ pub(crate) fn register(profile: &mut Profile, token: &str, kind: String, seen_at
     if profile.barred.iter().any(|barred| gone(barred) && is_newer(&barred.stated)) {
         return;
     }
-    // An app that states it later was given it anew.
+    // A later registration makes the token valid again.
     profile.barred.retain(|barred| !gone(barred));
     let known = profile.devices.get(token);
     if known.is_none_or(|known| known.seen_at < seen_at) {
@@ -118,16 +124,16 @@ pub(crate) fn register(profile: &mut Profile, token: &str, kind: String, seen_at
     }
 }
 
-/// The token of a device, and the platform that its form tells of.
+/// Returns a device's token, and its default platform: `web` for a browser subscription, and otherwise empty.
 fn token(device: &Value) -> Option<(Cow<'_, str>, &'static str)> {
     let token = device.at(["token"]);
     let Some(text) = token.and_then(Value::as_str) else { return subscription(token.unwrap_or(device)) };
-    // `JSON.stringify(subscription)` is the same browser.
+    // A subscription that is sent as a JSON string must give the same token.
     let parsed: Option<Value> = text.trim_start().starts_with('{').then(|| serde_json::from_str(text).ok()).flatten();
     parsed.as_ref().and_then(subscription).or_else(|| (!text.trim().is_empty()).then_some((text.into(), "")))
 }
 
-/// A browser's subscription in its one spelling.
+/// Returns a browser's push subscription as canonical JSON, and the platform `web`.
 fn subscription(subscription: &Value) -> Option<(Cow<'static, str>, &'static str)> {
     let field = |path: &[&str]| {
         let text = subscription.at(path.iter().copied())?.as_str()?;

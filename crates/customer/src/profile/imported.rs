@@ -33,7 +33,7 @@ impl ImportedConsent {
         self.purposes.is_empty() && self.topics.is_empty()
     }
 
-    /// The context of the event.
+    /// Encodes the consent as the context of an `identify` event.
     pub fn to_context(&self) -> EncodedFields {
         let fields = [
             ("purposes", Value::List(self.purposes.iter().map(|id| id.as_str().into()).collect())),
@@ -48,7 +48,8 @@ impl ImportedConsent {
             .collect()
     }
 
-    /// They keep their date as a proof, but reverse no opt-out: another product's date may be that of a migration.
+    /// Returns the opt-ins. They keep their date as proof, but reverse no opt-out, because another product's date may
+    /// be that of a migration.
     pub fn statements(&self, now: Timestamp) -> impl Iterator<Item = PreferenceStatement> {
         let at = self.time.map_or(now, |time| to_millis(time).min(now));
         let consents = self.purposes.iter().map(|id| Preference::Consent(id.clone(), Consent::Granted));
@@ -61,7 +62,7 @@ impl ImportedConsent {
         })
     }
 
-    pub(super) fn of(event: &Event) -> Option<Self> {
+    pub(super) fn from_event(event: &Event) -> Option<Self> {
         if !event.historical
             || event.kind != EventKind::Identify
             || is_unsigned(event)

@@ -1,4 +1,5 @@
-//! Reduces a profile to what formats below 9 store, so that a customer decides alike before and after being loaded again.
+//! Reduces a profile to what data formats below 9 can store, so that decisions are the same before and after the
+//! customer is reloaded.
 
 use baton_model::permission::StatementBasis;
 use baton_model::profile::{Profile, StatedFact};

@@ -1,4 +1,5 @@
-//! What events say of their customers.
+//! Tests how events update a customer's profile: traits, consents, subscriptions, tickets, time zone and devices. The
+//! helpers take the parts of an event as JSON.
 
 use baton_model::event::{Event, EventKind};
 use baton_model::profile::{Consent, Profile, Subscription};
@@ -6,8 +7,8 @@ use baton_model::text_id::{EventName, MessageId, PurposeId, TopicId};
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
-use super::{Moment, after};
-use crate::Rejection;
+use super::{EventTimes, after_event};
+use crate::EventRejection;
 use crate::event_log::EventLog;
 
 fn fields(json: &str) -> Fields {
@@ -30,25 +31,26 @@ fn event(kind: EventKind, name: &str, properties: &str, context: &str, traits: &
     }
 }
 
-fn moment() -> Moment {
+/// Returns the fixed time at which the test events occur and are received.
+fn moment() -> EventTimes {
     let at: Timestamp = "2024-06-15T12:00:00Z".parse().unwrap();
-    Moment { at, occurred_at: at }
+    EventTimes { received_at: at, occurred_at: at }
 }
 
-fn track(profile: &mut Profile, name: &str, properties: &str) -> Result<(), Rejection> {
+fn track(profile: &mut Profile, name: &str, properties: &str) -> Result<(), EventRejection> {
     let event = event(EventKind::Track, name, properties, "{}", "{}");
-    after(profile, &event, moment(), &EventLog::default())
+    after_event(profile, &event, moment(), &EventLog::default())
         .map(|changed| *profile = changed.unwrap_or_else(|| profile.clone()))
 }
 
 fn identify(profile: &mut Profile, traits: &str) {
     let event = event(EventKind::Identify, "identify", "{}", "{}", traits);
-    *profile = after(profile, &event, moment(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
+    *profile = after_event(profile, &event, moment(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
 }
 
-fn see(profile: &mut Profile, context: &str) {
+fn track_with_context(profile: &mut Profile, context: &str) {
     let event = event(EventKind::Track, "Seen", "{}", context, "{}");
-    *profile = after(profile, &event, moment(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
+    *profile = after_event(profile, &event, moment(), &EventLog::default()).unwrap().unwrap_or_else(|| profile.clone());
 }
 
 #[test]
@@ -60,25 +62,25 @@ fn traits_replace_each_other_and_null_removes() {
 }
 
 #[test]
-fn a_group_is_a_trait_of_its_own() {
+fn group_traits_are_nested_under_the_group_trait() {
     let mut profile = Profile::default();
     identify(&mut profile, r#"{"plan": "free"}"#);
     let event = event(EventKind::Group, "group", r#"{"group_id": "g1"}"#, "{}", r#"{"plan": "pro"}"#);
-    let profile = after(&profile, &event, moment(), &EventLog::default()).unwrap().unwrap();
+    let profile = after_event(&profile, &event, moment(), &EventLog::default()).unwrap().unwrap();
     assert_eq!(profile.traits, fields(r#"{"plan": "free", "group": {"id": "g1", "plan": "pro"}}"#));
-    assert_eq!(after(&profile, &event, moment(), &EventLog::default()), Ok(None), "it says nothing new");
+    assert_eq!(after_event(&profile, &event, moment(), &EventLog::default()), Ok(None), "it says nothing new");
 }
 
 #[test]
-fn an_event_that_says_nothing_new_changes_nothing() {
+fn repeating_a_trait_changes_nothing() {
     let mut profile = Profile::default();
     identify(&mut profile, r#"{"plan": "free"}"#);
     let again = event(EventKind::Identify, "identify", "{}", "{}", r#"{"plan": "free"}"#);
-    assert_eq!(after(&profile, &again, moment(), &EventLog::default()), Ok(None));
+    assert_eq!(after_event(&profile, &again, moment(), &EventLog::default()), Ok(None));
 }
 
 #[test]
-fn consents_and_subscriptions_are_stated() {
+fn consents_and_subscriptions_are_recorded() {
     let mut profile = Profile::default();
     track(&mut profile, "Consent Changed", r#"{"purpose": "ads", "status": "granted", "source": "form"}"#).unwrap();
     track(&mut profile, "Subscription Changed", r#"{"topic": "news", "status": "unsubscribed"}"#).unwrap();
@@ -110,7 +112,7 @@ fn ids_may_be_numbers_and_have_spaces_around_them() {
 }
 
 #[test]
-fn a_bad_property_is_named() {
+fn a_rejection_names_the_invalid_property() {
     for (name, properties, field) in [
         ("Consent Changed", r#"{"status": "granted"}"#, "properties.purpose"),
         ("Consent Changed", r#"{"purpose": "ads", "status": "yes"}"#, "properties.status"),
@@ -125,25 +127,27 @@ fn a_bad_property_is_named() {
 }
 
 #[test]
-fn the_zone_is_that_of_the_trait_then_of_the_last_device() {
+fn the_time_zone_trait_overrides_the_last_seen_time_zone() {
     let mut profile = Profile::default();
-    see(&mut profile, r#"{"timezone": "Europe/Prague"}"#);
+    track_with_context(&mut profile, r#"{"timezone": "Europe/Prague"}"#);
     assert_eq!(profile.zone_name(), Some("Europe/Prague"));
-    see(&mut profile, r#"{"timezone": "Mars/Olympus"}"#);
+    track_with_context(&mut profile, r#"{"timezone": "Mars/Olympus"}"#);
     assert_eq!(profile.zone_name(), Some("Europe/Prague"));
     profile.zone_changed_at = None;
     identify(&mut profile, r#"{"timezone": "Asia/Tokyo"}"#);
-    assert_eq!((profile.zone_name(), profile.zone_changed_at), (Some("Asia/Tokyo"), Some(moment().at)));
+    assert_eq!((profile.zone_name(), profile.zone_changed_at), (Some("Asia/Tokyo"), Some(moment().received_at)));
 }
 
 #[test]
 fn devices_are_kept_by_token_and_bounded() {
     let mut profile = Profile::default();
     for number in 0..30 {
-        let at = moment().at + jiff::SignedDuration::from_secs(number);
+        let at = moment().received_at + jiff::SignedDuration::from_secs(number);
         let context = format!(r#"{{"device": {{"token": "t{number}", "type": "ios"}}}}"#);
         let event = event(EventKind::Track, "Seen", "{}", &context, "{}");
-        profile = after(&profile, &event, Moment { at, occurred_at: at }, &EventLog::default()).unwrap().unwrap();
+        profile = after_event(&profile, &event, EventTimes { received_at: at, occurred_at: at }, &EventLog::default())
+            .unwrap()
+            .unwrap();
     }
     assert_eq!(profile.devices.len(), 20);
     assert!(profile.devices.contains_key("t29") && !profile.devices.contains_key("t9"));
@@ -170,9 +174,11 @@ fn a_removed_device_stays_removed_until_it_is_registered_again() {
         (41, "Device Removed", "{}", "{}", 1),
         (42, "Device Deleted", BROWSER, "{}", 0),
     ] {
-        let at = moment().at + jiff::SignedDuration::from_secs(second);
+        let at = moment().received_at + jiff::SignedDuration::from_secs(second);
         let event = event(EventKind::Track, name, properties, context, "{}");
-        let changed = after(&profile, &event, Moment { at, occurred_at: at }, &EventLog::default()).unwrap();
+        let changed =
+            after_event(&profile, &event, EventTimes { received_at: at, occurred_at: at }, &EventLog::default())
+                .unwrap();
         profile = changed.unwrap_or(profile);
         assert_eq!(profile.devices.len(), devices, "{name} at second {second}");
         assert_eq!(crate::registered_device(&event).is_some(), name == "Seen");

@@ -1,20 +1,21 @@
-//! Send ids of other clusters in a history. A restore below format 8 did not keep the lineage, so the ids from before it are not those that
-//! a replay derives, and recorded outcomes would belong to no send.
+//! Translates the send ids in a restored history. Send ids are derived from the *lineage*, the id of the original
+//! cluster, which a restore below format 8 did not keep. A replay would then derive other ids, and recorded outcomes
+//! would match no send.
 
 use std::collections::BTreeMap;
 
 use baton_model::ids::{ClusterId, SendId};
 
-use super::Recorded;
-use crate::{Customer, Input, Settings};
+use super::RecordedHistory;
+use crate::{Customer, DecisionSettings, HistoryInput};
 
-impl Recorded {
-    /// Renames every send that the customer still knows to the id that a replay gives it, and returns that id of `wanted`.
+impl RecordedHistory {
+    /// Renames every send that the customer still has to the id that a replay gives it. Returns the new id of `wanted`.
     pub fn rename_sends(
         &mut self,
         customer: &Customer,
         cluster: ClusterId,
-        settings: &Settings,
+        settings: &DecisionSettings,
         wanted: SendId,
     ) -> SendId {
         let ledger = customer.sections().ledger;
@@ -30,15 +31,15 @@ impl Recorded {
         let renamed = |send: SendId| derived.get(&send).copied().unwrap_or(send);
         for row in &mut self.inputs {
             match &mut row.input {
-                Input::Permit { send, .. }
-                | Input::Outcome { send, .. }
-                | Input::OutcomeNoted { send, .. }
-                | Input::Attempted { send, .. }
-                | Input::Report { send, .. }
-                | Input::Redelivered { send, .. }
-                | Input::Overdue { send, .. } => *send = renamed(*send),
+                HistoryInput::Permit { send, .. }
+                | HistoryInput::Outcome { send, .. }
+                | HistoryInput::OutcomeNoted { send, .. }
+                | HistoryInput::Attempted { send, .. }
+                | HistoryInput::Report { send, .. }
+                | HistoryInput::Redelivered { send, .. }
+                | HistoryInput::Overdue { send, .. } => *send = renamed(*send),
                 // The id of a retry follows from the id that it replaces.
-                Input::Resent { send, again, .. } if *again != send.retry() => *send = renamed(*send),
+                HistoryInput::Resent { send, again, .. } if *again != send.retry() => *send = renamed(*send),
                 _ => {}
             }
         }

@@ -1,4 +1,5 @@
-//! The permit under which a message went out, given again: with it comes everything that the message was written from.
+//! Reconstructs a message's permit by replaying the history. A *permit* allows one delivery attempt, and has all data
+//! that the message was rendered from.
 
 use std::sync::Arc;
 
@@ -7,79 +8,82 @@ use baton_journey::library::Library;
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, SendId};
 
-use super::{Documents, Recorded, Replay, Then, TooMuch};
-use crate::{Answer, Customer, HistoryRow, Input, PermitAnswer, Permitted, Settings};
+use super::{HistoryReplayer, OriginalRun, RecordedHistory, ReplayDocuments, ReplayLimitError};
+use crate::{CommandResponse, Customer, DecisionSettings, DeliveryPermit, HistoryInput, HistoryRow, PermitResponse};
 
-/// The permit of an attempt at a message.
+/// The result of reconstructing a permit.
 #[derive(Debug, Clone)]
-pub enum PermitThen {
-    /// It was this one.
+pub enum ReplayedPermit {
+    /// The permit was reconstructed.
     Given {
-        /// With the values of then.
-        permitted: Box<Permitted>,
+        /// The permit, with its original values.
+        permitted: Box<DeliveryPermit>,
         /// The documents that were in force.
         documents: Arc<Definitions>,
     },
-    /// Nobody has attempted to deliver the message.
+    /// No delivery was attempted.
     NotAttempted,
-    /// What happened to the customer first is no longer kept, and what followed from it cannot be told.
+    /// The start of the history has expired, so it cannot be replayed.
     Forgotten,
 }
 
-/// The permit of the attempt at which the message was taken; if it was not, that of the last one.
-pub fn permit_then(
-    recorded: Recorded,
+/// Reconstructs the permit of the attempt that the provider accepted, or else of the last attempt.
+pub fn replay_permit(
+    recorded: RecordedHistory,
     send: SendId,
     versions: Arc<Library>,
     cluster: ClusterId,
-    settings: &Settings,
-) -> Result<PermitThen, TooMuch> {
-    let Recorded { customer, mut inputs } = recorded;
+    settings: &DecisionSettings,
+) -> Result<ReplayedPermit, ReplayLimitError> {
+    let RecordedHistory { customer, mut inputs } = recorded;
     let is_whole = inputs.first().is_some_and(|first| first.number == InputNumber(1));
-    let Some(place) = place_of_permit(&inputs, send) else {
-        return Ok(if is_whole { PermitThen::NotAttempted } else { PermitThen::Forgotten });
+    let Some(index) = permit_position(&inputs, send) else {
+        return Ok(if is_whole { ReplayedPermit::NotAttempted } else { ReplayedPermit::Forgotten });
     };
     if !is_whole {
-        return Ok(PermitThen::Forgotten);
+        return Ok(ReplayedPermit::Forgotten);
     }
-    inputs.truncate(place + 1);
-    let then = Then::of(&inputs);
-    let mut replay = Replay::begin(Customer::new(customer), then, Documents::OfThen(versions), cluster, settings);
-    let mut given = PermitThen::NotAttempted;
+    inputs.truncate(index + 1);
+    let original = OriginalRun::from_inputs(&inputs);
+    let mut replay =
+        HistoryReplayer::new(Customer::new(customer), original, ReplayDocuments::Original(versions), cluster, settings);
+    let mut given = ReplayedPermit::NotAttempted;
     for input in inputs {
-        if let Answer::Permit(PermitAnswer::Given(permitted)) = replay.happen(input)?
+        if let CommandResponse::Permit(PermitResponse::Given(permitted)) = replay.replay_input(input)?
             && permitted.send == send
         {
-            given = PermitThen::Given { permitted, documents: Arc::clone(replay.library.current()) };
+            given = ReplayedPermit::Given { permitted, documents: Arc::clone(replay.library.current()) };
         }
     }
     Ok(given)
 }
 
-/// Where the sender asked who then got the message through, or else who tried last.
-pub(super) fn place_of_permit(inputs: &[HistoryRow], send: SendId) -> Option<usize> {
-    let mut asked = None;
+/// Returns the index in `inputs` of the permit request for the accepted attempt, or else for the last attempt.
+pub(super) fn permit_position(inputs: &[HistoryRow], send: SendId) -> Option<usize> {
+    let mut requested = None;
     let mut attempted = None;
     let mut accepted = None;
-    for (place, row) in inputs.iter().enumerate() {
+    for (index, row) in inputs.iter().enumerate() {
         match &row.input {
-            Input::Permit { send: about, .. } | Input::Overdue { send: about, drop: true } if *about == send => {
-                asked = Some(place);
+            HistoryInput::Permit { send: about, .. } | HistoryInput::Overdue { send: about, drop: true }
+                if *about == send =>
+            {
+                requested = Some(index);
             }
-            Input::Outcome { send: about, outcome }
-            | Input::OutcomeNoted { send: about, outcome }
-            | Input::Attempted { send: about, outcome, .. }
+            HistoryInput::Outcome { send: about, outcome }
+            | HistoryInput::OutcomeNoted { send: about, outcome }
+            | HistoryInput::Attempted { send: about, outcome, .. }
                 if *about == send =>
             {
                 match outcome {
-                    // Nobody has seen the message.
-                    _ if outcome.returns_permit() => asked = None,
-                    _ if outcome.is_taken() => accepted = asked,
-                    _ => attempted = asked,
+                    // The permit was returned without contacting a provider.
+                    _ if outcome.returns_permit() => requested = None,
+                    _ if outcome.is_taken() => accepted = requested,
+                    _ => attempted = requested,
                 }
             }
             _ => {}
         }
     }
-    accepted.or(attempted).or(asked)
+    accepted.or(attempted).or(requested)
 }

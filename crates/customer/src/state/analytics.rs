@@ -1,4 +1,4 @@
-//! What statistics must remember of a customer. Nothing that is decided depends on this.
+//! Per-customer state for statistics. No decision depends on it.
 
 use std::collections::BTreeMap;
 
@@ -8,10 +8,11 @@ use jiff::Timestamp;
 
 /// The part of the enrolments section that only statistics read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Analytics {
-    /// The compared segments that each enrolment began in, oldest first. An enrolment that was in none is absent.
+pub struct AnalyticsState {
+    /// For each enrolment, the journey's `compare` segments that the customer was in at entry, oldest first. Enrolments
+    /// without any are absent.
     pub cohorts: Vec<(EnrolmentId, Vec<SegmentId>)>,
-    /// What measures wait for, or have seen once.
+    /// For each `Measure` document and key, the running duration, or a marker that its first event has been counted.
     pub stopwatches: BTreeMap<(MeasureId, Option<CorrelationKey>), Stopwatch>,
     /// The links that were clicked in each message, oldest first.
     pub clicks: Vec<(SendId, String)>,
@@ -22,16 +23,16 @@ pub struct Analytics {
 pub struct Stopwatch {
     /// When its event occurred.
     pub started_at: Timestamp,
-    /// The measured event has followed.
+    /// Whether the measured event has followed.
     pub is_completed: bool,
 }
 
-impl Analytics {
-    /// The most cohorts; the oldest of an ended enrolment leaves first.
+impl AnalyticsState {
+    /// The most cohorts. The oldest of an ended enrolment is evicted first.
     pub const COHORTS_MAX: usize = 200;
-    /// The most stopwatches; the oldest with a key leaves first.
+    /// The most stopwatches. The oldest with a key is evicted first.
     pub const STOPWATCHES_MAX: usize = 500;
-    /// The most clicks. A further click on a link that has left is counted again.
+    /// The most clicks. A further click on an evicted link is counted again.
     pub const CLICKS_MAX: usize = 50;
 
     /// The compared segments that an enrolment began in.
@@ -44,7 +45,8 @@ impl Analytics {
         self.clicks.iter().any(|(id, known)| *id == send && known == link)
     }
 
-    /// Adds what a merged customer had, as far as there is room. Of two stopwatches for the same thing, this customer's stays.
+    /// Adds what a merged customer had, as far as there is room. Of two stopwatches for the same thing, this customer's
+    /// stays.
     pub(crate) fn absorb(&mut self, theirs: &Self) {
         self.cohorts.extend(theirs.cohorts.iter().take(Self::COHORTS_MAX.saturating_sub(self.cohorts.len())).cloned());
         self.clicks.extend(theirs.clicks.iter().take(Self::CLICKS_MAX.saturating_sub(self.clicks.len())).cloned());

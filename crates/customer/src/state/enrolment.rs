@@ -10,20 +10,20 @@ use baton_model::text_id::{CorrelationKey, JourneyId, StepId};
 use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 
-use crate::Waiting;
+use crate::WaitState;
 
 /// A live enrolment. It names its journey, version and step, and never copies them.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Enrolment {
-    /// Fixed at entry.
+    /// The id, fixed at entry.
     pub id: EnrolmentId,
     /// The journey.
     pub journey: JourneyId,
     /// The version it runs on.
     pub version: DefinitionsVersion,
-    /// What tells it from the other enrolments of the journey.
+    /// The correlation key, which distinguishes concurrent enrolments in the journey.
     pub key: Option<CorrelationKey>,
-    /// Which entry of that key it is.
+    /// The number of this entry, counted per journey and key.
     pub run: Run,
     /// When it entered.
     pub entered_at: Timestamp,
@@ -31,45 +31,46 @@ pub struct Enrolment {
     pub expires_at: Option<Timestamp>,
     /// The event that started it, or replaced its context since.
     pub event: Arc<StoredEvent>,
-    /// What was captured on the way, over the event's properties; `None` while nothing was.
+    /// The event's properties plus the values that steps have captured. `None` until a step captures one.
     pub context: Option<EncodedFields>,
-    /// Where it stands.
-    pub position: Position,
-    /// How often it came to each step.
+    /// Its current step and wait.
+    pub position: StepPosition,
+    /// How often it has visited each step.
     pub visits: SmallMap<StepId, Visit>,
-    /// When its exit rules can change by themselves.
+    /// When time alone can next change the value of an exit rule.
     pub exit_flip: Option<Timestamp>,
-    /// It reached the journey's goal already.
+    /// Whether it has reached the journey's goal.
     pub goal_reached: bool,
-    /// The way on that was taken while a pause held it; it goes when the pause ends.
-    pub held: Option<Departure>,
+    /// The transition that it chose while paused, which is carried out when the pause ends.
+    pub paused_departure: Option<StepDeparture>,
 }
 
-/// Where an enrolment stands.
+/// An enrolment's current step, and its progress there.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Position {
+pub struct StepPosition {
     /// The step.
     pub step: StepId,
-    /// Which visit to it.
+    /// The number of this visit to the step.
     pub visit: Visit,
-    /// When it came there.
+    /// When the enrolment arrived at the step.
     pub entered_at: Timestamp,
-    /// From where the step's deadlines count: the deadline that ended the step before, else [`Position::entered_at`].
+    /// The instant from which the step's deadlines count: the deadline that ended the previous step, or else
+    /// [`StepPosition::entered_at`].
     pub base: Timestamp,
-    /// How often the step failed on this visit and was put off.
+    /// How often the step has been retried on this visit.
     pub tries: u32,
     /// What it waits for.
-    pub waiting: Waiting,
+    pub waiting: WaitState,
 }
 
-/// A way out of a step.
+/// A transition out of a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Departure {
+pub struct StepDeparture {
     /// The step to go to; `None` is the end of the journey.
     pub to: Option<StepId>,
-    /// By which way, for the record: `elapsed`, `timeout`, `branch 2`, …
-    pub by: String,
-    /// From where the next step counts.
+    /// The label of the edge for the decision record, such as `elapsed`, `timeout` or `branch 2`.
+    pub edge: String,
+    /// The instant from which the next step's deadlines count.
     pub base: Timestamp,
 }
 
@@ -79,8 +80,8 @@ impl Enrolment {
         self.context.as_ref().unwrap_or(&self.event.properties)
     }
 
-    /// What its messages are written from.
-    pub fn carried(&self) -> Carried {
+    /// Returns the event and context that its messages are rendered from.
+    pub fn render_data(&self) -> Carried {
         Carried { event: Arc::clone(&self.event), context: self.context.clone() }
     }
 }

@@ -1,4 +1,4 @@
-//! The runs of a customer through journeys: the live ones, and how many there were.
+//! A customer's state in journeys: live enrolments, counts of past entries (*runs*), schedules and experiments.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
-use crate::{Analytics, ApprovalChange, Enrolment, Experiments, QueueChange, RunCounts, Waiting};
+use crate::{AnalyticsState, ApprovalChange, ConversationRowChange, Enrolment, ExperimentState, RunCounts, WaitState};
 
 /// The enrolments section of a customer.
 #[derive(Debug, Clone, PartialEq, Default)]
@@ -19,29 +19,31 @@ pub struct Enrolments {
     pub live: SmallMap<EnrolmentId, Enrolment>,
     /// Entries so far; they outlive the exit.
     pub runs: RunCounts,
-    /// The highest count of a pair that was forgotten; new pairs count from above it, so that no enrolment id comes twice.
+    /// The highest run number of any removed count. New counts start above it, so that no enrolment id is used twice.
     pub runs_floor: Run,
     /// The variants that were given on first exposure, kept from then on.
-    pub exposures: BTreeMap<Exposure, String>,
+    pub exposures: BTreeMap<ExposureKey, String>,
     /// Ended enrolments whose goal can still be reached.
     pub open_goals: Vec<OpenGoal>,
-    /// Who passed `throttle` steps: by what is counted together, when each place becomes free again.
+    /// For each key of a `throttle` step, the times at which its recent passes stop counting.
     pub throttles: BTreeMap<String, Vec<Timestamp>>,
-    /// When journeys let the customer in by themselves.
-    pub invitations: BTreeMap<JourneyId, Timestamp>,
-    /// Up to which date and time on the customer's clock each schedule has let them in. In another zone it goes on from there.
+    /// The next entry into each journey that a timer triggers.
+    pub scheduled_entries: BTreeMap<JourneyId, Timestamp>,
+    /// The local time up to which each schedule has been handled. After a change of time zone, the schedule continues
+    /// from there.
     pub served: BTreeMap<JourneyId, DateTime>,
-    /// Facts have changed since rules were last looked at, because a bound was reached: all of them are with the next input.
-    pub is_behind: bool,
-    /// Where the customer is in experiments.
-    pub experiments: Experiments,
-    /// What statistics remember.
-    pub analytics: Analytics,
+    /// Whether the last decision left changed facts unhandled, for example at a limit. The next input then evaluates
+    /// all rules.
+    pub has_stale_rules: bool,
+    /// The customer's arms in experiments.
+    pub experiments: ExperimentState,
+    /// State that only statistics read.
+    pub analytics: AnalyticsState,
     /// The conversation with support, which `escalate` steps open and wait for.
     pub conversation: Option<Box<Conversation>>,
 }
 
-/// What at most one live enrolment is allowed for.
+/// The key under which entries are counted. It normally has at most one live enrolment.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RunKey {
     /// The journey.
@@ -50,21 +52,21 @@ pub struct RunKey {
     pub key: Option<CorrelationKey>,
 }
 
-/// The entries of one (journey, key).
+/// The latest entry for one journey and correlation key.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Runs {
+pub struct LastRun {
     /// The number of the last run.
     pub last: Run,
     /// When it began.
     pub last_entry: Timestamp,
 }
 
-/// What a variant was given to.
+/// Identifies one unit in one A/B test.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Exposure {
+pub struct ExposureKey {
     /// The experiment.
     pub experiment: String,
-    /// The unit, as text.
+    /// The value that the split hashes, such as the customer's id.
     pub unit: String,
 }
 
@@ -85,7 +87,7 @@ pub struct OpenGoal {
     pub context: Option<EncodedFields>,
     /// When its entry event occurred, if that was before the window began.
     pub since: Option<Timestamp>,
-    /// It stays open only for further orders and refunds.
+    /// Whether the goal was reached, and stays open only for further orders and refunds.
     pub is_reached: bool,
 }
 
@@ -95,12 +97,12 @@ impl Enrolments {
     /// The most (journey, key) pairs whose runs are counted. Above it the pair with the oldest entry that has no live
     /// enrolment is forgotten: `reentry` no longer knows of it.
     pub const RUNS_MAX: usize = 2_000;
-    /// The most exposures that are kept; further ones are computed each time, which gives the same variant for as long as the
-    /// experiment's shares do not change.
+    /// The most exposures that are kept; further ones are computed each time, which gives the same variant for as long
+    /// as the experiment's shares do not change.
     pub const EXPOSURES_MAX: usize = 1_000;
-    /// The most goals of ended enrolments that are watched; the one that ends soonest leaves first.
+    /// The most goals of ended enrolments that are watched. The one that ends soonest is evicted first.
     pub const OPEN_GOALS_MAX: usize = 100;
-    /// The most keys of `throttle` steps that are counted; above it the one whose places are all free soonest is forgotten.
+    /// The most keys of `throttle` steps. The key whose passes all expire soonest is evicted first.
     pub const THROTTLES_MAX: usize = 500;
 
     /// The highest run number that any enrolment has had.
@@ -109,23 +111,23 @@ impl Enrolments {
     }
 
     /// How the conversation's row in the queue has changed since it was `before`.
-    pub(crate) fn queue_change_since(&self, before: &Self) -> Option<Box<QueueChange>> {
+    pub(crate) fn queue_change_since(&self, before: &Self) -> Option<Box<ConversationRowChange>> {
         let [before, after] = [before, self].map(|state| state.conversation.as_deref().map(Conversation::queue_entry));
-        (before != after).then(|| Box::new(QueueChange { before, after }))
+        (before != after).then(|| Box::new(ConversationRowChange { before, after }))
     }
 
-    /// Who began and who ceased to wait for a person since it was `before`.
+    /// Returns the enrolments that have started or stopped waiting for an approval since `before`.
     pub(crate) fn approvals_since(&self, before: &Self) -> Vec<ApprovalChange> {
         if std::ptr::eq(self, before) {
             return Vec::new();
         }
-        let asks = |state: &Self, id| {
+        let awaits_approval = |state: &Self, id| {
             let enrolment: Option<&Enrolment> = state.live.get(id);
-            enrolment.is_some_and(|enrolment| matches!(enrolment.position.waiting, Waiting::Approval { .. }))
+            enrolment.is_some_and(|enrolment| matches!(enrolment.position.waiting, WaitState::Approval { .. }))
         };
-        let ended = before.live.keys().filter(|id| asks(before, id) && !asks(self, id));
-        let begun = self.live.keys().filter(|id| asks(self, id) && !asks(before, id));
-        let change = |waits| move |id: &EnrolmentId| ApprovalChange { enrolment: *id, waits };
+        let ended = before.live.keys().filter(|id| awaits_approval(before, id) && !awaits_approval(self, id));
+        let begun = self.live.keys().filter(|id| awaits_approval(self, id) && !awaits_approval(before, id));
+        let change = |waits| move |id: &EnrolmentId| ApprovalChange { enrolment: *id, is_waiting: waits };
         ended.map(change(false)).chain(begun.map(change(true))).collect()
     }
 }

@@ -1,4 +1,5 @@
-//! Where a customer is in experiments: on which side of a hold-out or of the trial of a policy, and in which variants.
+//! A customer's arms in experiments: hold-outs, trials of policies, and A/B tests. A *unit* is the customer or
+//! enrolment that gets an arm.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,61 +12,64 @@ use jiff::Timestamp;
 
 use super::participant::Participant;
 
-/// The most bytes of the contexts that goals read: of all trials, and again of all ended enrolments.
+/// The most bytes of the contexts that are stored for goals. It applies once to all trials, and separately to all ended
+/// enrolments.
 pub(crate) const CONTEXTS_WEIGHT_MAX: usize = 128 * 1024;
 
-/// The customer's arms. Only a merged customer's side of a hold-out is decided by this.
+/// The customer's arms. They serve statistics, and affect decisions only by fixing a merged customer's side of a
+/// hold-out.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Experiments {
-    /// By journey and seed.
-    pub holdouts: BTreeMap<(JourneyId, String), Side>,
-    /// In the order in which they were given.
-    pub assignments: Vec<Assignment>,
-    /// By policy and seed. A customer for whom the policy is waived is held out.
-    pub policies: BTreeMap<(PolicyId, String), Side>,
+pub struct ExperimentState {
+    /// The sides of journeys' hold-outs, by journey and seed.
+    pub holdouts: BTreeMap<(JourneyId, String), HoldoutSide>,
+    /// The A/B variants, oldest first.
+    pub assignments: Vec<EnrolmentVariant>,
+    /// The sides of policy trials, by policy and seed. A customer for whom the policy is waived is held out.
+    pub policies: BTreeMap<(PolicyId, String), HoldoutSide>,
     /// The sides that merged ids had, for as long as they are observed.
-    pub absorbed: Vec<(Scope, Side)>,
+    pub absorbed: Vec<(Scope, HoldoutSide)>,
     /// What the customer earns and costs in each arm.
     pub participants: Vec<Participant>,
 }
 
-impl Experiments {
+impl ExperimentState {
     /// The most hold-outs, and the most trials of policies. A further one does not count the customer.
     pub const HOLDOUTS_MAX: usize = 2_000;
 
-    /// The most assignments; those of the oldest enrolments that have ended and are no longer observed leave first.
+    /// The most assignments. The oldest that have ended and are no longer observed are evicted first.
     pub const ASSIGNMENTS_MAX: usize = 200;
 
     /// The most participants. A further experiment does not count the customer, whichever arm they get.
     pub const PARTICIPANTS_MAX: usize = 200;
 
     /// Every trial, with the arm that it is counted in.
-    pub fn trials(&self) -> impl Iterator<Item = (Arm<'_>, &Trial)> {
-        let sides =
-            self.holdouts.iter().map(|((journey, _), side)| (Arm::of_side(journey, side.held_out), &side.trial));
+    pub fn trials(&self) -> impl Iterator<Item = (TrialArm<'_>, &UnitTrial)> {
+        let sides = self
+            .holdouts
+            .iter()
+            .map(|((journey, _), side)| (TrialArm::for_holdout(journey, side.held_out), &side.trial));
         let policies =
-            self.policies.iter().map(|((policy, _), side)| (Arm::of_policy(policy, side.held_out), &side.trial));
+            self.policies.iter().map(|((policy, _), side)| (TrialArm::for_policy(policy, side.held_out), &side.trial));
         let absorbed = self.absorbed.iter().filter_map(|(scope, side)| match scope {
-            Scope::Policy(policy) => Some((Arm::of_policy(policy, side.held_out), &side.trial)),
-            other => Some((Arm::of_side(other.journey()?, side.held_out), &side.trial)),
+            Scope::Policy(policy) => Some((TrialArm::for_policy(policy, side.held_out), &side.trial)),
+            other => Some((TrialArm::for_holdout(other.journey()?, side.held_out), &side.trial)),
         });
-        sides
-            .chain(policies)
-            .chain(absorbed)
-            .chain(self.assignments.iter().filter_map(|one| Some((one.arm(), one.trial.as_ref()?))))
+        sides.chain(policies).chain(absorbed).chain(
+            self.assignments.iter().filter_map(|assignment| Some((assignment.arm(), assignment.trial.as_ref()?))),
+        )
     }
 
-    /// The same trials in the same order.
-    pub(crate) fn trials_mut(&mut self) -> impl Iterator<Item = &mut Trial> {
+    /// Returns the trials mutably, in the same order as `trials`.
+    pub(crate) fn trials_mut(&mut self) -> impl Iterator<Item = &mut UnitTrial> {
         let absorbed = self.absorbed.iter_mut().map(|(_, side)| side);
         let sides =
             self.holdouts.values_mut().chain(self.policies.values_mut()).chain(absorbed).map(|side| &mut side.trial);
-        sides.chain(self.assignments.iter_mut().filter_map(|one| one.trial.as_mut()))
+        sides.chain(self.assignments.iter_mut().filter_map(|assignment| assignment.trial.as_mut()))
     }
 
     pub(crate) fn has_room_for(&self, context: &EncodedFields) -> bool {
-        let weight = |(_, trial): (_, &Trial)| match &trial.watch {
-            Watch::Goal { context: Some(context), .. } => context.weight(),
+        let weight = |(_, trial): (_, &UnitTrial)| match &trial.watch {
+            ConversionWatch::Goal { context: Some(context), .. } => context.weight(),
             _ => 0,
         };
         let entries = self.participants.iter().flat_map(|participant| &participant.entries);
@@ -74,41 +78,46 @@ impl Experiments {
     }
 }
 
-/// The first time that nothing but the hold-out could keep a customer out of a journey. Up to then both sides were treated alike, which
-/// does not hold for later entries.
+/// The customer's side of a hold-out, recorded when they first qualify for the journey. Both sides were treated equally
+/// until then, which is not true of later entries.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Side {
-    /// The customer was kept out.
+pub struct HoldoutSide {
+    /// Whether the customer was held out.
     pub held_out: bool,
-    /// What has followed.
-    pub trial: Trial,
+    /// The conversions observed since.
+    pub trial: UnitTrial,
 }
 
-/// An enrolment was given a variant.
+/// The A/B variant that an enrolment was assigned.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Assignment {
-    /// Which.
+pub struct EnrolmentVariant {
+    /// The enrolment.
     pub enrolment: EnrolmentId,
     /// Its journey.
     pub journey: JourneyId,
-    /// What it was given.
+    /// The split and the variant.
     pub variant: Variant,
-    /// When.
+    /// When it was assigned.
     pub at: Timestamp,
-    /// What has followed, if this was the first exposure of its unit: only that counts in the experiment.
-    pub trial: Option<Trial>,
+    /// The conversions observed since. Only a unit's first exposure counts in the experiment, so later ones have
+    /// `None`.
+    pub trial: Option<UnitTrial>,
 }
 
-impl Assignment {
-    pub(crate) fn arm(&self) -> Arm<'_> {
-        Arm { variant: Some(&self.variant), enrolment: Some(self.enrolment), ..Arm::of_side(&self.journey, false) }
+impl EnrolmentVariant {
+    pub(crate) fn arm(&self) -> TrialArm<'_> {
+        TrialArm {
+            variant: Some(&self.variant),
+            enrolment: Some(self.enrolment),
+            ..TrialArm::for_holdout(&self.journey, false)
+        }
     }
 }
 
 /// The group of an experiment that a trial belongs to.
 #[derive(Debug, Clone, Copy)]
-pub struct Arm<'a> {
-    pub(crate) owner: Owner<'a>,
+pub struct TrialArm<'a> {
+    pub(crate) owner: ExperimentOwner<'a>,
     pub(crate) variant: Option<&'a Variant>,
     pub(crate) enrolment: Option<EnrolmentId>,
     pub(crate) held_out: bool,
@@ -116,55 +125,56 @@ pub struct Arm<'a> {
 
 /// The document that has an experiment.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Owner<'a> {
+pub(crate) enum ExperimentOwner<'a> {
     Journey(&'a JourneyId),
     Policy(&'a PolicyId),
 }
 
-impl<'a> Arm<'a> {
-    pub(crate) fn of_policy(policy: &'a PolicyId, held_out: bool) -> Self {
-        Self { owner: Owner::Policy(policy), variant: None, enrolment: None, held_out }
+impl<'a> TrialArm<'a> {
+    pub(crate) fn for_policy(policy: &'a PolicyId, held_out: bool) -> Self {
+        Self { owner: ExperimentOwner::Policy(policy), variant: None, enrolment: None, held_out }
     }
 
     pub(crate) fn scope(self) -> Scope {
         match self.owner {
-            Owner::Journey(journey) => Scope::Journey(journey.clone()),
-            Owner::Policy(policy) => Scope::Policy(policy.clone()),
+            ExperimentOwner::Journey(journey) => Scope::Journey(journey.clone()),
+            ExperimentOwner::Policy(policy) => Scope::Policy(policy.clone()),
         }
     }
 
-    pub(crate) fn of_side(journey: &'a JourneyId, held_out: bool) -> Self {
-        Self { owner: Owner::Journey(journey), variant: None, enrolment: None, held_out }
+    pub(crate) fn for_holdout(journey: &'a JourneyId, held_out: bool) -> Self {
+        Self { owner: ExperimentOwner::Journey(journey), variant: None, enrolment: None, held_out }
     }
 }
 
-/// The observation of one unit of an experiment. It is fixed when the unit gets its arm, so nothing that the arm does can change it.
+/// The observation of one unit of an experiment. It is fixed when the unit gets its arm, so nothing that the arm does
+/// can change it.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Trial {
+pub struct UnitTrial {
     /// The documents whose goal and weights apply.
     pub version: DefinitionsVersion,
-    /// The compared segments that the customer was in at entry.
+    /// The journey's `compare` segments that the customer was in at entry.
     pub segments: Vec<SegmentId>,
     /// The unit has reached the goal.
     pub converted: bool,
     /// The total value of its conversions.
     pub value: f64,
     /// What can still convert it.
-    pub watch: Watch,
+    pub watch: ConversionWatch,
     /// Where it is counted, if the version of its journey does not determine its weights.
-    pub stratum: Option<Stratum>,
+    pub stratum: Option<TrialStratum>,
 }
 
-impl Trial {
+impl UnitTrial {
     /// A trial that has just begun.
-    pub fn new(version: DefinitionsVersion, watch: Watch) -> Self {
+    pub fn new(version: DefinitionsVersion, watch: ConversionWatch) -> Self {
         Self { version, segments: Vec::new(), converted: false, value: 0.0, watch, stratum: None }
     }
 }
 
 /// The units that got their arms under the same weights.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Stratum {
+pub struct TrialStratum {
     /// The version under which they are counted.
     pub version: DefinitionsVersion,
     /// What else the weights depended on.
@@ -175,7 +185,7 @@ pub struct Stratum {
 
 /// What can convert the unit of a trial.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Watch {
+pub enum ConversionWatch {
     /// The journey's goal, whatever becomes of the enrolment.
     Goal {
         /// The last instant that counts, if there is one.
@@ -185,13 +195,14 @@ pub enum Watch {
         /// The context when the trial began, if the goal reads it.
         context: Option<EncodedFields>,
     },
-    /// Its enrolment reaching a goal. This is for journeys whose only goals are exits, and for A/B tests before format 8.
+    /// Its enrolment reaching a goal. This is for journeys whose only goals are exits, and for A/B tests before
+    /// format 8.
     Enrolment,
-    /// Nothing.
+    /// The observation has ended.
     Closed,
 }
 
-impl Watch {
+impl ConversionWatch {
     /// The end of its window, if it has one.
     pub fn until(&self) -> Option<Timestamp> {
         if let Self::Goal { until, .. } = self { *until } else { None }

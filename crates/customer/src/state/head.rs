@@ -1,21 +1,21 @@
-//! The counters of a customer; the one section that every decision writes.
+//! The counters of a customer: the one part of their state that every decision writes.
 
 use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
 use jiff::Timestamp;
 
-/// Counters.
+/// The time and version of a customer's latest decision, and the ranges of their stored rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Head {
+pub struct CustomerHead {
     /// The instant of the newest decision; the next is never before it.
     pub at: Timestamp,
     /// The documents of the newest decision.
     pub version: DefinitionsVersion,
-    /// The oldest input whose row is kept; that of the next one, if none is.
+    /// The number of the oldest stored input (history row). Equals `next_input` if there is none.
     pub first_input: InputNumber,
     /// The number of the next input.
     pub next_input: InputNumber,
-    /// The oldest decision record whose row is kept; that of the next one, if none is.
+    /// The number of the oldest stored decision record. Equals `next_record` if there is none.
     pub first_record: u64,
     /// The number of the next decision record.
     pub next_record: u64,
@@ -23,14 +23,14 @@ pub struct Head {
     pub silent_since: Option<Timestamp>,
 }
 
-impl Head {
+impl CustomerHead {
     /// The customer's last activity. For a customer of an earlier format, it is their last decision in that format.
     pub fn last_active(&self) -> Timestamp {
         self.silent_since.unwrap_or(self.at)
     }
 }
 
-impl Default for Head {
+impl Default for CustomerHead {
     fn default() -> Self {
         Self {
             at: Timestamp::MIN,

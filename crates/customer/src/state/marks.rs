@@ -1,9 +1,11 @@
-//! Where rows of a given age begin, so that old rows are removed as a range and never searched for.
+//! Retention marks map times to row numbers, so that a customer's old rows are removed as a range, without a search.
 //!
-//! A mark is made at the first decision of each [`Marks::SPACING`]; rows leave up to that much later than they could.
+//! The first decision in each [`RetentionMarks::SPACING`] adds a mark, so rows may outlast their retention by that
+//! long.
 //!
-//! The retention timer writes an input each time it fires. If that input needed a visit of its own, the timer would be armed forever. So
-//! the timer makes no mark for itself: it *closes* the marks by repeating the last one, which says that only its own inputs follow.
+//! The retention timer writes an input (a history row) each time it fires. If that row needed a timer for its own
+//! removal, the timer would be armed forever. So the timer *closes* the marks by repeating the last one, which means
+//! that only its own inputs follow.
 
 use std::collections::VecDeque;
 
@@ -12,14 +14,14 @@ use jiff::{SignedDuration, Timestamp};
 
 /// The marks of a customer, oldest first.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Marks {
-    /// At most two per [`Marks::SPACING`] of the longest retention.
-    pub marks: VecDeque<Mark>,
+pub struct RetentionMarks {
+    /// At most two per [`RetentionMarks::SPACING`] of the longest retention.
+    pub marks: VecDeque<RetentionMark>,
 }
 
-/// What came next at an instant.
+/// The next row numbers at an instant.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Mark {
+pub struct RetentionMark {
     /// The instant.
     pub at: Timestamp,
     /// The next input then.
@@ -28,8 +30,9 @@ pub struct Mark {
     pub record: u64,
 }
 
-impl Marks {
-    /// Between two marks: fine enough for retention in months, coarse enough that the section is rarely written.
+impl RetentionMarks {
+    /// The interval between marks: fine enough for retention in months, and coarse enough that marks are rarely
+    /// written.
     pub const SPACING: SignedDuration = SignedDuration::from_hours(7 * 24);
 
     /// Whether only the retention timer has fired since the newest mark.

@@ -1,4 +1,7 @@
-//! A customer in one arm of one design of an experiment, with the value that verdicts are drawn from.
+//! A customer in one arm of an experiment, with the value by which arms are compared.
+//!
+//! A *design* is one configuration of the experiment. The *first window* is the goal's time limit, counted from when
+//! the customer joins.
 
 use std::sync::Arc;
 
@@ -11,25 +14,25 @@ use baton_stats::{Amount, Cohort, Fact, Figure, Horizon, Measure, Scope, Statist
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-/// A [`Trial`](crate::Trial) counts a customer once in the life of an experiment. This counts them again after each change of its
-/// design, and follows them through further entries.
+/// A customer in one design. A [`UnitTrial`](crate::UnitTrial) counts a customer once per experiment. This counts them
+/// again after each change of design, and follows them through further entries.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Participant {
     /// The journey.
     pub journey: JourneyId,
     /// The documents under which they joined.
     pub version: DefinitionsVersion,
-    /// Whom they are compared with.
+    /// The group that got its arms under the same design and weights.
     pub cohort: Cohort,
     /// The id of the variant, or the side of the hold-out.
     pub arm: String,
     /// What was given the arm.
     pub kind: ParticipantKind,
-    /// The compared segments that they were in when they joined.
+    /// The journey's `compare` segments that they were in when they joined.
     pub segments: Vec<SegmentId>,
     /// The start of the first window.
     pub since: Timestamp,
-    /// Its last instant.
+    /// The last instant of the first window.
     pub until: Timestamp,
     /// The enrolment with which they joined.
     pub enrolment: Option<EnrolmentId>,
@@ -55,11 +58,11 @@ pub enum ParticipantKind {
 }
 
 impl Participant {
-    /// The most entries that are remembered; the oldest leaves first.
+    /// The most entries that are remembered. The oldest is evicted first.
     pub(crate) const ENTRIES_MAX: usize = 8;
 
     /// The current journey, if it still tests this design, and could be entered less than a window before `at`.
-    pub(crate) fn running<'l>(&self, library: &'l Library, at: Timestamp) -> Option<&'l Arc<Journey>> {
+    pub(crate) fn running_journey<'l>(&self, library: &'l Library, at: Timestamp) -> Option<&'l Arc<Journey>> {
         let journey = library.current().journeys.get(&self.journey)?;
         let entered = at.checked_sub(self.until.duration_since(self.since)).ok()?;
         (journey.is_testing(self.cohort.design) && !journey.valid.has_ended(entered, &TimeZone::UTC)).then_some(journey)
@@ -68,10 +71,12 @@ impl Participant {
     /// Whether what happens at `at` belongs to the continuous observation.
     pub(crate) fn continues(&self, library: &Library, at: Timestamp) -> bool {
         self.total.is_some()
-            && (at <= self.until || (self.kind != ParticipantKind::Enrolment && self.running(library, at).is_some()))
+            && (at <= self.until
+                || (self.kind != ParticipantKind::Enrolment && self.running_journey(library, at).is_some()))
     }
 
-    /// The facts for something that happened at `at`: one for the arm, and one for each segment.
+    /// Returns the increments to statistics for something that happened at `at`: one for the arm, and one for each
+    /// segment.
     pub(crate) fn facts(
         &self,
         horizon: Horizon,

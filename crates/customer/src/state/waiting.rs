@@ -5,56 +5,56 @@ use std::collections::BTreeMap;
 use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 
-/// The wait of a live enrolment. Between decisions each has a wake source.
+/// What a live enrolment waits for. Between decisions, something must always be able to end the wait.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Waiting {
-    /// It is about to do the step: the round in which it came runs it, or the end of the pause that holds it.
+pub enum WaitState {
+    /// The step is ready to run, in the current decision or when the enrolment's pause ends.
     Arriving,
-    /// A `delay` or `time_window` until an instant.
+    /// A `delay`, `time_window`, `digest` or `throttle` step waits until an instant.
     Until {
-        /// The deadline; due one millisecond later.
+        /// The deadline. Its timer fires one millisecond later.
         deadline: Timestamp,
     },
     /// A `wait_for`.
     Conditions {
         /// The deadline of its timeout; `None` waits for conditions only.
         deadline: Option<Timestamp>,
-        /// How long after the deadline an event of before it still counts, as the last such instant.
+        /// The end of the grace period, in which late events that occurred before the deadline still count.
         grace_until: Option<Timestamp>,
-        /// When its rules can change by themselves.
+        /// When time alone can next change the value of one of its rules.
         flip: Option<Timestamp>,
-        /// What the rules of `edge: new` branches were when last looked at, by branch.
+        /// The last value of each `edge: new` condition, by branch index.
         edges: BTreeMap<u32, bool>,
     },
-    /// A `message` step: its sends wake it.
+    /// A `message` or `call` step waits for its sends.
     Sends {
-        /// The deadline of `advance: on_delivered`, once accepted.
+        /// The timeout of a call, or of `advance: on_delivered` once the message is accepted.
         deadline: Option<Timestamp>,
     },
-    /// An `approval`: a person answers, or its time is up.
+    /// An `approval`, `escalate` or `recommend` step waits for a response.
     Approval {
-        /// Who is asked.
+        /// The person, team or model that must respond.
         who: String,
-        /// What they are shown.
+        /// The values that they are shown.
         shown: EncodedFields,
         /// The deadline of its timeout; `None` waits for an answer only.
         deadline: Option<Timestamp>,
     },
-    /// It has come to its end while messages of it are still on the way; it ends when they have.
+    /// The enrolment has no more steps, and exits when its pending messages have ended.
     Finishing {
-        /// What the end is called.
+        /// The exit reason to record.
         reason: String,
-        /// It is the goal.
+        /// Whether the exit counts as a conversion.
         goal: bool,
     },
-    /// A step that could not do its work, until it is tried again.
+    /// A failed step waits to be retried.
     Retry {
-        /// The deadline; due one millisecond later.
+        /// The time of the retry. Its timer fires one millisecond later.
         deadline: Timestamp,
     },
     /// A decision about it failed; the next publish or an operator tries again.
     Faulted {
-        /// The dead letter.
+        /// The name of the dead letter, or a description of the failure.
         dead_letter: String,
     },
 }

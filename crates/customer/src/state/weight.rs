@@ -1,45 +1,45 @@
-//! What the sections of a customer take, roughly, in bytes, and the bound on them.
+//! Estimates and limits the *weight* of a customer's state: its approximate size in bytes.
 //!
-//! Only what events bring along can be large, so only that is refused when there is no room: an entry, a new context, a capture.
-//! The event itself is taken, and timers, outcomes and withdrawals are never refused.
+//! Only data from events can be large, so only entries, context updates and captures are refused at the limit. The
+//! event itself is accepted, and timers, outcomes and withdrawals are never refused.
 
 use baton_governance::Carried;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::value::EncodedFields;
 
-use super::State;
+use super::CustomerState;
 use crate::Enrolment;
 
-/// The most bytes of a customer's sections, events and records apart: what one decision may have to write at once. What would
-/// exceed it is refused: `customer_too_large`.
+/// The limit on a customer's state, excluding events and decision records. One decision may have to write all of it.
+/// Exceeding it is refused as `customer_too_large`.
 const SECTIONS_WEIGHT_MAX: usize = 1024 * 1024;
 
-/// What a send takes: its ids, texts and instants.
+/// The weight of a send.
 const SEND_WEIGHT: usize = 400;
 
-/// What an enrolment takes beside the texts that customers and their events bring.
+/// The weight of an enrolment, without its event and context.
 const ENROLMENT_WEIGHT: usize = 300;
 
-/// What one count, exposure, membership or open goal takes.
+/// The weight of one count, exposure, membership or open goal.
 const FACT_WEIGHT: usize = 100;
 
-impl State {
-    /// The bytes that are left for what events bring along.
-    pub fn room(&self) -> usize {
+impl CustomerState {
+    /// Returns the bytes left below the limit.
+    pub fn remaining_bytes(&self) -> usize {
         SECTIONS_WEIGHT_MAX.saturating_sub(self.weight())
     }
 
-    /// Whether there is room for an enrolment that carries `event`, if it takes the place of another one.
+    /// Whether an enrolment with this entry event fits, optionally replacing the enrolment `instead_of`.
     pub fn has_room_for(&self, event: &StoredEvent, instead_of: Option<EnrolmentId>) -> bool {
-        let replaced = instead_of.and_then(|id| self.enrolments.live.get(&id)).map_or(0, enrolment);
-        ENROLMENT_WEIGHT + carried(event) <= self.room() + replaced
+        let replaced = instead_of.and_then(|id| self.enrolments.live.get(&id)).map_or(0, enrolment_weight);
+        ENROLMENT_WEIGHT + event_weight(event) <= self.remaining_bytes() + replaced
     }
 
     /// The bytes of all sections but the history.
     fn weight(&self) -> usize {
         let enrolments = &self.enrolments;
-        let live: usize = enrolments.live.values().map(enrolment).sum();
+        let live: usize = enrolments.live.values().map(enrolment_weight).sum();
         let facts = enrolments.runs.len()
             + enrolments.exposures.len()
             + enrolments.open_goals.len()
@@ -53,12 +53,12 @@ impl State {
     }
 }
 
-fn enrolment(enrolment: &Enrolment) -> usize {
+fn enrolment_weight(enrolment: &Enrolment) -> usize {
     let context = enrolment.context.as_ref().map_or(0, EncodedFields::weight);
     let visits = enrolment.visits.len() * FACT_WEIGHT;
-    ENROLMENT_WEIGHT + carried(&enrolment.event) + context + visits
+    ENROLMENT_WEIGHT + event_weight(&enrolment.event) + context + visits
 }
 
-fn carried(event: &StoredEvent) -> usize {
+fn event_weight(event: &StoredEvent) -> usize {
     event.properties.weight() + event.context.weight()
 }

@@ -1,4 +1,4 @@
-//! An approval: the enrolment waits for a person, who sees what the step shows.
+//! The `approval` and `escalate` steps: the enrolment waits for a person's response.
 
 use std::collections::BTreeMap;
 
@@ -13,50 +13,50 @@ use baton_model::text_id::Owner;
 use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting};
-use crate::phases::depart::Transition;
-use crate::phases::exits::Ending;
+use super::{StepOutcome, StepVisit};
+use crate::phases::exits::EnrolmentExit;
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 use crate::turn::record::check;
-use crate::{Enrolment, Waiting};
+use crate::{Enrolment, WaitState};
 
 /// The most bytes of what a person is shown.
 const SHOWN_WEIGHT_MAX: usize = 8 * 1024;
 
 /// Marks the pause of a customer who was handed over. It is stored and compared, so it must not be reworded.
-const HELD_FOR: &str = "handed over to ";
+const PAUSE_REASON_PREFIX: &str = "handed over to ";
 
-/// Asks.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, approval: &Approval) -> Outcome {
-    let shown = match shown(turn, visiting, &approval.show, Fields::new()) {
+/// Starts waiting for the response. Depending on the step, it also opens a conversation or pauses the customer.
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, approval: &Approval) -> StepOutcome {
+    let shown = match values_to_show(turn, step_visit, &approval.show, Fields::new()) {
         Ok(shown) => shown,
-        Err(why) => return Outcome::Error(why),
+        Err(why) => return StepOutcome::Error(why),
     };
-    let zone = turn.zone_for(visiting.journey);
-    let deadline = approval.timeout.as_ref().map(|timeout| timeout.after(visiting.position.base, &zone));
-    if let Some(deadline) = deadline.filter(|deadline| super::is_past(*deadline, visiting.position.base, turn.due)) {
-        return timed_out(visiting, approval, deadline);
+    let zone = turn.zone_for(step_visit.journey);
+    let deadline = approval.timeout.as_ref().map(|timeout| timeout.after(step_visit.position.base, &zone));
+    if let Some(deadline) = deadline.filter(|deadline| super::is_past(*deadline, step_visit.position.base, turn.due)) {
+        return timed_out(step_visit, approval, deadline);
     }
     if approval.is_escalation {
-        crate::conversation::escalate(turn, visiting.journey, approval, deadline);
+        crate::conversation::escalate(turn, step_visit.journey, approval, deadline);
     }
     if approval.pauses_customer {
-        hold(turn, visiting.journey, approval, deadline);
+        pause_customer(turn, step_visit.journey, approval, deadline);
     }
-    Outcome::Wait(Waiting::Approval { who: approval.who.clone(), shown, deadline }, deadline)
+    StepOutcome::Wait(WaitState::Approval { who: approval.who.clone(), shown, deadline }, deadline)
 }
 
-/// What is shown, after `first`.
-pub(super) fn shown(
+/// Evaluates the step's `show` values, and adds them to `initial`.
+pub(super) fn values_to_show(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
+    step_visit: StepVisit<'_>,
     show: &BTreeMap<String, Binding>,
-    first: Fields,
+    initial: Fields,
 ) -> Result<EncodedFields, String> {
-    let mut shown = first;
+    let mut shown = initial;
     for (name, binding) in show {
-        let value = turn.bound_value(binding, View::of(visiting.journey, visiting.id));
+        let value = turn.binding_value(binding, EvaluationView::for_enrolment(step_visit.journey, step_visit.id));
         shown.insert(name.clone(), value.ok_or_else(|| format!("the expression for `{name}` has no value"))?);
     }
     let shown = EncodedFields::from(shown);
@@ -66,31 +66,31 @@ pub(super) fn shown(
     Ok(shown)
 }
 
-/// Holds the customer, unless a person does already.
-fn hold(turn: &mut Turn<'_>, journey: &Journey, approval: &Approval, until: Option<Timestamp>) {
+/// Pauses the customer, unless they are already paused.
+fn pause_customer(turn: &mut Turn<'_>, journey: &Journey, approval: &Approval, until: Option<Timestamp>) {
     let Ok(by) = Owner::new(journey.id.as_str()) else { return };
     if turn.state.profile.pause.is_some() {
         return;
     }
     let since = turn.at;
-    let reason = format!("{HELD_FOR}{}", approval.who);
+    let reason = format!("{PAUSE_REASON_PREFIX}{}", approval.who);
     set_pause(turn, Some(SendingPause { by, reason, since, until }));
 }
 
-/// Lets go of the customer whom an enrolment held, unless another one of its journey does as well.
-pub(crate) fn let_go(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
+/// Ends a pause that this journey has set, unless another of its enrolments still needs it.
+pub(crate) fn release_pause(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey) {
     let pause = turn.state.profile.pause.as_ref();
-    let ours =
-        pause.is_some_and(|pause| pause.by.as_str() == journey.id.as_str() && pause.reason.starts_with(HELD_FOR));
+    let ours = pause
+        .is_some_and(|pause| pause.by.as_str() == journey.id.as_str() && pause.reason.starts_with(PAUSE_REASON_PREFIX));
     let holds = |other: &Enrolment| {
-        // It may stand on another version.
+        // The other enrolment may run on another version.
         let pauses = turn.journey_of(other).is_some_and(|journey| {
             let step = journey.find(&other.position.step).map(|(_, step)| &step.kind);
             matches!(step, Some(StepKind::Approval(approval)) if approval.pauses_customer)
         });
         other.id != id
             && other.journey == journey.id
-            && matches!(other.position.waiting, Waiting::Approval { .. })
+            && matches!(other.position.waiting, WaitState::Approval { .. })
             && pauses
     };
     if ours && !turn.state.enrolments.live.values().any(holds) {
@@ -109,22 +109,27 @@ fn set_pause(turn: &mut Turn<'_>, pause: Option<SendingPause>) {
     turn.record(DecisionOutcome::Paused { held, reason }, Vec::new(), until);
 }
 
-/// Nobody answered in time.
-pub(crate) fn timed_out(visiting: Visiting<'_>, approval: &Approval, deadline: Timestamp) -> Outcome {
+/// Returns the outcome when no response has arrived by the deadline.
+pub(crate) fn timed_out(step_visit: StepVisit<'_>, approval: &Approval, deadline: Timestamp) -> StepOutcome {
     match approval.on_timeout {
-        Some(target) => Outcome::Go(Transition { target, ..super::elapsed(visiting, "timeout", deadline) }),
-        None => Outcome::Complete(Ending::natural("not_approved", false)),
+        Some(target) => StepOutcome::Advance(Transition { target, ..super::elapsed(step_visit, "timeout", deadline) }),
+        None => StepOutcome::Complete(EnrolmentExit::natural("not_approved", false)),
     }
 }
 
-/// A person said yes or no.
-pub(crate) fn answered(at: Timestamp, approval: &Approval, approved: bool, by: &Owner, reason: &str) -> Outcome {
+/// Returns the outcome of an approval or rejection.
+pub(crate) fn on_response(at: Timestamp, approval: &Approval, approved: bool, by: &Owner, reason: &str) -> StepOutcome {
     let because = if reason.is_empty() { String::new() } else { format!(": {reason}") };
-    let seen = check("approval", approved, format!("by {by}{because}"));
-    let go = |target: Target, way: &str| Outcome::Go(Transition::to(target, way, at).because(seen.clone()));
+    let approval_check = check("approval", approved, format!("by {by}{because}"));
+    let go = |target: Target, edge: &str| {
+        StepOutcome::Advance(Transition::to(target, edge, at).with_check(approval_check.clone()))
+    };
     match (approved, approval.on_reject) {
         (true, _) => go(approval.on_approve, "approved"),
         (false, Some(target)) => go(target, "rejected"),
-        (false, None) => Outcome::Complete(Ending { checks: vec![seen], ..Ending::natural("rejected", false) }),
+        (false, None) => StepOutcome::Complete(EnrolmentExit {
+            checks: vec![approval_check],
+            ..EnrolmentExit::natural("rejected", false)
+        }),
     }
 }

@@ -1,21 +1,21 @@
-//! A branch: the first case whose rule holds, at once.
+//! The `branch` step: takes the first case whose rule is true, without waiting.
 
 use baton_journey::step::branch::Branch;
 
-use super::{Outcome, Visiting};
-use crate::phases::depart::Transition;
+use super::{StepOutcome, StepVisit};
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
 /// Chooses the case.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, branch: &Branch) -> Outcome {
-    let view = View::of(visiting.journey, visiting.id);
-    for (place, case) in branch.cases.iter().enumerate() {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, branch: &Branch) -> StepOutcome {
+    let view = EvaluationView::for_enrolment(step_visit.journey, step_visit.id);
+    for (index, case) in branch.cases.iter().enumerate() {
         if turn.evaluate(&case.when, view).value {
-            let name = format!("case {}", place + 1);
+            let name = format!("case {}", index + 1);
             let check = turn.check_rule(&name, &case.when, view);
-            return Outcome::Go(Transition::to(case.then, name, visiting.position.base).because(check));
+            return StepOutcome::Advance(Transition::to(case.then, name, step_visit.position.base).with_check(check));
         }
     }
-    Outcome::Go(Transition::to(branch.otherwise, "else", visiting.position.base))
+    StepOutcome::Advance(Transition::to(branch.otherwise, "else", step_visit.position.base))
 }

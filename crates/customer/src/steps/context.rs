@@ -1,4 +1,4 @@
-//! What an enrolment carries: what came with its event, and what was kept on the way.
+//! Updates an enrolment's context: the properties of its entry event, plus the values that steps have stored.
 
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -6,25 +6,25 @@ use baton_model::value::{EncodedFields, Fields};
 
 use crate::turn::Turn;
 
-/// The most bytes of an enrolment's context; what would make it larger is not kept.
+/// The most bytes of an enrolment's context. An update that would exceed this is dropped.
 const WEIGHT_MAX: usize = 32 * 1024;
 
-/// Keeps values in an enrolment's context, in the place of those of the same names. That there was no room is recorded.
-pub(super) fn keep(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) {
+/// Stores values in the context, replacing those with the same names. Writes a decision record if they do not fit.
+pub(super) fn store(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) {
     let names: Vec<_> = values.keys().cloned().collect();
-    if !merge(turn, id, values)
+    if !try_store(turn, id, values)
         && let Some(enrolment) = turn.enrolment(id)
     {
         let journey = &enrolment.journey;
         let step = &enrolment.position.step;
         let detail = format!("{journey} at {step}: not enough space to store `{}`", names.join("`, `"));
-        turn.record_bound(Reason::new(ReasonCode::ContextTooLarge, detail));
+        turn.record_limit_reached(Reason::new(ReasonCode::ContextTooLarge, detail));
     }
 }
 
-/// The same without a record. Says whether there was room. The enrolment's ways out are looked at again.
-pub(super) fn merge(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) -> bool {
-    let room = turn.state.room();
+/// Stores values if they fit, and returns whether they did. The exit rules are then evaluated again.
+pub(super) fn try_store(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) -> bool {
+    let room = turn.state.remaining_bytes();
     let due = turn.due;
     let Some(enrolment) = turn.enrolment_mut(id) else {
         return false;
@@ -37,7 +37,7 @@ pub(super) fn merge(turn: &mut Turn<'_>, id: EnrolmentId, values: Fields) -> boo
     if fits {
         enrolment.context = Some(context);
         enrolment.exit_flip = Some(due);
-        turn.touched.context = true;
+        turn.changed_facts.context = true;
     }
     fits
 }

@@ -1,77 +1,86 @@
-//! A delay: one absolute deadline, computed when the step is entered, and again when the customer's clock or the date that it follows from
-//! changes.
+//! The `delay` step. Its deadline is computed on arrival, and again when the customer's time zone or the date that it
+//! depends on changes.
 
 use baton_journey::due_date::DueDate;
 use baton_journey::step::delay::{Deadline, Delay, Past};
 use baton_model::value::Value;
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting, elapsed, is_past};
-use crate::Waiting;
+use super::{StepOutcome, StepVisit, elapsed, is_past};
+use crate::WaitState;
 use crate::calendar::local_time::next_local_time;
 use crate::calendar::random::between;
-use crate::phases::depart::Transition;
-use crate::phases::exits::Ending;
-use crate::phases::pass::touched::Touched;
+use crate::phases::exits::EnrolmentExit;
+use crate::phases::pass::changed_facts::ChangedFacts;
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
-/// The longest text that is shown because it is no date; it stands in a record.
+/// The longest invalid date that is quoted in an error, which is stored in a decision record.
 const SHOWN_BYTES_MAX: usize = 60;
 
-/// Waits for the deadline, or goes on if it has passed.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay) -> Outcome {
-    match deadline(turn, visiting, delay, visiting.position.base) {
-        Some(deadline) if is_past(deadline, visiting.position.base, turn.due) => past(visiting, delay, deadline),
-        Some(deadline) => Outcome::Wait(Waiting::Until { deadline }, Some(deadline)),
-        None => no_date(turn, visiting, delay),
+/// Waits for the deadline, unless it has already passed.
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &Delay) -> StepOutcome {
+    match deadline(turn, step_visit, delay, step_visit.position.base) {
+        Some(deadline) if is_past(deadline, step_visit.position.base, turn.due) => {
+            on_past_deadline(step_visit, delay, deadline)
+        }
+        Some(deadline) => StepOutcome::Wait(WaitState::Until { deadline }, Some(deadline)),
+        None => invalid_date_error(turn, step_visit, delay),
     }
 }
 
-/// Waits for another deadline if what it follows from has changed. A date that was moved is as if the customer came to the step just now:
-/// it may have passed, and may be gone.
-pub(crate) fn follow(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay, touched: &Touched) -> Option<Outcome> {
+/// Recomputes the deadline if its inputs have changed. Returns `None` if it is the same. A changed date is treated as
+/// on arrival: it may be in the past, or missing.
+pub(crate) fn reschedule(
+    turn: &mut Turn<'_>,
+    step_visit: StepVisit<'_>,
+    delay: &Delay,
+    changed_facts: &ChangedFacts,
+) -> Option<StepOutcome> {
     let (concerned, from) = match &delay.deadline {
-        Deadline::LocalTime { .. } => (touched.concerns_clocks(), visiting.position.base),
-        Deadline::At(date) => (concerns(touched, date), turn.due),
+        Deadline::LocalTime { .. } => (changed_facts.affects_local_times(), step_visit.position.base),
+        Deadline::At(date) => (may_have_moved(changed_facts, date), turn.due),
         Deadline::For(_) | Deadline::SinceEntry(_) | Deadline::Random { .. } => return None,
     };
     if !concerned {
         return None;
     }
-    let deadline = deadline(turn, visiting, delay, from);
-    if deadline.is_some_and(|deadline| visiting.position.waiting == Waiting::Until { deadline }) {
+    let deadline = deadline(turn, step_visit, delay, from);
+    if deadline.is_some_and(|deadline| step_visit.position.waiting == WaitState::Until { deadline }) {
         return None;
     }
     Some(match deadline {
-        Some(deadline) if is_past(deadline, visiting.position.base, turn.due) => {
-            past(visiting, delay, deadline.max(from))
+        Some(deadline) if is_past(deadline, step_visit.position.base, turn.due) => {
+            on_past_deadline(step_visit, delay, deadline.max(from))
         }
-        Some(deadline) => Outcome::Wait(Waiting::Until { deadline }, Some(deadline)),
-        None => no_date(turn, visiting, delay),
+        Some(deadline) => StepOutcome::Wait(WaitState::Until { deadline }, Some(deadline)),
+        None => invalid_date_error(turn, step_visit, delay),
     })
 }
 
-/// Whether a date that somebody waits for may be another one. One that counts from `now` was computed once.
-fn concerns(touched: &Touched, date: &DueDate) -> bool {
+/// Whether the awaited date may have changed. A date that is relative to `now` is computed only once.
+fn may_have_moved(changed_facts: &ChangedFacts, date: &DueDate) -> bool {
     let reads = date.reads();
-    let changed = |reads| touched.concerns(reads) || (touched.context && reads.context);
-    !reads.is_some_and(|reads| reads.now) && (touched.concerns_clocks() || reads.is_some_and(changed))
+    let changed = |reads| changed_facts.affects(reads) || (changed_facts.context && reads.context);
+    !reads.is_some_and(|reads| reads.now) && (changed_facts.affects_local_times() || reads.is_some_and(changed))
 }
 
-/// What the step does when its deadline has passed already; the next one counts from `base`.
-fn past(visiting: Visiting<'_>, delay: &Delay, base: Timestamp) -> Outcome {
+/// Returns the outcome for a deadline that has already passed. The next step counts from `base`.
+fn on_past_deadline(step_visit: StepVisit<'_>, delay: &Delay, base: Timestamp) -> StepOutcome {
     match delay.past {
-        Past::Continue => Outcome::Go(elapsed(visiting, "past", base)),
-        Past::Goto(target) => Outcome::Go(Transition { target, ..elapsed(visiting, "past", base) }),
-        Past::Exit => Outcome::Complete(Ending::natural("past", false)),
+        Past::Continue => StepOutcome::Advance(elapsed(step_visit, "past", base)),
+        Past::Goto(target) => StepOutcome::Advance(Transition { target, ..elapsed(step_visit, "past", base) }),
+        Past::Exit => StepOutcome::Complete(EnrolmentExit::natural("past", false)),
     }
 }
 
-/// Says what stands where a date is meant.
-fn no_date(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay) -> Outcome {
+/// Returns an error that describes the value found instead of a date.
+fn invalid_date_error(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &Delay) -> StepOutcome {
     let value = match &delay.deadline {
-        Deadline::At(date) => turn.bound_value(&date.date, View::of(visiting.journey, visiting.id)),
+        Deadline::At(date) => {
+            turn.binding_value(&date.date, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))
+        }
         _ => None,
     };
     let found = match value {
@@ -79,24 +88,26 @@ fn no_date(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay) -> Outcom
         Some(value) => format!("it is {}", value.kind()),
         None => "it has no value".to_owned(),
     };
-    Outcome::Error(format!("`until.at` is not a date: {found}"))
+    StepOutcome::Error(format!("`until.at` is not a date: {found}"))
 }
 
-/// The deadline; of a date that comes every year, and of a time that comes every day, the first not before `from`.
-fn deadline(turn: &mut Turn<'_>, visiting: Visiting<'_>, delay: &Delay, from: Timestamp) -> Option<Timestamp> {
-    let base = visiting.position.base;
-    let zone = turn.zone_for(visiting.journey);
+/// Computes the deadline, or `None` if the date is invalid. For a yearly date or a daily time, it is the first
+/// occurrence at or after `from`.
+fn deadline(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &Delay, from: Timestamp) -> Option<Timestamp> {
+    let base = step_visit.position.base;
+    let zone = turn.zone_for(step_visit.journey);
     match &delay.deadline {
         Deadline::For(span) => Some(span.after(base, &zone)),
-        Deadline::SinceEntry(span) => Some(span.after(turn.enrolment(visiting.id)?.entered_at, &zone)),
+        Deadline::SinceEntry(span) => Some(span.after(turn.enrolment(step_visit.id)?.entered_at, &zone)),
         Deadline::LocalTime { time, days } => Some(next_local_time(from, *time, *days, &zone)),
         Deadline::Random { min, max } => {
             let earliest = min.after(base, &zone);
             let latest = max.after(base, &zone);
-            Some(between(earliest, latest, visiting.id, &visiting.step.id, visiting.position.visit))
+            Some(between(earliest, latest, step_visit.id, &step_visit.step.id, step_visit.position.visit))
         }
         Deadline::At(date) => {
-            let value = turn.bound_value(&date.date, View::of(visiting.journey, visiting.id))?;
+            let value =
+                turn.binding_value(&date.date, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))?;
             date.instant(&value, from, &zone)
         }
     }

@@ -1,4 +1,5 @@
-//! A digest: the first enrolment to come opens it and waits; others with the same key add what they carry and end: `merged`.
+//! The `digest` step. The first enrolment opens a digest and waits. Later ones with the same key add their context to
+//! it, and exit as `merged`.
 
 use baton_governance::Provenance;
 use baton_journey::step::digest::{DIGEST, Digest, Order, Window};
@@ -6,10 +7,10 @@ use baton_model::ids::EnrolmentId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting, context, is_past, text_of};
-use crate::Waiting;
+use super::{StepOutcome, StepVisit, context, evaluate_to_string, is_past};
+use crate::WaitState;
 use crate::calendar::local_time::next_local_time;
-use crate::phases::exits::Ending;
+use crate::phases::exits::EnrolmentExit;
 use crate::turn::Turn;
 use crate::turn::record::check;
 
@@ -18,49 +19,52 @@ const COUNT: &str = "count";
 const ITEMS: &str = "items";
 
 /// Adds to the open digest of the key, or opens one.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, digest: &Digest) -> Outcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Digest) -> StepOutcome {
     let key = match &digest.key {
         None => Some(String::new()),
-        Some(key) => text_of(turn, visiting, key),
+        Some(key) => evaluate_to_string(turn, step_visit, key),
     };
     let Some(key) = key else {
-        return Outcome::Error("`key` must evaluate to a string or a number".to_owned());
+        return StepOutcome::Error("`key` must evaluate to a string or a number".to_owned());
     };
-    let item = item(turn, visiting.id);
-    if let Some((holder, opened)) = open(turn, visiting, &key) {
-        add(turn, holder, item, digest);
+    let item = item(turn, step_visit.id);
+    if let Some((collector, opened)) = find_open_digest(turn, step_visit, &key) {
+        add_item(turn, collector, item, digest);
         if let Window::Sliding { .. } = digest.window {
-            let deadline = deadline(turn, visiting, digest, opened, turn.due);
-            super::wait(turn, holder, Waiting::Until { deadline }, Some(deadline));
+            let deadline = deadline(turn, step_visit, digest, opened, turn.due);
+            super::wait(turn, collector, WaitState::Until { deadline }, Some(deadline));
         }
-        let seen = check("digest", true, format!("merged into {holder}"));
-        return Outcome::Complete(Ending { checks: vec![seen], ..Ending::natural("merged", false) });
+        let digest_check = check("digest", true, format!("merged into {collector}"));
+        return StepOutcome::Complete(EnrolmentExit {
+            checks: vec![digest_check],
+            ..EnrolmentExit::natural("merged", false)
+        });
     }
-    let base = visiting.position.base;
-    let deadline = deadline(turn, visiting, digest, base, base);
+    let base = step_visit.position.base;
+    let deadline = deadline(turn, step_visit, digest, base, base);
     let gathered = Fields::from_iter([(KEY.to_owned(), Value::from(key.as_str()))]);
-    context::merge(turn, visiting.id, Fields::from_iter([(DIGEST.to_owned(), Value::Map(gathered))]));
-    add(turn, visiting.id, item, digest);
+    context::try_store(turn, step_visit.id, Fields::from_iter([(DIGEST.to_owned(), Value::Map(gathered))]));
+    add_item(turn, step_visit.id, item, digest);
     if is_past(deadline, base, turn.due) {
-        return Outcome::Go(super::elapsed(visiting, "elapsed", deadline));
+        return StepOutcome::Advance(super::elapsed(step_visit, "elapsed", deadline));
     }
-    Outcome::Wait(Waiting::Until { deadline }, Some(deadline))
+    StepOutcome::Wait(WaitState::Until { deadline }, Some(deadline))
 }
 
 /// Waits for the same time of day in the customer's new zone.
-pub(crate) fn follow_zone(turn: &Turn<'_>, visiting: Visiting<'_>, digest: &Digest) -> Option<Outcome> {
+pub(crate) fn on_zone_change(turn: &Turn<'_>, step_visit: StepVisit<'_>, digest: &Digest) -> Option<StepOutcome> {
     let Window::LocalTime { .. } = digest.window else {
         return None;
     };
-    let base = visiting.position.base;
-    let deadline = deadline(turn, visiting, digest, base, base);
-    Some(Outcome::Wait(Waiting::Until { deadline }, Some(deadline)))
+    let base = step_visit.position.base;
+    let deadline = deadline(turn, step_visit, digest, base, base);
+    Some(StepOutcome::Wait(WaitState::Until { deadline }, Some(deadline)))
 }
 
-/// The enrolment that gathers for that key, and since when.
-fn open(turn: &Turn<'_>, visiting: Visiting<'_>, key: &str) -> Option<(EnrolmentId, Timestamp)> {
+/// Returns the enrolment that collects items for this key and recipient, and when it began.
+fn find_open_digest(turn: &Turn<'_>, step_visit: StepVisit<'_>, key: &str) -> Option<(EnrolmentId, Timestamp)> {
     let gathers = |context: &EncodedFields| context.at([DIGEST, KEY]).is_some_and(|known| known.as_str() == Some(key));
-    let own = turn.provenance(visiting.id);
+    let own = turn.provenance(step_visit.id);
     let has_same_recipient = |other: Provenance| {
         let profile = &turn.state.profile;
         other.is_guest() == own.is_guest()
@@ -71,21 +75,27 @@ fn open(turn: &Turn<'_>, visiting: Visiting<'_>, key: &str) -> Option<(Enrolment
                 .all(|channel| other.address(channel, profile) == own.address(channel, profile))
     };
     let mut live = turn.state.enrolments.live.values();
-    let holder = live.find(|other| {
-        let there = other.journey == visiting.journey.id && other.position.step == visiting.step.id;
+    let collector = live.find(|other| {
+        let there = other.journey == step_visit.journey.id && other.position.step == step_visit.step.id;
         there
-            && matches!(other.position.waiting, Waiting::Until { .. })
+            && matches!(other.position.waiting, WaitState::Until { .. })
             && gathers(other.context())
             && has_same_recipient(other.provenance())
     })?;
-    Some((holder.id, holder.position.base))
+    Some((collector.id, collector.position.base))
 }
 
-/// When a digest ends that was opened at `opened`, and to which something came last at `last`.
-fn deadline(turn: &Turn<'_>, visiting: Visiting<'_>, digest: &Digest, opened: Timestamp, last: Timestamp) -> Timestamp {
-    let zone = turn.zone_for(visiting.journey);
+/// Returns when a digest closes that opened at `opened`, and got its latest item at `last`.
+fn deadline(
+    turn: &Turn<'_>,
+    step_visit: StepVisit<'_>,
+    digest: &Digest,
+    opened: Timestamp,
+    last: Timestamp,
+) -> Timestamp {
+    let zone = turn.zone_for(step_visit.journey);
     match &digest.window {
-        Window::Fixed(length) => length.after(opened, &zone),
+        Window::Fixed(duration) => duration.after(opened, &zone),
         Window::Sliding { silence, longest } => {
             let latest = longest.as_ref().map(|longest| longest.after(opened, &zone));
             silence.after(last, &zone).min(latest.unwrap_or(Timestamp::MAX))
@@ -94,16 +104,16 @@ fn deadline(turn: &Turn<'_>, visiting: Visiting<'_>, digest: &Digest, opened: Ti
     }
 }
 
-/// What an enrolment brings: its context, without what it gathered itself at an earlier digest.
+/// Returns an enrolment's item: its context, without any earlier digest.
 fn item(turn: &Turn<'_>, id: EnrolmentId) -> Value {
-    let mut carried = turn.enrolment(id).map(|enrolment| enrolment.context().to_fields()).unwrap_or_default();
-    carried.remove(DIGEST);
-    Value::Map(carried)
+    let mut fields = turn.enrolment(id).map(|enrolment| enrolment.context().to_fields()).unwrap_or_default();
+    fields.remove(DIGEST);
+    Value::Map(fields)
 }
 
 /// Counts an item, and keeps it if there is room.
-fn add(turn: &mut Turn<'_>, holder: EnrolmentId, item: Value, digest: &Digest) {
-    let Some(enrolment) = turn.enrolment(holder) else { return };
+fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &Digest) {
+    let Some(enrolment) = turn.enrolment(collector) else { return };
     let Some(Value::Map(mut gathered)) = enrolment.context().get(DIGEST) else { return };
     let count = if let Some(Value::Int(count)) = gathered.get(COUNT) { *count } else { 0 };
     gathered.insert(COUNT.to_owned(), Value::from(count + 1));
@@ -121,9 +131,9 @@ fn add(turn: &mut Turn<'_>, holder: EnrolmentId, item: Value, digest: &Digest) {
             items.truncate(max);
         }
     }
-    let fits = context::merge(turn, holder, with_items(&gathered, items));
+    let fits = context::try_store(turn, collector, with_items(&gathered, items));
     if !fits {
-        context::merge(turn, holder, without);
+        context::try_store(turn, collector, without);
     }
 }
 

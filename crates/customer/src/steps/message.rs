@@ -1,4 +1,5 @@
-//! A message: asks governance, and goes on when its sends let it.
+//! The `message` step. It requests a message from governance (the consent and policy checks), and advances according to
+//! the resulting *sends*, one per channel.
 
 use baton_governance::{Intent, VisitStatus, visit_status};
 use baton_journey::step::StepKind;
@@ -7,36 +8,36 @@ use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting, call, follow};
-use crate::phases::depart::Transition;
-use crate::phases::exits::{Ending, complete};
+use super::{StepOutcome, StepVisit, apply_outcome, call};
+use crate::phases::exits::{EnrolmentExit, complete};
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
 use crate::turn::record::check;
-use crate::{Enrolment, Waiting};
+use crate::{Enrolment, WaitState};
 
-/// Asks for the message; governance decides about all messages of the round together.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, _message: &Message) -> Outcome {
-    let Some(enrolment) = turn.enrolment(visiting.id) else {
-        return Outcome::Error("the enrolment has ended".to_owned());
+/// Queues the request. Governance decides the messages of all runnable enrolments together.
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, _message: &Message) -> StepOutcome {
+    let Some(enrolment) = turn.enrolment(step_visit.id) else {
+        return StepOutcome::Error("the enrolment has ended".to_owned());
     };
     let intent = Intent {
         enrolment: enrolment.id,
         journey: enrolment.journey.clone(),
         version: enrolment.version,
-        step: visiting.step.id.clone(),
-        visit: visiting.position.visit,
+        step: step_visit.step.id.clone(),
+        visit: step_visit.position.visit,
     };
-    turn.no_send.remove(&visiting.id);
+    turn.no_send_reasons.remove(&step_visit.id);
     turn.intents.push(intent);
-    Outcome::Wait(Waiting::Sends { deadline: None }, None)
+    StepOutcome::Wait(WaitState::Sends { deadline: None }, None)
 }
 
-/// Lets every enrolment go on whose sends let it; whether one did.
+/// Advances every enrolment whose sends allow it. Returns whether any did.
 pub(crate) fn advance_all(turn: &mut Turn<'_>) -> bool {
     let live = turn.state.enrolments.live.values();
     let waits = |enrolment: &&Enrolment| {
-        let sends = matches!(enrolment.position.waiting, Waiting::Sends { .. } | Waiting::Finishing { .. });
-        sends && enrolment.held.is_none()
+        let sends = matches!(enrolment.position.waiting, WaitState::Sends { .. } | WaitState::Finishing { .. });
+        sends && enrolment.paused_departure.is_none()
     };
     let waiting: Vec<EnrolmentId> = live.filter(waits).map(|enrolment| enrolment.id).collect();
     let mut moved = false;
@@ -46,11 +47,11 @@ pub(crate) fn advance_all(turn: &mut Turn<'_>) -> bool {
     moved
 }
 
-/// Lets one enrolment go on; `None` if its sends do not let it yet.
+/// Advances one enrolment. Returns `None` if it must keep waiting.
 fn advance(turn: &mut Turn<'_>, id: EnrolmentId) -> Option<()> {
     let enrolment = turn.enrolment(id)?;
-    if let Waiting::Finishing { reason, goal } = &enrolment.position.waiting {
-        let ending = Ending::natural(reason.as_str(), *goal);
+    if let WaitState::Finishing { reason, goal } = &enrolment.position.waiting {
+        let ending = EnrolmentExit::natural(reason.as_str(), *goal);
         complete(turn, id, ending);
         return turn.enrolment(id).is_none().then_some(());
     }
@@ -58,94 +59,97 @@ fn advance(turn: &mut Turn<'_>, id: EnrolmentId) -> Option<()> {
     let journey = turn.journey_of(enrolment)?;
     let (_, step) = journey.find(&position.step)?;
     if let StepKind::Call(call) = &step.kind {
-        let visiting = Visiting { id, journey: &journey, step, position: &position };
+        let step_visit = StepVisit { id, journey: &journey, step, position: &position };
         let outcome = match visit_status(&turn.state.ledger, id, &step.id, position.visit) {
             VisitStatus::Waiting => return None,
-            VisitStatus::Accepted { .. } => on(turn, visiting, "accepted"),
-            VisitStatus::Failed { reason } => call::ended(turn, call, &reason),
+            VisitStatus::Accepted { .. } => next_step(turn, step_visit, "accepted"),
+            VisitStatus::Failed { reason } => call::on_failure(turn, call, &reason),
             VisitStatus::NotSent { reason } => {
-                call::ended(turn, call, &reason.unwrap_or_else(|| Reason::new(ReasonCode::Unreachable, "")))
+                call::on_failure(turn, call, &reason.unwrap_or_else(|| Reason::new(ReasonCode::Unreachable, "")))
             }
         };
-        follow(turn, visiting, outcome);
+        apply_outcome(turn, step_visit, outcome);
         return Some(());
     }
     let StepKind::Message(message) = &step.kind else {
         return None;
     };
-    let visiting = Visiting { id, journey: &journey, step, position: &position };
-    let outcome = outcome(turn, visiting, message)?;
-    let moved = !matches!(outcome, Outcome::Wait(..));
-    follow(turn, visiting, outcome);
+    let step_visit = StepVisit { id, journey: &journey, step, position: &position };
+    let outcome = outcome(turn, step_visit, message)?;
+    let moved = !matches!(outcome, StepOutcome::Wait(..));
+    apply_outcome(turn, step_visit, outcome);
     moved.then_some(())
 }
 
-/// What the sends of a visit let its enrolment do; `None`: nothing yet.
-fn outcome(turn: &mut Turn<'_>, visiting: Visiting<'_>, message: &Message) -> Option<Outcome> {
-    let step = &visiting.step.id;
-    let visit = visiting.position.visit;
-    match visit_status(&turn.state.ledger, visiting.id, step, visit) {
+/// Returns the step's outcome for the state of its sends, or `None` if the wait is unchanged.
+fn outcome(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, message: &Message) -> Option<StepOutcome> {
+    let step = &step_visit.step.id;
+    let visit = step_visit.position.visit;
+    match visit_status(&turn.state.ledger, step_visit.id, step, visit) {
         VisitStatus::Waiting => {
             let ledger = &turn.state.ledger;
             let is_overdue = || {
                 !ledger.resends().is_empty()
-                    && ledger.visit(visiting.id, step, visit).all(|send| send.is_final() || ledger.is_overdue(send.id))
+                    && ledger
+                        .visit(step_visit.id, step, visit)
+                        .all(|send| send.is_final() || ledger.is_overdue(send.id))
             };
-            (message.advance == Advance::OnDecision || is_overdue()).then(|| on(turn, visiting, "decided"))
+            (message.advance == Advance::OnDecision || is_overdue()).then(|| next_step(turn, step_visit, "decided"))
         }
-        VisitStatus::Accepted { at } => accepted(turn, visiting, message, at),
-        VisitStatus::Failed { reason } => Some(refused(turn, visiting, message.on_failed, reason)),
+        VisitStatus::Accepted { at } => on_accepted(turn, step_visit, message, at),
+        VisitStatus::Failed { reason } => Some(on_refused(turn, step_visit, message.on_failed, reason)),
         VisitStatus::NotSent { reason } => {
-            let no_send = turn.no_send.get(&visiting.id).cloned();
+            let no_send = turn.no_send_reasons.get(&step_visit.id).cloned();
             let reason = reason.or(no_send).unwrap_or_else(|| Reason::new(ReasonCode::Unreachable, ""));
-            Some(refused(turn, visiting, handling(message, reason.code), reason))
+            Some(on_refused(turn, step_visit, handling(message, reason.code), reason))
         }
     }
 }
 
-fn accepted(turn: &Turn<'_>, visiting: Visiting<'_>, message: &Message, at: Timestamp) -> Option<Outcome> {
+fn on_accepted(turn: &Turn<'_>, step_visit: StepVisit<'_>, message: &Message, at: Timestamp) -> Option<StepOutcome> {
     let Advance::OnDelivered { timeout } = &message.advance else {
-        return Some(on(turn, visiting, "accepted"));
+        return Some(next_step(turn, step_visit, "accepted"));
     };
-    let step = &visiting.step.id;
-    let visit = visiting.position.visit;
-    let mut sends = turn.state.ledger.visit(visiting.id, step, visit).filter(|send| send.counted_at().is_some());
+    let step = &step_visit.step.id;
+    let visit = step_visit.position.visit;
+    let mut sends = turn.state.ledger.visit(step_visit.id, step, visit).filter(|send| send.counted_at().is_some());
     if sends.all(|send| send.engagement.get().delivered.is_some()) {
-        return Some(on(turn, visiting, "delivered"));
+        return Some(next_step(turn, step_visit, "delivered"));
     }
-    if visiting.position.waiting != (Waiting::Sends { deadline: None }) {
+    if step_visit.position.waiting != (WaitState::Sends { deadline: None }) {
         return None;
     }
-    let deadline = timeout.after(at, &turn.zone_for(visiting.journey));
+    let deadline = timeout.after(at, &turn.zone_for(step_visit.journey));
     if super::is_past(deadline, at, turn.due) {
-        return Some(Outcome::Go(Transition::to(visiting.step.next, "timeout", deadline.max(at))));
+        return Some(StepOutcome::Advance(Transition::to(step_visit.step.next, "timeout", deadline.max(at))));
     }
-    Some(Outcome::Wait(Waiting::Sends { deadline: Some(deadline) }, Some(deadline)))
+    Some(StepOutcome::Wait(WaitState::Sends { deadline: Some(deadline) }, Some(deadline)))
 }
 
-/// The next step counts from now: from the instant the message let the enrolment go on.
-fn on(turn: &Turn<'_>, visiting: Visiting<'_>, by: &str) -> Outcome {
-    Outcome::Go(Transition::to(visiting.step.next, by, turn.at))
+/// Advances to the next step, whose deadlines count from now.
+fn next_step(turn: &Turn<'_>, step_visit: StepVisit<'_>, by: &str) -> StepOutcome {
+    StepOutcome::Advance(Transition::to(step_visit.step.next, by, turn.at))
 }
 
-/// Where an enrolment goes whose message was refused for good.
-fn refused(turn: &Turn<'_>, visiting: Visiting<'_>, handling: OnRefusal, reason: Reason) -> Outcome {
+/// Returns the outcome for a message that will never be sent.
+fn on_refused(turn: &Turn<'_>, step_visit: StepVisit<'_>, handling: OnRefusal, reason: Reason) -> StepOutcome {
     let by = format!("not sent: {}", reason.name());
     match handling {
-        OnRefusal::Goto(target) => Outcome::Go(Transition::to(target, by, turn.at)),
-        OnRefusal::Exit => Outcome::Exit(Ending {
+        OnRefusal::Goto(target) => StepOutcome::Advance(Transition::to(target, by, turn.at)),
+        OnRefusal::Exit => StepOutcome::Exit(EnrolmentExit {
             name: reason.code.as_str().to_owned(),
             checks: vec![check("message", false, reason.to_string())],
             reason,
             goal: false,
         }),
         OnRefusal::Defer | OnRefusal::Drop | OnRefusal::Alternate => {
-            Outcome::Go(Transition::to(visiting.step.next, by, turn.at))
+            StepOutcome::Advance(Transition::to(step_visit.step.next, by, turn.at))
         }
     }
 }
 
-/// The part of the step that says what a refusal means; a guard, a missing consent and the like mean `next`.
+/// Returns the step's setting for this refusal. After other refusals, such as a false guard or missing consent, the
+/// enrolment continues with `next`.
 fn handling(message: &Message, code: ReasonCode) -> OnRefusal {
     match code {
         ReasonCode::FrequencyCap | ReasonCode::MinGap | ReasonCode::QuietHours | ReasonCode::Outranked => {

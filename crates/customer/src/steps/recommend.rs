@@ -1,98 +1,112 @@
-//! A recommendation: the enrolment waits for a choice from outside, and keeps it, or the one that stands for it.
+//! The `recommend` step. The enrolment waits for an external model to choose a candidate, and stores that choice or the
+//! fallback in its context.
 
 use baton_journey::step::recommend::Recommend;
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting, approval, context, elapsed};
-use crate::commands::approve::Said;
-use crate::phases::depart::Transition;
+use super::{StepOutcome, StepVisit, approval, context, elapsed};
+use crate::commands::approve::ApprovalResponse;
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
 use crate::turn::record::check;
-use crate::{Choice, Waiting};
+use crate::{ModelChoice, WaitState};
 
-/// What the model is shown besides what the step says.
+/// The field that lists the candidates for the model, beside the step's `show` values.
 const CANDIDATES: &str = "candidates";
 
-/// What a person is shown as well who has to approve the choice: it, and how sure the model is, 0–1.
+/// The field that shows the model's choice to a reviewer. `CONFIDENCE` has its confidence, from 0 to 1.
 const CHOICE: &str = "choice";
 const CONFIDENCE: &str = "confidence";
 
-/// Asks.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &Recommend) -> Outcome {
+/// Starts waiting for the model's choice.
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, recommend: &Recommend) -> StepOutcome {
     let candidates = recommend.candidates.iter().map(|candidate| Value::from(candidate.as_str())).collect();
     let first = Fields::from_iter([(CANDIDATES.to_owned(), Value::List(candidates))]);
-    let shown = match approval::shown(turn, visiting, &recommend.show, first) {
+    let shown = match approval::values_to_show(turn, step_visit, &recommend.show, first) {
         Ok(shown) => shown,
-        Err(why) => return Outcome::Error(why),
+        Err(why) => return StepOutcome::Error(why),
     };
-    let deadline = recommend.timeout.after(visiting.position.base, &turn.zone_for(visiting.journey));
-    if super::is_past(deadline, visiting.position.base, turn.due) {
-        return timed_out(turn, visiting, recommend, deadline);
+    let deadline = recommend.timeout.after(step_visit.position.base, &turn.zone_for(step_visit.journey));
+    if super::is_past(deadline, step_visit.position.base, turn.due) {
+        return timed_out(turn, step_visit, recommend, deadline);
     }
-    Outcome::Wait(Waiting::Approval { who: recommend.model.clone(), shown, deadline: Some(deadline) }, Some(deadline))
+    StepOutcome::Wait(
+        WaitState::Approval { who: recommend.model.clone(), shown, deadline: Some(deadline) },
+        Some(deadline),
+    )
 }
 
-/// Nobody chose in time.
+/// Stores the fallback and advances, because no response arrived in time.
 pub(crate) fn timed_out(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
+    step_visit: StepVisit<'_>,
     recommend: &Recommend,
     deadline: Timestamp,
-) -> Outcome {
-    keep(turn, visiting, recommend, &recommend.fallback);
-    Outcome::Go(elapsed(visiting, "timeout", deadline))
+) -> StepOutcome {
+    store_choice(turn, step_visit, recommend, &recommend.fallback);
+    StepOutcome::Advance(elapsed(step_visit, "timeout", deadline))
 }
 
-/// A choice came, or a person said what they think of it. One that does not count leaves the fallback.
-pub(crate) fn answered(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &Recommend, said: &Said) -> Outcome {
-    let Waiting::Approval { who, shown, deadline } = &visiting.position.waiting else {
-        return Outcome::Error("the step is not waiting for a response".to_owned());
+/// Handles the model's choice, or a person's review of it. An unknown candidate or a low confidence gives the fallback.
+pub(crate) fn on_response(
+    turn: &mut Turn<'_>,
+    step_visit: StepVisit<'_>,
+    recommend: &Recommend,
+    response: &ApprovalResponse,
+) -> StepOutcome {
+    let WaitState::Approval { who, shown, deadline } = &step_visit.position.waiting else {
+        return StepOutcome::Error("the step is not waiting for a response".to_owned());
     };
     if recommend.requires_approval.as_ref() == Some(who) {
-        return reviewed(turn, visiting, recommend, said, shown);
+        return on_review(turn, step_visit, recommend, response, shown);
     }
-    let choice = said.choice.as_ref().filter(|_| said.approved);
-    let is_known = |choice: &&Choice| recommend.candidates.contains(&choice.value);
-    let counts = choice.filter(is_known).filter(|choice| choice.confidence >= recommend.confidence_min);
-    if let (Some(choice), Some(who)) = (counts, &recommend.requires_approval) {
+    let choice = response.choice.as_ref().filter(|_| response.approved);
+    let is_known = |choice: &&ModelChoice| recommend.candidates.contains(&choice.value);
+    let valid_choice = choice.filter(is_known).filter(|choice| choice.confidence >= recommend.confidence_min);
+    if let (Some(choice), Some(who)) = (valid_choice, &recommend.requires_approval) {
         let confidence = f64::from(choice.confidence) / 1_000.0;
         let chosen = [(CHOICE, Value::from(choice.value.as_str())), (CONFIDENCE, Value::from(confidence))];
         let shown = shown.to_fields().into_iter().chain(chosen.map(|(name, value)| (name.to_owned(), value)));
         let who = who.clone();
         let shown = shown.collect();
-        return Outcome::Wait(Waiting::Approval { who, shown, deadline: *deadline }, *deadline);
+        return StepOutcome::Wait(WaitState::Approval { who, shown, deadline: *deadline }, *deadline);
     }
-    let told = choice.map_or_else(
+    let detail = choice.map_or_else(
         || "no recommendation".to_owned(),
         |choice| format!("{}, confidence {} ‰", choice.value, choice.confidence),
     );
-    keep(turn, visiting, recommend, counts.map_or(&recommend.fallback, |choice| &choice.value));
-    let way = if counts.is_some() { "recommended" } else { "fallback" };
-    Outcome::Go(Transition::to(visiting.step.next, way, turn.at).because(check("recommend", counts.is_some(), told)))
+    store_choice(turn, step_visit, recommend, valid_choice.map_or(&recommend.fallback, |choice| &choice.value));
+    let edge = if valid_choice.is_some() { "recommended" } else { "fallback" };
+    StepOutcome::Advance(Transition::to(step_visit.step.next, edge, turn.at).with_check(check(
+        "recommend",
+        valid_choice.is_some(),
+        detail,
+    )))
 }
 
-/// A person approves the choice, or does not.
-fn reviewed(
+/// Stores the model's choice if the reviewer approves it, and the fallback otherwise.
+fn on_review(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
+    step_visit: StepVisit<'_>,
     recommend: &Recommend,
-    said: &Said,
+    response: &ApprovalResponse,
     shown: &EncodedFields,
-) -> Outcome {
-    if said.choice.is_some() {
-        // The model says it again.
-        let waiting = visiting.position.waiting.clone();
-        let deadline = if let Waiting::Approval { deadline, .. } = &waiting { *deadline } else { None };
-        return Outcome::Wait(waiting, deadline);
+) -> StepOutcome {
+    if response.choice.is_some() {
+        // The model has repeated its response, so keep waiting for the reviewer.
+        let waiting = step_visit.position.waiting.clone();
+        let deadline = if let WaitState::Approval { deadline, .. } = &waiting { *deadline } else { None };
+        return StepOutcome::Wait(waiting, deadline);
     }
     let choice = shown.text(CHOICE).unwrap_or(&recommend.fallback).to_owned();
-    keep(turn, visiting, recommend, if said.approved { &choice } else { &recommend.fallback });
-    let way = if said.approved { "approved" } else { "rejected" };
-    let seen = check("approval", said.approved, format!("{choice}, by {}: {}", said.by, said.reason));
-    Outcome::Go(Transition::to(visiting.step.next, way, turn.at).because(seen))
+    store_choice(turn, step_visit, recommend, if response.approved { &choice } else { &recommend.fallback });
+    let edge = if response.approved { "approved" } else { "rejected" };
+    let approval_check =
+        check("approval", response.approved, format!("{choice}, by {}: {}", response.by, response.reason));
+    StepOutcome::Advance(Transition::to(step_visit.step.next, edge, turn.at).with_check(approval_check))
 }
 
-fn keep(turn: &mut Turn<'_>, visiting: Visiting<'_>, recommend: &Recommend, value: &str) {
-    context::keep(turn, visiting.id, Fields::from_iter([(recommend.output.clone(), Value::from(value))]));
+fn store_choice(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, recommend: &Recommend, value: &str) {
+    context::store(turn, step_visit.id, Fields::from_iter([(recommend.output.clone(), Value::from(value))]));
 }

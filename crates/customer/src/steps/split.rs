@@ -1,4 +1,5 @@
-//! A split: a variant by a hash of the unit, kept from the first exposure on, unless it is stopped or a winner is rolled out.
+//! The `split` step of an A/B test. It assigns a variant by hashing the *unit*: the customer, the enrolment or the
+//! value of an expression. The unit keeps its first variant, unless that is stopped or a winner is rolled out.
 
 use std::sync::Arc;
 
@@ -11,80 +12,82 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{SegmentId, StepId};
 use baton_stats::{Variant, Weighting};
 
-use super::{Outcome, Visiting, text_of};
-use crate::phases::depart::Transition;
-use crate::phases::experiments::{self, Assigned};
+use super::{StepOutcome, StepVisit, evaluate_to_string};
+use crate::phases::experiments::{self, VariantAllocation};
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
 use crate::turn::record::check;
-use crate::{Enrolments, Exposure, Stratum};
+use crate::{Enrolments, ExposureKey, TrialStratum};
 
 /// Gives the unit its variant.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, split: &Split) -> Outcome {
-    let Some(unit) = unit(turn, visiting, split) else {
-        return Outcome::Error("`unit` must evaluate to a string or a number".to_owned());
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &Split) -> StepOutcome {
+    let Some(unit) = unit(turn, step_visit, split) else {
+        return StepOutcome::Error("`unit` must evaluate to a string or a number".to_owned());
     };
-    let Some(pinned) = turn.enrolment(visiting.id).map(|enrolment| enrolment.version) else {
-        return Outcome::Error("the enrolment has ended".to_owned());
+    let Some(pinned) = turn.enrolment(step_visit.id).map(|enrolment| enrolment.version) else {
+        return StepOutcome::Error("the enrolment has ended".to_owned());
     };
-    let own = Design { version: pinned, journey: visiting.journey, step: &visiting.step.id, split };
-    let exposure = Exposure { experiment: split.experiment.clone(), unit };
+    let own = VersionedSplit { version: pinned, journey: step_visit.journey, step: &step_visit.step.id, split };
+    let exposure = ExposureKey { experiment: split.experiment.clone(), unit };
     let choice = choose(turn, own, &exposure.unit);
     let variant_named = |id: &str| split.variants.iter().find(|known| known.id == id);
-    let kept = turn.state.enrolments.exposures.get(&exposure).and_then(|id| variant_named(id));
-    let chosen = kept
-        .filter(|kept| !choice.is_rolled_out && !choice.stopped.contains(&kept.id))
+    let previous = turn.state.enrolments.exposures.get(&exposure).and_then(|id| variant_named(id));
+    let chosen = previous
+        .filter(|previous| !choice.is_rolled_out && !choice.stopped.contains(&previous.id))
         .or_else(|| variant_named(choice.variant));
     let variant = chosen.unwrap_or(&split.variants[split.control]);
-    let is_new = kept.is_none() && choice.is_exposed;
-    let way = Transition::to(variant.then, format!("variant {}", variant.id), visiting.position.base);
-    let noted = Variant { split: visiting.step.id.clone(), id: variant.id.clone() };
-    experiments::assign(turn, visiting.id, noted, choice.counted.filter(|_| is_new));
+    let is_new = previous.is_none() && choice.is_exposed;
+    let transition = Transition::to(variant.then, format!("variant {}", variant.id), step_visit.position.base);
+    let noted = Variant { split: step_visit.step.id.clone(), id: variant.id.clone() };
+    experiments::assign(turn, step_visit.id, noted, choice.counted.filter(|_| is_new));
     if is_new {
-        let seen = check("exposure", true, format!("{} unit {}", exposure.experiment, exposure.unit));
-        keep(turn, exposure, &variant.id);
-        return Outcome::Go(choice.weights.into_iter().fold(way.because(seen), Transition::because));
+        let exposure_check = check("exposure", true, format!("{} unit {}", exposure.experiment, exposure.unit));
+        store_exposure(turn, exposure, &variant.id);
+        return StepOutcome::Advance(
+            choice.weights.into_iter().fold(transition.with_check(exposure_check), Transition::with_check),
+        );
     }
-    Outcome::Go(way)
+    StepOutcome::Advance(transition)
 }
 
 /// The variant for a unit that has none yet.
-struct Choice<'d> {
+struct VariantChoice<'d> {
     variant: &'d str,
     is_exposed: bool,
-    /// It replaces the variant that the unit had.
+    /// Whether a winner is rolled out, so that `variant` replaces the unit's earlier one.
     is_rolled_out: bool,
     /// The variants that guardrails have stopped, even for the units that have them.
     stopped: Vec<String>,
-    /// Unless the unit cannot be compared with others.
-    counted: Option<Assigned<'d>>,
-    /// For the record, the weights of a split that adapts.
+    /// How to count the unit in the experiment. `None` if it cannot be compared with others.
+    counted: Option<VariantAllocation<'d>>,
+    /// The weights of an adaptive split, for the decision record.
     weights: Option<CheckRecord>,
 }
 
-/// The form of a split that chooses the variant.
+/// A split as one version of the journey defines it.
 #[derive(Clone, Copy)]
-struct Design<'d> {
+struct VersionedSplit<'d> {
     version: DefinitionsVersion,
     journey: &'d Journey,
     step: &'d StepId,
     split: &'d Split,
 }
 
-/// An enrolment follows its own version of a split. It follows the newest one if that has a winner or if either adapts, provided that it
-/// has all variants that the newest can give.
-fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: Design<'d>, unit: &str) -> Choice<'d> {
-    let takes_over = |newest: &Design<'_>| {
+/// Chooses a variant under the enrolment's `own` version of the split. The newest version is used instead if it has a
+/// winner or either is adaptive, provided that `own` has every variant that it can assign.
+fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> VariantChoice<'d> {
+    let takes_over = |newest: &VersionedSplit<'_>| {
         newest.split.winner.is_some() || newest.split.adaptation.is_some() || own.split.adaptation.is_some()
     };
-    let latest = newest_form(turn.environment.library, &own).filter(takes_over).unwrap_or(own);
+    let latest = newest_split(turn.environment.library, &own).filter(takes_over).unwrap_or(own);
     let mut given = latest.split.variants.iter().filter(|variant| variant.weight > 0.0);
     let follows = given.all(|variant| own.split.variants.iter().any(|known| known.id == variant.id));
-    let Design { version, journey, step, split } = if follows { latest } else { own };
+    let VersionedSplit { version, journey, step, split } = if follows { latest } else { own };
     let has_control = split.winner.is_none_or(|winner| split.variants[winner].weight < 1.0);
-    let counted = (has_control && step == own.step).then_some(Assigned { version, journey, adapted: None });
+    let counted = (has_control && step == own.step).then_some(VariantAllocation { version, journey, adapted: None });
     let fit = latest.split.fit(&turn.current);
     let stops = latest.split.stops(fit);
-    let choice = |Assignment { variant, exposed }, counted, weights| Choice {
+    let choice = |Assignment { variant, exposed }, counted, weights| VariantChoice {
         variant: &split.variants[variant].id,
         is_exposed: exposed,
         is_rolled_out: split.winner.is_some(),
@@ -97,7 +100,7 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: Design<'d>, unit: &str) -> Choice<'d
     }
 
     if !follows {
-        // It has other weights than everybody else, so it is not counted. It only avoids the stopped variants.
+        // This unit gets other weights than the rest, so it is not counted. It only avoids the stopped variants.
         let weights = split.without(split.variants.iter().map(|variant| variant.weight).collect(), &stops);
         return choice(
             split.assign_around(&weights, &stops, unit),
@@ -110,12 +113,13 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: Design<'d>, unit: &str) -> Choice<'d
     let weights = split.weights(fit, group);
     let assigned = split.assign_around(&weights, &stops, unit);
     let (number, fitted) = fit.map_or((0, 0), |fit| (fit.number, fit.based_on + 1));
-    let stratum = Stratum {
+    let stratum = TrialStratum {
         version: turn.environment.library.since(&journey.id, version).max(DefinitionsVersion(fitted)),
         weighting: Arc::new(Weighting::Fit { number, group: group.cloned() }),
         until: None,
     };
-    let counted = counted.map(|counted| Assigned { adapted: Some((stratum, weights[assigned.variant])), ..counted });
+    let counted =
+        counted.map(|counted| VariantAllocation { adapted: Some((stratum, weights[assigned.variant])), ..counted });
     choice(assigned, counted, Some(weights_check(split, &weights, fit, group)))
 }
 
@@ -127,26 +131,26 @@ fn weights_check(split: &Split, weights: &[f64], fit: Option<&Fit>, group: Optio
     check("weights", true, format!("{}, from {source}{group}", each.collect::<Vec<_>>().join(", ")))
 }
 
-/// The newest form of an enrolment's experiment that is newer than its own. A later version without the experiment does not undo it.
-fn newest_form<'d>(library: &'d Library, own: &Design<'d>) -> Option<Design<'d>> {
+/// Returns the newest version of the experiment after `own`. Later versions without the experiment are skipped.
+fn newest_split<'d>(library: &'d Library, own: &VersionedSplit<'d>) -> Option<VersionedSplit<'d>> {
     let of_experiment = |(version, journey): (_, &'d Arc<Journey>)| {
         let splits = journey.splits().filter(|(_, split)| split.is_with(own.split));
         let (step, split) = splits.min_by_key(|(step, _)| *step != own.step)?;
-        Some(Design { version, journey, step, split })
+        Some(VersionedSplit { version, journey, step, split })
     };
     library.forms(&own.journey.id, own.version, library.current().version).find_map(of_experiment)
 }
 
-fn keep(turn: &mut Turn<'_>, exposure: Exposure, variant: &str) {
+fn store_exposure(turn: &mut Turn<'_>, exposure: ExposureKey, variant: &str) {
     if turn.state.enrolments.exposures.len() < Enrolments::EXPOSURES_MAX {
         Arc::make_mut(&mut turn.state.enrolments).exposures.insert(exposure, variant.to_owned());
     }
 }
 
-fn unit(turn: &mut Turn<'_>, visiting: Visiting<'_>, split: &Split) -> Option<String> {
+fn unit(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &Split) -> Option<String> {
     match &split.unit {
         Unit::Customer => Some(turn.id.as_str().to_owned()),
-        Unit::Enrolment => Some(visiting.id.to_string()),
-        Unit::Expression(expression) => text_of(turn, visiting, expression),
+        Unit::Enrolment => Some(step_visit.id.to_string()),
+        Unit::Expression(expression) => evaluate_to_string(turn, step_visit, expression),
     }
 }

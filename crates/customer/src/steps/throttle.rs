@@ -1,69 +1,74 @@
-//! A throttle: whoever passes takes a place for as long as the window; who finds none does what the step says.
+//! The `throttle` step: at most `limit` of a customer's enrolments pass within a sliding window. The others skip, wait
+//! or exit.
 
 use std::sync::Arc;
 
 use baton_journey::step::throttle::{Over, Throttle};
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting, text_of};
-use crate::phases::depart::Transition;
-use crate::phases::exits::Ending;
+use super::{StepOutcome, StepVisit, evaluate_to_string};
+use crate::phases::exits::EnrolmentExit;
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
 use crate::turn::record::check;
-use crate::{Enrolments, Waiting};
+use crate::{Enrolments, WaitState};
 
-/// Passes if there is room. Whoever waited for room asks again: another one may have taken it.
-pub(crate) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, throttle: &Throttle) -> Outcome {
+/// Passes if the limit allows it. A waiting enrolment runs this again, because another may have used the freed
+/// capacity.
+pub(crate) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, throttle: &Throttle) -> StepOutcome {
     let key = match &throttle.key {
-        None => Some(format!("{}/{}", visiting.journey.id, visiting.step.id)),
-        Some(key) => text_of(turn, visiting, key),
+        None => Some(format!("{}/{}", step_visit.journey.id, step_visit.step.id)),
+        Some(key) => evaluate_to_string(turn, step_visit, key),
     };
     let Some(key) = key else {
-        return Outcome::Error("`key` must evaluate to a string or a number".to_owned());
+        return StepOutcome::Error("`key` must evaluate to a string or a number".to_owned());
     };
-    let base = match visiting.position.waiting {
-        Waiting::Until { deadline } => deadline.max(visiting.position.base),
-        _ => visiting.position.base,
+    let base = match step_visit.position.waiting {
+        WaitState::Until { deadline } => deadline.max(step_visit.position.base),
+        _ => step_visit.position.base,
     };
-    let leaves = throttle.window.after(turn.at, &turn.zone_for(visiting.journey));
+    let expires_at = throttle.window.after(turn.at, &turn.zone_for(step_visit.journey));
     let limit = usize::try_from(throttle.limit).unwrap_or(usize::MAX);
-    let Err(full) = take_place(turn, &key, limit, leaves) else {
-        return Outcome::Go(Transition::to(visiting.step.next, "passed", base));
+    let Err(full) = try_acquire(turn, &key, limit, expires_at) else {
+        return StepOutcome::Advance(Transition::to(step_visit.step.next, "passed", base));
     };
-    let seen = check("throttle", false, format!("{limit} of {limit} in {}: {key}", throttle.window));
+    let throttle_check = check("throttle", false, format!("{limit} of {limit} in {}: {key}", throttle.window));
     match throttle.over {
-        Over::Skip(target) => Outcome::Go(Transition::to(target, "skipped", base).because(seen)),
-        Over::Defer => Outcome::Wait(Waiting::Until { deadline: full.free_at }, Some(full.free_at)),
-        Over::Exit => Outcome::Complete(Ending { checks: vec![seen], ..Ending::natural("throttled", false) }),
+        Over::Skip(target) => StepOutcome::Advance(Transition::to(target, "skipped", base).with_check(throttle_check)),
+        Over::Defer => StepOutcome::Wait(WaitState::Until { deadline: full.free_at }, Some(full.free_at)),
+        Over::Exit => StepOutcome::Complete(EnrolmentExit {
+            checks: vec![throttle_check],
+            ..EnrolmentExit::natural("throttled", false)
+        }),
     }
 }
 
-/// There is no room.
-struct Full {
-    /// When there will be some.
+/// The limit is reached.
+struct ThrottleFull {
+    /// When the next enrolment can pass.
     free_at: Timestamp,
 }
 
-/// Takes a place until `leaves`, if fewer than `limit` are taken.
-fn take_place(turn: &mut Turn<'_>, key: &str, limit: usize, leaves: Timestamp) -> Result<(), Full> {
+/// Records a pass that counts until `expires_at`, unless `limit` passes already count.
+fn try_acquire(turn: &mut Turn<'_>, key: &str, limit: usize, expires_at: Timestamp) -> Result<(), ThrottleFull> {
     let at = turn.at;
     let throttles = &mut Arc::make_mut(&mut turn.state.enrolments).throttles;
-    throttles.retain(|_, places| {
-        places.retain(|leaves| *leaves > at);
-        !places.is_empty()
+    throttles.retain(|_, passes| {
+        passes.retain(|expires_at| *expires_at > at);
+        !passes.is_empty()
     });
-    let places = throttles.get(key).map_or(&[][..], Vec::as_slice);
-    if places.len() >= limit {
-        let mut places = places.to_vec();
-        places.sort_unstable();
-        return Err(Full { free_at: places[places.len() - limit] });
+    let passes = throttles.get(key).map_or(&[][..], Vec::as_slice);
+    if passes.len() >= limit {
+        let mut passes = passes.to_vec();
+        passes.sort_unstable();
+        return Err(ThrottleFull { free_at: passes[passes.len() - limit] });
     }
     if throttles.len() >= Enrolments::THROTTLES_MAX && !throttles.contains_key(key) {
-        let soonest = throttles.iter().min_by_key(|(_, places)| places.iter().max().copied());
-        if let Some(forgotten) = soonest.map(|(key, _)| key.clone()) {
-            throttles.remove(&forgotten);
+        let soonest = throttles.iter().min_by_key(|(_, passes)| passes.iter().max().copied());
+        if let Some(evicted) = soonest.map(|(key, _)| key.clone()) {
+            throttles.remove(&evicted);
         }
     }
-    throttles.entry(key.to_owned()).or_default().push(leaves);
+    throttles.entry(key.to_owned()).or_default().push(expires_at);
     Ok(())
 }

@@ -1,30 +1,36 @@
-//! A time window: passes inside it, else waits for its next opening.
+//! The `time_window` step: passes while the window is open, and otherwise waits for its next opening.
 
 use baton_journey::step::time_window::TimeWindow;
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting};
-use crate::Waiting;
-use crate::calendar::window::{Opening, opening};
-use crate::phases::depart::Transition;
+use super::{StepOutcome, StepVisit};
+use crate::WaitState;
+use crate::calendar::window::{WindowOpening, opening};
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
 
-/// Passes, or waits for the opening. What is asked is whether it is open now, not when the step before should have ended.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, window: &TimeWindow) -> Outcome {
-    pass(turn, visiting, window, turn.at)
+/// Passes or waits. It tests the actual time, not the time at which the previous step was due.
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, window: &TimeWindow) -> StepOutcome {
+    pass_or_wait(turn, step_visit, window, turn.at)
 }
 
-fn pass(turn: &Turn<'_>, visiting: Visiting<'_>, window: &TimeWindow, instant: Timestamp) -> Outcome {
-    let zone = window.timezone.clone().unwrap_or_else(|| turn.zone_for(visiting.journey));
+fn pass_or_wait(turn: &Turn<'_>, step_visit: StepVisit<'_>, window: &TimeWindow, instant: Timestamp) -> StepOutcome {
+    let zone = window.timezone.clone().unwrap_or_else(|| turn.zone_for(step_visit.journey));
     match opening(window, instant, &zone) {
-        Opening::Now => Outcome::Go(Transition::to(visiting.step.next, "open", visiting.position.base)),
-        Opening::At(deadline) => Outcome::Wait(Waiting::Until { deadline }, Some(deadline)),
+        WindowOpening::Now => {
+            StepOutcome::Advance(Transition::to(step_visit.step.next, "open", step_visit.position.base))
+        }
+        WindowOpening::At(deadline) => StepOutcome::Wait(WaitState::Until { deadline }, Some(deadline)),
     }
 }
 
-/// Looks again in the customer's new zone, if the window follows their clock.
-pub(crate) fn follow_zone(turn: &mut Turn<'_>, visiting: Visiting<'_>, window: &TimeWindow) -> Option<Outcome> {
-    // Whoever came late has waited only since then.
-    let instant = turn.due.max(visiting.position.entered_at);
-    window.timezone.is_none().then(|| pass(turn, visiting, window, instant))
+/// Checks the window again in the customer's new time zone, unless the window has its own.
+pub(crate) fn on_zone_change(
+    turn: &mut Turn<'_>,
+    step_visit: StepVisit<'_>,
+    window: &TimeWindow,
+) -> Option<StepOutcome> {
+    // An enrolment that arrived late must not be checked as of an earlier time.
+    let instant = turn.due.max(step_visit.position.entered_at);
+    window.timezone.is_none().then(|| pass_or_wait(turn, step_visit, window, instant))
 }

@@ -1,7 +1,8 @@
-//! A wait: the first branch, in list order, that something satisfies; else the timeout.
+//! The `wait_for` step: takes the first branch whose condition is met, or else times out.
 //!
-//! Events count from the arrival on; rules and the status of earlier messages may hold already. With `grace`, the timeout is
-//! kept open that much longer for events that happened before it and arrive late.
+//! Events count only after the enrolment's arrival, while rules and the statuses of earlier messages may already be
+//! true. `grace` extends the wait for events that occurred before the timeout but arrive late. A *flip* is the next
+//! instant at which time alone can change a rule's value.
 
 mod conditions;
 
@@ -16,160 +17,160 @@ use baton_model::survey::SURVEY_ANSWERED;
 use baton_model::value::Fields;
 use jiff::Timestamp;
 
-use super::{Outcome, Visiting, context, is_past};
-use crate::phases::depart::Transition;
-use crate::phases::pass::touched::Touched;
+use super::{StepOutcome, StepVisit, context, is_past};
+use crate::phases::pass::changed_facts::ChangedFacts;
+use crate::phases::transitions::Transition;
 use crate::profile::consent;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
-use crate::{Enrolment, TimerKey, Waiting};
-use conditions::Looked;
+use crate::turn::evaluate::EvaluationView;
+use crate::{Enrolment, TimerKey, WaitState};
+use conditions::WaitEvaluation;
 
-/// Waits, unless something holds already or there is no time to wait.
-pub(super) fn enter(turn: &mut Turn<'_>, visiting: Visiting<'_>, wait: &WaitFor) -> Outcome {
-    let mut looked = Looked::default();
-    for (place, branch) in wait.branches.iter().enumerate() {
-        if conditions::holds_on_arrival(turn, visiting, place, branch, &mut looked) {
-            return Outcome::Go(taken(turn, visiting, place, branch, None));
+/// Starts waiting, unless a condition is already met or the timeout has passed.
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitFor) -> StepOutcome {
+    let mut evaluation = WaitEvaluation::default();
+    for (index, branch) in wait.branches.iter().enumerate() {
+        if conditions::is_met_on_arrival(turn, step_visit, index, branch, &mut evaluation) {
+            return StepOutcome::Advance(take_branch(turn, step_visit, index, branch, None));
         }
     }
-    let base = visiting.position.base;
-    let deadline = deadline(turn, visiting, wait, base);
-    let closes = deadline.map(Deadline::closes);
+    let base = step_visit.position.base;
+    let deadline = deadline(turn, step_visit, wait, base);
+    let closes = deadline.map(WaitDeadline::closes);
     if closes.is_some_and(|closes| is_past(closes, base, turn.due))
         && let Some(deadline) = deadline
     {
-        return Outcome::Go(timed_out(visiting, wait, deadline.deadline));
+        return StepOutcome::Advance(timed_out(step_visit, wait, deadline.deadline));
     }
-    keep(deadline, looked.flip(turn.due, None), looked.edges)
+    keep_waiting(deadline, evaluation.flip(turn.due, None), evaluation.edges)
 }
 
-/// Lets a waiting enrolment react; `None`: nothing changes.
+/// Applies an input to the wait. Returns `None` if nothing changes.
 pub(crate) fn react(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
+    step_visit: StepVisit<'_>,
     wait: &WaitFor,
     stimulus: &Stimulus,
-    touched: &Touched,
-) -> Option<Outcome> {
-    let Waiting::Conditions { deadline, grace_until, flip, edges } = &visiting.position.waiting else {
+    changed_facts: &ChangedFacts,
+) -> Option<StepOutcome> {
+    let WaitState::Conditions { deadline, grace_until, flip, edges } = &step_visit.position.waiting else {
         return None;
     };
-    let due = flip.is_some_and(|flip| flip <= turn.due) || stimulus.is_timer(TimerKey::WaitFlip(visiting.id));
+    let due = flip.is_some_and(|flip| flip <= turn.due) || stimulus.is_timer(TimerKey::WaitFlip(step_visit.id));
     let late = deadline.is_some_and(|deadline| deadline < turn.due);
-    let mut looked = Looked::after(edges.clone());
+    let mut evaluation = WaitEvaluation::with_edges(edges.clone());
     let mut repeated = false;
-    for (place, branch) in wait.branches.iter().enumerate() {
+    for (index, branch) in wait.branches.iter().enumerate() {
         let event = stimulus
             .event()
-            .filter(|event| in_time(event, *deadline, turn.due) && !turn.is_foreign(event, visiting.id));
-        let input = conditions::Input { stimulus, event, touched, due };
+            .filter(|event| in_time(event, *deadline, turn.due) && !turn.is_from_other_person(event, step_visit.id));
+        let input = conditions::BranchInput { stimulus, event, touched: changed_facts, due };
         let counts = !late || matches!(branch.condition, Condition::Event(_));
-        if !counts || !conditions::satisfied(turn, visiting, place, branch, input, &mut looked) {
+        if !counts || !conditions::is_satisfied(turn, step_visit, index, branch, input, &mut evaluation) {
             continue;
         }
         if branch.on_repeat == OnRepeat::Reset {
-            // It waits on, and the same input may be what another branch waits for.
+            // This branch only restarts the timeout, and the input may also satisfy another branch.
             repeated = true;
             continue;
         }
-        return Some(Outcome::Go(taken(turn, visiting, place, branch, event.map(|event| &**event))));
+        return Some(StepOutcome::Advance(take_branch(turn, step_visit, index, branch, event.map(|event| &**event))));
     }
     if repeated {
-        return Some(reset(turn, visiting, wait, looked));
+        return Some(reset(turn, step_visit, wait, evaluation));
     }
-    if stimulus.is_timer(TimerKey::Step(visiting.id)) {
-        return deadline.map(|deadline| Outcome::Go(timed_out(visiting, wait, deadline)));
+    if stimulus.is_timer(TimerKey::Step(step_visit.id)) {
+        return deadline.map(|deadline| StepOutcome::Advance(timed_out(step_visit, wait, deadline)));
     }
-    let next_flip = looked.flip(turn.due, *flip);
-    let changed = next_flip != *flip || looked.edges != *edges;
+    let next_flip = evaluation.flip(turn.due, *flip);
+    let changed = next_flip != *flip || evaluation.edges != *edges;
     changed.then(|| {
-        let deadline = deadline.map(|deadline| Deadline { deadline, grace_until: *grace_until });
-        keep(deadline, next_flip, looked.edges)
+        let deadline = deadline.map(|deadline| WaitDeadline { deadline, grace_until: *grace_until });
+        keep_waiting(deadline, next_flip, evaluation.edges)
     })
 }
 
 /// When a wait times out.
 #[derive(Debug, Clone, Copy)]
-struct Deadline {
+struct WaitDeadline {
     deadline: Timestamp,
     grace_until: Option<Timestamp>,
 }
 
-impl Deadline {
-    /// When nothing can end the wait but the timeout any more.
+impl WaitDeadline {
+    /// Returns the end of the wait, including any grace period.
     fn closes(self) -> Timestamp {
         self.grace_until.unwrap_or(self.deadline)
     }
 }
 
-fn deadline(turn: &Turn<'_>, visiting: Visiting<'_>, wait: &WaitFor, base: Timestamp) -> Option<Deadline> {
-    let zone = turn.zone_for(visiting.journey);
+fn deadline(turn: &Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitFor, base: Timestamp) -> Option<WaitDeadline> {
+    let zone = turn.zone_for(step_visit.journey);
     let deadline = wait.timeout.as_ref()?.after(base, &zone);
     let grace_until = wait.grace.as_ref().map(|grace| grace.after(deadline, &zone).max(deadline));
-    Some(Deadline { deadline, grace_until })
+    Some(WaitDeadline { deadline, grace_until })
 }
 
-fn keep(deadline: Option<Deadline>, flip: Option<Timestamp>, edges: BTreeMap<u32, bool>) -> Outcome {
-    let waiting = Waiting::Conditions {
+fn keep_waiting(deadline: Option<WaitDeadline>, flip: Option<Timestamp>, edges: BTreeMap<u32, bool>) -> StepOutcome {
+    let waiting = WaitState::Conditions {
         deadline: deadline.map(|deadline| deadline.deadline),
         grace_until: deadline.and_then(|deadline| deadline.grace_until),
         flip,
         edges,
     };
-    Outcome::Wait(waiting, deadline.map(Deadline::closes))
+    StepOutcome::Wait(waiting, deadline.map(WaitDeadline::closes))
 }
 
-/// After the deadline, within the grace, only events of before the deadline count.
+/// Whether an event counts. In the grace period, it must have occurred by the deadline.
 fn in_time(event: &StoredEvent, deadline: Option<Timestamp>, due: Timestamp) -> bool {
     deadline.is_none_or(|deadline| due <= deadline || event.occurred_at <= deadline)
 }
 
-fn timed_out(visiting: Visiting<'_>, wait: &WaitFor, deadline: Timestamp) -> Transition {
-    Transition::to(wait.on_timeout, "timeout", deadline.max(visiting.position.base))
+fn timed_out(step_visit: StepVisit<'_>, wait: &WaitFor, deadline: Timestamp) -> Transition {
+    Transition::to(wait.on_timeout, "timeout", deadline.max(step_visit.position.base))
 }
 
-/// The timeout starts anew from now.
-fn reset(turn: &mut Turn<'_>, visiting: Visiting<'_>, wait: &WaitFor, looked: Looked) -> Outcome {
+/// Restarts the timeout from now.
+fn reset(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitFor, evaluation: WaitEvaluation) -> StepOutcome {
     let at = turn.at;
-    if let Some(enrolment) = turn.enrolment_mut(visiting.id) {
+    if let Some(enrolment) = turn.enrolment_mut(step_visit.id) {
         enrolment.position.base = at;
     }
-    let Waiting::Conditions { flip, .. } = visiting.position.waiting else {
-        return keep(None, None, looked.edges);
+    let WaitState::Conditions { flip, .. } = step_visit.position.waiting else {
+        return keep_waiting(None, None, evaluation.edges);
     };
-    let deadline = deadline(turn, visiting, wait, at);
-    keep(deadline, looked.flip(turn.due, flip), looked.edges)
+    let deadline = deadline(turn, step_visit, wait, at);
+    keep_waiting(deadline, evaluation.flip(turn.due, flip), evaluation.edges)
 }
 
-fn taken(
+fn take_branch(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
-    place: usize,
+    step_visit: StepVisit<'_>,
+    index: usize,
     branch: &WaitBranch,
     event: Option<&StoredEvent>,
 ) -> Transition {
-    let check = conditions::explain(turn, visiting, place, branch, event);
+    let check = conditions::explain(turn, step_visit, index, branch, event);
     if let Some(event) = event {
-        capture(turn, visiting, branch, event);
+        capture(turn, step_visit, branch, event);
     }
-    if let Some(at) = answered_at(turn, visiting, branch, event) {
-        let before = turn.enrolment(visiting.id).map(Enrolment::acted_at);
-        turn.amend_provenance(visiting.id, |provenance| provenance.acted_at = before.max(Some(at)));
+    if let Some(at) = replied_at(turn, step_visit, branch, event) {
+        let before = turn.enrolment(step_visit.id).map(Enrolment::acted_at);
+        turn.amend_provenance(step_visit.id, |provenance| provenance.acted_at = before.max(Some(at)));
     }
-    Transition::to(branch.then, check.name.clone(), turn.at).because(check)
+    Transition::to(branch.then, check.name.clone(), turn.at).with_check(check)
 }
 
 /// When the recipient replied or confirmed, if the branch waited for that.
-fn answered_at(
+fn replied_at(
     turn: &Turn<'_>,
-    visiting: Visiting<'_>,
+    step_visit: StepVisit<'_>,
     branch: &WaitBranch,
     event: Option<&StoredEvent>,
 ) -> Option<Timestamp> {
     if let Condition::Message { statuses, .. } = &branch.condition {
-        let sends = turn.state.ledger.sends().for_enrolment(visiting.id).filter(|send| send.kind.is_to_customer());
+        let sends = turn.state.ledger.sends().for_enrolment(step_visit.id).filter(|send| send.kind.is_to_customer());
         return sends
             .filter_map(|send| send.reached_at(MessageStatus::Replied))
             .max()
@@ -186,10 +187,10 @@ fn answered_at(
 }
 
 /// Keeps values of the event in the enrolment's context.
-fn capture(turn: &mut Turn<'_>, visiting: Visiting<'_>, branch: &WaitBranch, event: &StoredEvent) {
-    let view = View::of(visiting.journey, visiting.id).with_event(event);
+fn capture(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, branch: &WaitBranch, event: &StoredEvent) {
+    let view = EvaluationView::for_enrolment(step_visit.journey, step_visit.id).with_event(event);
     let source = turn.provenance_of(event);
-    let is_guest = turn.provenance(visiting.id).is_guest();
+    let is_guest = turn.provenance(step_visit.id).is_guest();
     if is_guest && source.trust == Trust::Customer {
         return;
     }
@@ -200,7 +201,7 @@ fn capture(turn: &mut Turn<'_>, visiting: Visiting<'_>, branch: &WaitBranch, eve
             captured.insert(name.clone(), value);
             let is_unsigned =
                 !is_guest && (!is_trusted || turn.is_unsigned(view, |turn, view| turn.value(expression, view)));
-            turn.amend_provenance(visiting.id, |provenance| {
+            turn.amend_provenance(step_visit.id, |provenance| {
                 provenance.unsigned.retain(|known| known != name);
                 provenance.unsigned.extend(is_unsigned.then(|| name.clone()));
             });
@@ -209,5 +210,5 @@ fn capture(turn: &mut Turn<'_>, visiting: Visiting<'_>, branch: &WaitBranch, eve
     if captured.is_empty() {
         return;
     }
-    context::keep(turn, visiting.id, captured);
+    context::store(turn, step_visit.id, captured);
 }

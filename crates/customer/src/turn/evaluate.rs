@@ -1,4 +1,7 @@
-//! Rules and expressions, evaluated for the customer or for one enrolment.
+//! Evaluates rules and expressions during a decision.
+//!
+//! A *guest* is another person in a browser that was merged into the customer. Their enrolments must not see the
+//! customer's profile.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,11 +21,11 @@ use jiff::tz::TimeZone;
 
 use super::Turn;
 use crate::Enrolment;
-use crate::state::State;
+use crate::state::CustomerState;
 
-/// For whom something is evaluated, and which event is the current one.
+/// The document that a rule or expression belongs to, and the event and context that it sees.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct View<'v> {
+pub(crate) struct EvaluationView<'v> {
     /// The journey, for its fallback zone.
     pub journey: Option<&'v Journey>,
     /// The segment whose rule it is.
@@ -31,7 +34,7 @@ pub(crate) struct View<'v> {
     pub measure: Option<&'v MeasureId>,
     /// The policy whose trial it belongs to.
     pub policy: Option<&'v PolicyId>,
-    /// It belongs to the definition of revenue.
+    /// Whether the rule belongs to the `Revenue` document.
     pub is_revenue: bool,
     /// The enrolment, for its context.
     pub enrolment: Option<EnrolmentId>,
@@ -41,22 +44,22 @@ pub(crate) struct View<'v> {
     pub context: Option<&'v EncodedFields>,
     /// The profile that expressions read in place of the customer's.
     pub profile: Option<&'v Profile>,
-    /// The provenance where there is no enrolment.
+    /// The addresses and trust to use where there is no enrolment.
     pub provenance: Option<&'v Provenance>,
 }
 
-impl<'v> View<'v> {
-    /// For an enrolment on a step.
-    pub fn of(journey: &'v Journey, enrolment: EnrolmentId) -> Self {
+impl<'v> EvaluationView<'v> {
+    /// Creates the view of a live enrolment.
+    pub fn for_enrolment(journey: &'v Journey, enrolment: EnrolmentId) -> Self {
         Self { journey: Some(journey), enrolment: Some(enrolment), ..Self::default() }
     }
 
-    /// For the rule of a segment.
-    pub fn of_segment(segment: &'v SegmentId) -> Self {
+    /// Creates the view of a segment's rule.
+    pub fn for_segment(segment: &'v SegmentId) -> Self {
         Self { segment: Some(segment), ..Self::default() }
     }
 
-    /// With a current event.
+    /// Sets the current event.
     pub fn with_event(self, event: &'v StoredEvent) -> Self {
         Self { event: Some(event), ..self }
     }
@@ -73,38 +76,38 @@ impl<'v> View<'v> {
 }
 
 impl Turn<'_> {
-    /// What a rule comes to. Without a value it is false, and [`Turn::budget`] counts a failure.
-    pub fn evaluate(&mut self, rule: &Rule, view: View<'_>) -> Outcome {
+    /// Evaluates a rule. One that is too expensive is false, and [`Turn::budget`] counts a failure.
+    pub fn evaluate(&mut self, rule: &Rule, view: EvaluationView<'_>) -> Outcome {
         let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let guest = self.guest(view);
         let facts = hide_customer(self.facts(zone), guest.as_deref());
-        let scope = self.scope(view, self.instant_of(rule));
+        let scope = self.scope(view, self.evaluation_time(rule));
         let outcome = budget.evaluate(view.document(), rule, &facts, &scope);
         self.budget = budget;
         outcome
     }
 
-    /// What a rule comes to, as a check that can be explained.
-    pub fn check_rule(&mut self, name: &str, rule: &Rule, view: View<'_>) -> CheckRecord {
+    /// Evaluates a rule as a named check with an explanation, for a decision record.
+    pub fn check_rule(&mut self, name: &str, rule: &Rule, view: EvaluationView<'_>) -> CheckRecord {
         let explain = self.explain(rule, view);
         CheckRecord { name: name.to_owned(), passed: explain.value, detail: String::new(), explain: Some(explain) }
     }
 
-    /// Why a rule comes to what it comes to.
-    pub fn explain(&mut self, rule: &Rule, view: View<'_>) -> RuleExplanation {
+    /// Evaluates a rule, and explains the result.
+    pub fn explain(&mut self, rule: &Rule, view: EvaluationView<'_>) -> RuleExplanation {
         let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let guest = self.guest(view);
         let facts = hide_customer(self.facts(zone), guest.as_deref());
-        let scope = self.scope(view, self.instant_of(rule));
+        let scope = self.scope(view, self.evaluation_time(rule));
         let explain = budget.explain(view.document(), rule, &facts, &scope);
         self.budget = budget;
         explain
     }
 
     /// The value of an expression.
-    pub fn value(&mut self, expression: &Expression, view: View<'_>) -> Option<Value> {
+    pub fn value(&mut self, expression: &Expression, view: EvaluationView<'_>) -> Option<Value> {
         let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let facts = Facts { profile: view.profile.unwrap_or(&self.state.profile), ..self.facts(zone) };
@@ -123,9 +126,9 @@ impl Turn<'_> {
         value
     }
 
-    /// The value a document gives. One that is nested too deeply is none: put into others again and again, it could not be read any
-    /// more.
-    pub fn bound_value(&mut self, binding: &Binding, view: View<'_>) -> Option<Value> {
+    /// Evaluates a literal or an expression. A result that is nested too deeply gives `None`, because repeated nesting
+    /// would make it undecodable.
+    pub fn binding_value(&mut self, binding: &Binding, view: EvaluationView<'_>) -> Option<Value> {
         match binding {
             Binding::Literal(value) => Some(value.clone()),
             Binding::Expression(expression) => {
@@ -134,8 +137,9 @@ impl Turn<'_> {
         }
     }
 
-    /// The signals of a score that held at an earlier instant. The incremental state of rules does not reach back that far.
-    pub fn pattern(&self, score: &Score, at: Timestamp) -> Option<u64> {
+    /// Returns the bit set of a score's signals that were true at an earlier instant. It reads the events, because the
+    /// incremental state of rules does not reach back that far.
+    pub fn score_signals(&self, score: &Score, at: Timestamp) -> Option<u64> {
         let zone = zone(&self.state, None, &self.environment.settings.fallback_zone);
         score.pattern(&Facts { history: self.log.events(), ..self.facts(zone) }, at)
     }
@@ -151,7 +155,7 @@ impl Turn<'_> {
     }
 
     /// The id and the profile of the guest for whom something is evaluated, if it is for one.
-    fn guest(&self, view: View<'_>) -> Option<Box<(CustomerId, Profile)>> {
+    fn guest(&self, view: EvaluationView<'_>) -> Option<Box<(CustomerId, Profile)>> {
         if self.state.identity.aliases.is_empty() {
             return None;
         }
@@ -175,19 +179,20 @@ impl Turn<'_> {
         }
     }
 
-    /// The instant at which a rule is evaluated. One that somebody waits for changes at an instant, whenever it is that anybody looks.
-    fn instant_of(&self, rule: &Rule) -> Timestamp {
+    /// Returns the time as of which a rule is evaluated. An awaited rule uses the due time, so that a late timer gives
+    /// the same result.
+    fn evaluation_time(&self, rule: &Rule) -> Timestamp {
         if rule.is_awaited() { self.due } else { self.at }
     }
 
-    fn scope<'f>(&'f self, view: View<'f>, at: Timestamp) -> Scope<'f> {
+    fn scope<'f>(&'f self, view: EvaluationView<'f>, at: Timestamp) -> Scope<'f> {
         let enrolment = view.enrolment.and_then(|id| self.state.enrolments.live.get(&id));
         Scope { event: view.event, context: enrolment.map(Enrolment::context).or(view.context), vars: None, at }
     }
 }
 
 /// The customer's zone, else the journey's fallback, else the cluster's.
-fn zone<'z>(state: &'z State, journey: Option<&'z Journey>, cluster: &'z TimeZone) -> &'z TimeZone {
+fn zone<'z>(state: &'z CustomerState, journey: Option<&'z Journey>, cluster: &'z TimeZone) -> &'z TimeZone {
     let journey_zone = journey.and_then(|journey| journey.timezone.as_ref());
     state.zone.get().or(journey_zone).unwrap_or(cluster)
 }

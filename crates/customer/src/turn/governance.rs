@@ -1,4 +1,5 @@
-//! Governance, asked in the course of a decision: what it decided becomes records and outbox rows.
+//! Calls governance (the consent and policy checks) during a decision, and turns its results into decision records and
+//! outbox rows.
 
 use std::sync::Arc;
 
@@ -18,17 +19,17 @@ use jiff::Timestamp;
 use super::Turn;
 use crate::Enrolment;
 use crate::commands::permit;
-use crate::state::State;
+use crate::state::CustomerState;
 
 impl Turn<'_> {
-    /// Lets governance look at the ledger in the world of this decision. Facts are those of before: the ledger it changes is
-    /// the only thing that changes.
-    pub fn govern<T>(&mut self, ask: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut DecisionBudget) -> T) -> T {
+    /// Runs a governance operation on the customer's ledger of sends. Only the ledger can change, and all other facts
+    /// stay as they were before the call.
+    pub fn govern<T>(&mut self, operation: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut DecisionBudget) -> T) -> T {
         let merging_until = self.merging_until();
-        let State { ledger, profile, segments, live_journeys, zone, enrolments, .. } = &mut self.state;
+        let CustomerState { ledger, profile, segments, live_journeys, zone, enrolments, .. } = &mut self.state;
         let settings = self.environment.settings;
         let before = Arc::clone(ledger);
-        let world = World {
+        let policy_context = World {
             customer: self.id,
             profile,
             history: &*self.log,
@@ -43,9 +44,9 @@ impl Turn<'_> {
             capabilities: &settings.capabilities,
             holds: Holds {
                 conversation: enrolments.conversation.as_deref().and_then(Conversation::pause),
-                cluster: settings.cluster_hold.as_ref(),
-                journeys: &settings.journey_holds,
-                channels: &settings.channel_holds,
+                cluster: settings.cluster_pause.as_ref(),
+                journeys: &settings.journey_pauses,
+                channels: &settings.channel_pauses,
                 merging_until,
             },
             zone: zone.get().unwrap_or(&settings.fallback_zone),
@@ -56,25 +57,26 @@ impl Turn<'_> {
             epoch: self.environment.epoch,
             at: self.at,
         };
-        let answer = ask(ledger, &world, &mut self.budget);
-        self.touched.sends |= !Arc::ptr_eq(&before, ledger);
-        answer
+        let result = operation(ledger, &policy_context, &mut self.budget);
+        self.changed_facts.sends |= !Arc::ptr_eq(&before, ledger);
+        result
     }
 
-    /// Until when messages wait for a merge. In a catch-up a claim holds none, because one that the old cluster has sent would be sent again.
+    /// Returns until when messages wait for a merge. In the catch-up after a restore, a merge in progress defers none,
+    /// because a message that the old cluster has sent would be sent again.
     fn merging_until(&self) -> Option<Timestamp> {
         let identity = &self.state.identity;
-        let as_primary = (self.is_claiming || !identity.claims.is_empty()).then_some(Timestamp::MAX);
+        let as_primary = (self.starts_merge || !identity.claims.is_empty()).then_some(Timestamp::MAX);
         let claimed =
             as_primary.or(identity.claimed_by.as_ref().map(|(_, until)| *until)).filter(|_| !self.is_catch_up);
-        claimed.max(crate::catch_up::sign_ins_awaited(self.id, self.at, self.environment.settings))
+        claimed.max(crate::catch_up::sign_in_wait_end(self.id, self.at, self.environment.settings))
     }
 
-    /// Writes down what governance decided.
-    pub fn take_decided(&mut self, all: impl IntoIterator<Item = Decided>) {
+    /// Turns the results of governance into decision records, outbox changes and statistics.
+    pub fn record_send_decisions(&mut self, all: impl IntoIterator<Item = Decided>) {
         for decided in all {
             if let DecisionOutcome::NoSend { enrolled, reason, .. } = &decided.verdict {
-                self.no_send.insert(enrolled.enrolment, reason.clone());
+                self.no_send_reasons.insert(enrolled.enrolment, reason.clone());
             }
             if let DecisionOutcome::Send { send, fate: SendStatusChange::Unknown | SendStatusChange::Dead(_), .. } =
                 decided.verdict
@@ -88,7 +90,7 @@ impl Turn<'_> {
                 }
             }
             if let Some(OutboxChange::Release(send)) = decided.outbox {
-                self.reserve_inbox_place(send);
+                self.reserve_inbox_slot(send);
                 if self.has_attachments(send) {
                     self.output.with_attachments.push(send);
                 }
@@ -100,7 +102,7 @@ impl Turn<'_> {
             } = &decided.verdict
                 && reason.code == ReasonCode::SuppressionList
             {
-                let unsent = permit::outlook(self, *send).filter(|unsent| unsent.carried.is_some());
+                let unsent = permit::preview_permit(self, *send).filter(|unsent| unsent.carried.is_some());
                 self.output.suppressed.extend(unsent);
             }
             self.output.outbox.extend(decided.outbox);
@@ -115,7 +117,7 @@ impl Turn<'_> {
         template.is_some_and(|template| !template.texts.email.attachments.is_empty())
     }
 
-    fn reserve_inbox_place(&mut self, id: SendId) -> Option<()> {
+    fn reserve_inbox_slot(&mut self, id: SendId) -> Option<()> {
         let kind = &self.state.ledger.pending().find(|send| send.id == id)?.kind;
         let is_inbox = self.current.taxonomy.channels.get(&kind.channel)?.kind == ChannelKind::Inbox;
         if is_inbox && self.environment.settings.format >= DataFormat::MESSAGE_OPTIONS {
@@ -130,14 +132,16 @@ impl Turn<'_> {
 
     /// Ends the pending sends of an enrolment that ended.
     pub fn cancel_sends(&mut self, enrolment: EnrolmentId, reason: &Reason) {
-        let decided = self.govern(|ledger, world, _| baton_governance::cancel(enrolment, reason, ledger, world));
-        self.take_decided(decided);
+        let decided = self
+            .govern(|ledger, policy_context, _| baton_governance::cancel(enrolment, reason, ledger, policy_context));
+        self.record_send_decisions(decided);
     }
 
     /// Ends the pending sends of one visit to a step.
     pub fn cancel_visit(&mut self, enrolment: EnrolmentId, step: &StepId, visit: Visit, reason: &Reason) {
         let of = (enrolment, step, visit);
-        let decided = self.govern(|ledger, world, _| baton_governance::cancel_visit(of, reason, ledger, world));
-        self.take_decided(decided);
+        let decided =
+            self.govern(|ledger, policy_context, _| baton_governance::cancel_visit(of, reason, ledger, policy_context));
+        self.record_send_decisions(decided);
     }
 }

@@ -1,4 +1,4 @@
-//! Decision records: each thing that was decided, with its checks.
+//! Writes decision records, which explain on the customer's timeline what was decided and why.
 
 use baton_model::decision::{CheckRecord, DecisionOutcome, DecisionRecord, EnrolmentRef};
 use baton_model::ids::EnrolmentId;
@@ -9,7 +9,7 @@ use super::Turn;
 use crate::Enrolment;
 
 impl Enrolment {
-    /// Its name in records.
+    /// Returns the reference by which records identify this enrolment.
     pub(crate) fn enrolled(&self) -> EnrolmentRef {
         EnrolmentRef { enrolment: self.id, journey: self.journey.clone(), version: self.version }
     }
@@ -33,13 +33,13 @@ impl Turn<'_> {
         });
     }
 
-    /// Records that a bound refused something.
-    pub fn record_bound(&mut self, reason: Reason) {
+    /// Records that a limit or an internal failure prevented something.
+    pub fn record_limit_reached(&mut self, reason: Reason) {
         self.record(DecisionOutcome::BoundReached { reason }, Vec::new(), None);
     }
 
-    /// Says in the newest record of an enrolment's arrival when its step ends by itself.
-    pub fn note_next(&mut self, enrolment: EnrolmentId, next: Option<Timestamp>) {
+    /// Adds the step's deadline to the record of the enrolment's latest arrival in this decision.
+    pub fn record_deadline(&mut self, enrolment: EnrolmentId, next: Option<Timestamp>) {
         let newest = self.output.records.iter_mut().rev().find(|record| match &record.verdict {
             DecisionOutcome::Entered(enrolled) | DecisionOutcome::StepLeft { enrolled, .. } => {
                 enrolled.enrolment == enrolment

@@ -1,4 +1,5 @@
-//! Who is warned, and who is not.
+//! Tests the warnings for events that are accepted but probably wrong, such as a misspelling of a special event (one
+//! that Baton interprets, like `Consent Changed`).
 
 use baton_model::profile::Subscription;
 use baton_model::taxonomy::{Purpose, Topic};
@@ -40,8 +41,8 @@ fn event(name: &str, properties: &str, traits: &str) -> Event {
 }
 
 #[test]
-fn a_name_that_is_almost_special_is_told() {
-    for (name, meant) in [
+fn a_misspelled_special_event_gets_a_suggestion() {
+    for (name, suggestion) in [
         ("Ticket Closed", "Ticket Resolved"),
         ("consent changed", "Consent Changed"),
         ("ticket_opened", "Ticket Opened"),
@@ -53,9 +54,9 @@ fn a_name_that_is_almost_special_is_told() {
     ] {
         let warnings = warnings(&event(name, "{}", "{}"), &taxonomy());
         assert_eq!(warnings.len(), 1, "{name}");
-        assert!(warnings[0].message.ends_with(&format!("did you mean `{meant}`?")), "{}", warnings[0].message);
+        assert!(warnings[0].message.ends_with(&format!("did you mean `{suggestion}`?")), "{}", warnings[0].message);
     }
-    for own in [
+    for custom_name in [
         "Order Completed",
         "Subscription Charged",
         "Subscription Started",
@@ -64,16 +65,16 @@ fn a_name_that_is_almost_special_is_told() {
         "Consult Changed",
         "Über",
     ] {
-        assert_eq!(warnings(&event(own, "{}", "{}"), &taxonomy()), [], "{own}");
+        assert_eq!(warnings(&event(custom_name, "{}", "{}"), &taxonomy()), [], "{custom_name}");
     }
 }
 
 #[test]
-fn what_is_not_published_and_zones_that_nobody_knows_are_told() {
+fn unknown_purposes_topics_and_time_zones_cause_warnings() {
     let check = |event: Event, expected: &[&str]| {
         let warnings = warnings(&event, &taxonomy());
-        let told: Vec<_> = warnings.iter().map(|warning| format!("{}: {}", warning.field, warning.message)).collect();
-        assert_eq!(told, expected);
+        let actual: Vec<_> = warnings.iter().map(|warning| format!("{}: {}", warning.field, warning.message)).collect();
+        assert_eq!(actual, expected);
     };
     check(event("Consent Changed", r#"{"purpose": "marketing"}"#, "{}"), &[]);
     check(

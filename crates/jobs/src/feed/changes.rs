@@ -1,7 +1,7 @@
 //! Turns entries and current state into `baton.v1.Change`, and reads the rows that entries refer to.
 
 use baton_control::suppression::Hasher;
-use baton_customer::{FeedItem, HistoryRow, Input, MessageState, PermissionState};
+use baton_customer::{FeedItem, HistoryInput, HistoryRow, MessageState, PermissionState};
 use baton_model::decision::EnrolmentRef;
 use baton_model::feed::FeedPosition;
 use baton_model::send::MessageStatus;
@@ -240,10 +240,12 @@ fn type_of(item: &FeedItem) -> &'static str {
     }
 }
 
-fn event(id: &CustomerId, input: &Input) -> Option<pb::Event> {
+fn event(id: &CustomerId, input: &HistoryInput) -> Option<pb::Event> {
     match input {
-        Input::Event { event, traits, .. } => Some(stored_event::with_traits(id, event, traits)),
-        Input::Emitted { event } | Input::SetAside { event: Some(event), .. } => Some(stored_event::to_pb(id, event)),
+        HistoryInput::Event { event, traits, .. } => Some(stored_event::with_traits(id, event, traits)),
+        HistoryInput::Emitted { event } | HistoryInput::SetAside { event: Some(event), .. } => {
+            Some(stored_event::to_pb(id, event))
+        }
         _ => None,
     }
 }

@@ -117,7 +117,7 @@ impl Models {
             let mut oldest = now;
             for customer in CustomerScan::new(records, None, Detail::History) {
                 let mut customer = customer?;
-                let case = customer.case(&rule, &prediction, &world.environment());
+                let case = customer.training_example(&rule, &prediction, &world.environment());
                 if let Some((signals, came_true)) = case {
                     oldest = customer.history().all().map(|event| event.occurred_at).fold(oldest, Ord::min);
                     let is_test = HashVersion::V2.bucket("score test", customer.id().as_str()) < TEST_SHARE;

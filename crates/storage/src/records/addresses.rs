@@ -53,7 +53,11 @@ pub fn indexed_write(indexed: Option<&Indexed>) -> RowWrite {
 /// The rows of what a decision changed.
 pub fn address_writes(customer: &CustomerId, changes: &[AddressChange]) -> impl Iterator<Item = RowWrite> {
     changes.iter().map(|change| {
-        row(&change.address, customer, change.has.then_some(OF_CURRENT).or(change.is_former.then_some(OF_FORMER)))
+        row(
+            &change.address,
+            customer,
+            change.is_current.then_some(OF_CURRENT).or(change.is_former.then_some(OF_FORMER)),
+        )
     })
 }
 

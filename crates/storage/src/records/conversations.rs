@@ -3,7 +3,7 @@
 //! Key: kind 0x2f, the [rank](ConversationQueueEntry::rank) (u64, big endian), 0x00 and the customer. Value: layout
 //! version 1, and the entry.
 
-use baton_customer::QueueChange;
+use baton_customer::ConversationRowChange;
 use baton_model::conversation::{
     Conversation, ConversationQueueEntry, ConversationState, Escalation, Excerpt, MessageSummary,
 };
@@ -48,7 +48,7 @@ pub fn queue(
 
 pub(super) fn writes(
     customer: &CustomerId,
-    QueueChange { before, after }: &QueueChange,
+    ConversationRowChange { before, after }: &ConversationRowChange,
 ) -> impl Iterator<Item = RowWrite> {
     let moved = before
         .as_ref()

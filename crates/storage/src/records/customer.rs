@@ -2,7 +2,7 @@
 //!
 //! Most events change nothing but the counters of the head, which follow from the newest input. That input is then the only row.
 
-use baton_customer::{Answer, Customer, Decision, SectionSet, StateRows, TimerChange};
+use baton_customer::{CommandResponse, Customer, Decision, SectionSet, StateRows, TimerChange};
 use baton_governance::OutboxChange;
 use baton_model::format::DataFormat;
 use baton_shard_protocol::entry::RowWrite;
@@ -20,22 +20,23 @@ use super::{
 /// The customer's next rows build on these, so the caller must apply them or drop the customer. A decision that is to be repeated has none.
 pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: DataFormat) -> Vec<RowWrite> {
     let mut writes = Vec::new();
-    if matches!(decision.answer, Answer::EventsNeeded | Answer::Unfinished) {
+    if matches!(decision.response, CommandResponse::EventsNeeded | CommandResponse::Unfinished) {
         return writes;
     }
     write_state(customer, decision, format, &mut writes);
     let id = customer.id();
     writes.extend(decision.history_removed.clone().map(|number| delete(key::input(id, number))));
     writes.extend(decision.records_removed.clone().map(|number| delete(key::decision(id, number))));
-    writes.extend(decision.seen_removed.iter().map(|number| delete(key::seen(id, number.0))));
-    writes.extend(decision.seen.iter().map(|kept| put(key::seen(id, kept.number.0), row(seen::VERSION, kept))));
+    writes.extend(decision.dedup_entries_removed.iter().map(|number| delete(key::seen(id, number.0))));
+    writes
+        .extend(decision.dedup_entries.iter().map(|kept| put(key::seen(id, kept.number.0), row(seen::VERSION, kept))));
     if format >= DataFormat::RENDER_INPUTS {
         writes.extend(decision.sends_expired.iter().map(|send| super::render_inputs_write(id, *send, None)));
     }
     for input in &decision.history {
         writes.push(put(key::input(id, input.number.0), row(history::VERSION, input)));
     }
-    if let Answer::Erased(tombstone) = &decision.answer {
+    if let CommandResponse::Erased(tombstone) = &decision.response {
         if !decision.history_removed.is_empty() {
             // Without these and the first input there is no customer, so readers ignore the rest until the shard has removed it.
             writes.extend(legacy::section_removal(id).chain([key::base(id), key::delta(id)].map(delete)));
@@ -52,7 +53,7 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: Dat
     }
     for change in &decision.approvals {
         let key = key::approval(id, change.enrolment);
-        writes.push(if change.waits { put(key, Bytes::from_static(&[1])) } else { delete(key) });
+        writes.push(if change.is_waiting { put(key, Bytes::from_static(&[1])) } else { delete(key) });
     }
     writes.extend(decision.queue.iter().flat_map(|change| super::conversations::writes(id, change)));
     for change in &decision.timers {

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{Customer, EventAtRest, EventsOnDisk, Head, SectionSet, StateRows};
+use baton_customer::{Customer, CustomerHead, EventEntry, EventsOnDisk, SectionSet, StateRows};
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
@@ -58,7 +58,7 @@ impl CustomerRows {
                 if let Some(delta) = delta {
                     rows.put_row(CustomerPart::Delta, delta);
                 }
-                let Head { next_input, at, version, .. } = *customer.sections().head;
+                let CustomerHead { next_input, at, version, .. } = *customer.sections().head;
                 rows.newest =
                     Some(Box::new(LookedOver { number: InputNumber(next_input.0 - 1), at, version, event: None }));
                 SectionSet::RULES
@@ -67,10 +67,10 @@ impl CustomerRows {
         each_section(customer, sections, DataFormat::NEWEST, |section, value| {
             rows.put_row(CustomerPart::Section(section), &value);
         });
-        for kept in customer.seen() {
+        for kept in customer.dedup_entries() {
             rows.put_row(CustomerPart::Seen(kept.number.0), &row(seen::VERSION, kept));
         }
-        rows.events.extend(customer.events_at_rest(0..u64::MAX));
+        rows.events.extend(customer.event_entries(0..u64::MAX));
         rows
     }
 
@@ -114,7 +114,7 @@ impl CustomerRows {
     }
 
     /// Takes an event, unless it is there.
-    fn take_event(&mut self, event: &EventAtRest) {
+    fn take_event(&mut self, event: &EventEntry) {
         if self.events.is_empty() || self.events.newest() < event.number {
             self.events.push(event);
         }

@@ -6,8 +6,8 @@
 //! Version 6 adds the conversation. The oldest is written that holds what there is to say.
 
 use baton_customer::{
-    Analytics, Departure, Enrolment, Enrolments, Experiments, Exposure, OpenGoal, Position, RunCounts, RunKey, Runs,
-    Waiting,
+    AnalyticsState, Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, OpenGoal, RunCounts, RunKey,
+    StepDeparture, StepPosition, WaitState,
 };
 use baton_model::encoding::{put_text, put_u64};
 use baton_model::format::DataFormat;
@@ -38,9 +38,10 @@ pub(crate) fn write(enrolments: &Enrolments, format: DataFormat) -> Bytes {
     if format >= DataFormat::REVENUE && needs_version_5(enrolments) {
         return row_by(5, |out| put_version_5(enrolments, out));
     }
-    let has_experiments = enrolments.experiments != Experiments::default();
+    let has_experiments = enrolments.experiments != ExperimentState::default();
     let has_contexts = enrolments.open_goals.iter().any(|goal| goal.context.is_some());
-    if format >= DataFormat::TRIALS && (has_experiments || has_contexts || enrolments.analytics != Analytics::default())
+    if format >= DataFormat::TRIALS
+        && (has_experiments || has_contexts || enrolments.analytics != AnalyticsState::default())
     {
         return row(4, enrolments);
     }
@@ -50,7 +51,7 @@ pub(crate) fn write(enrolments: &Enrolments, format: DataFormat) -> Bytes {
             Version3::from(&enrolments.experiments).put(out);
         });
     }
-    let says_more = !enrolments.served.is_empty() || enrolments.is_behind;
+    let says_more = !enrolments.served.is_empty() || enrolments.has_stale_rules;
     if says_more && format >= DataFormat::SERVED_SCHEDULES {
         return row_by(2, |out| put_version_2(enrolments, out));
     }
@@ -123,12 +124,12 @@ impl Layout for Enrolments {
 fn put_version_2(enrolments: &Enrolments, out: &mut Vec<u8>) {
     put_version_1(enrolments, out);
     enrolments.served.put(out);
-    enrolments.is_behind.put(out);
+    enrolments.has_stale_rules.put(out);
 }
 
 fn take_version_2(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDataError> {
     let enrolments = take_version_1(input)?;
-    Ok(Enrolments { served: Layout::take(input)?, is_behind: Layout::take(input)?, ..enrolments })
+    Ok(Enrolments { served: Layout::take(input)?, has_stale_rules: Layout::take(input)?, ..enrolments })
 }
 
 fn put_version_1(enrolments: &Enrolments, out: &mut Vec<u8>) {
@@ -138,7 +139,7 @@ fn put_version_1(enrolments: &Enrolments, out: &mut Vec<u8>) {
     enrolments.exposures.put(out);
     enrolments.open_goals.put(out);
     enrolments.throttles.put(out);
-    enrolments.invitations.put(out);
+    enrolments.scheduled_entries.put(out);
 }
 
 fn take_version_1(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDataError> {
@@ -149,7 +150,7 @@ fn take_version_1(input: &mut ByteReader<'_>) -> Result<Enrolments, MalformedDat
         exposures: Layout::take(input)?,
         open_goals: Layout::take(input)?,
         throttles: Layout::take(input)?,
-        invitations: Layout::take(input)?,
+        scheduled_entries: Layout::take(input)?,
         ..Enrolments::default()
     })
 }
@@ -165,9 +166,9 @@ impl super::tests::made_up::MadeUp for Enrolments {
             exposures: MadeUp::make_up(choices),
             open_goals: MadeUp::make_up(choices),
             throttles: MadeUp::make_up(choices),
-            invitations: MadeUp::make_up(choices),
+            scheduled_entries: MadeUp::make_up(choices),
             served: MadeUp::make_up(choices),
-            is_behind: MadeUp::make_up(choices),
+            has_stale_rules: MadeUp::make_up(choices),
             experiments: MadeUp::make_up(choices),
             analytics: MadeUp::make_up(choices),
             conversation: None,
@@ -209,12 +210,12 @@ layout_struct!(Enrolment {
     visits,
     exit_flip,
     goal_reached,
-    held,
+    paused_departure,
 });
-layout_struct!(Position { step, visit, entered_at, base, tries, waiting });
-layout_struct!(Departure { to, by, base });
+layout_struct!(StepPosition { step, visit, entered_at, base, tries, waiting });
+layout_struct!(StepDeparture { to, edge, base });
 
-/// As a map from a [`RunKey`] to [`Runs`].
+/// As a map from a [`RunKey`] to [`LastRun`].
 impl Layout for RunCounts {
     fn put(&self, out: &mut Vec<u8>) {
         put_u64(self.len() as u64, out);
@@ -229,25 +230,25 @@ impl Layout for RunCounts {
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
-        SmallMap::<RunKey, Runs>::take(input).map(Self::from)
+        SmallMap::<RunKey, LastRun>::take(input).map(Self::from)
     }
 }
 
 #[cfg(test)]
 impl super::tests::made_up::MadeUp for RunCounts {
     fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        SmallMap::<RunKey, Runs>::make_up(choices).into()
+        SmallMap::<RunKey, LastRun>::make_up(choices).into()
     }
 }
 
 layout_struct!(RunKey { journey, key });
-layout_struct!(Runs { last, last_entry });
-layout_struct!(Exposure { experiment, unit });
+layout_struct!(LastRun { last, last_entry });
+layout_struct!(ExposureKey { experiment, unit });
 
 // The section has the other fields further on.
 layout_struct!(OpenGoal { enrolment, journey, version, key, until } without { context, since, is_reached });
 
-layout_enum!(Waiting {
+layout_enum!(WaitState {
     1 => Arriving,
     2 => Until { deadline },
     3 => Conditions { deadline, grace_until, flip, edges },

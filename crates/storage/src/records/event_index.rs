@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use baton_customer::{Customer, Decision, EventsOnDisk, Head, SectionSet};
+use baton_customer::{Customer, CustomerHead, Decision, EventsOnDisk, SectionSet};
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
@@ -35,7 +35,7 @@ pub(super) fn write(
     let id = customer.id();
     let first = customer.sections().head.first_input.0;
     let end = paged_below(moved.end);
-    let entries = |inputs| event_pages::write(customer.events_at_rest(inputs), DataFormat::BASE_ROWS);
+    let entries = |inputs| event_pages::write(customer.event_entries(inputs), DataFormat::BASE_ROWS);
     let page_row =
         |page| put(key::index_page(id, page), entries(page * PAGE_INPUTS..end.min((page + 1) * PAGE_INPUTS)));
 
@@ -46,7 +46,8 @@ pub(super) fn write(
     writes.extend(grown.clone().map(page_row));
 
     // The entries of expired events leave with each pass of retention, and do not wait for the rest of their page.
-    let may_have_expired = decision.sections.contains(SectionSet::MARKS) && first > Head::default().first_input.0;
+    let may_have_expired =
+        decision.sections.contains(SectionSet::MARKS) && first > CustomerHead::default().first_input.0;
     let oldest = first / PAGE_INPUTS;
     if may_have_expired && !grown.contains(&oldest) {
         writes.push(if first < end { page_row(oldest) } else { delete(key::index_page(id, oldest)) });

@@ -2,7 +2,7 @@
 //!
 //! Layout version 1 lists the events. Version 2, from format 8, has them as they lie in memory, and loads several times faster.
 
-use baton_customer::{EventAtRest, EventSource, EventsOnDisk};
+use baton_customer::{EventContent, EventEntry, EventsOnDisk};
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use bytes::Bytes;
@@ -14,7 +14,7 @@ const FIRST_VERSION: u8 = 1;
 const VERSION: u8 = 2;
 
 /// The page of these events, for nodes that read that format.
-pub(crate) fn write(events: impl Iterator<Item = EventAtRest>, format: DataFormat) -> Bytes {
+pub(crate) fn write(events: impl Iterator<Item = EventEntry>, format: DataFormat) -> Bytes {
     let mut events = events.peekable();
     // An empty page is shorter in version 1.
     if format < DataFormat::RULE_STATE || events.peek().is_none() {
@@ -22,7 +22,7 @@ pub(crate) fn write(events: impl Iterator<Item = EventAtRest>, format: DataForma
     }
     let mut page = EventsOnDisk::default();
     page.extend(events);
-    row_by(VERSION, |out| page.put(out))
+    row_by(VERSION, |out| page.encode(out))
 }
 
 /// Adds the events of a page to older ones.
@@ -43,7 +43,7 @@ pub(crate) struct EventPage {
     pub(crate) events: Vec<KnownEvent>,
 }
 
-/// One event; the fields are those of [`EventAtRest`].
+/// One event; the fields are those of [`EventEntry`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct KnownEvent {
     pub(crate) number: InputNumber,
@@ -56,17 +56,31 @@ pub(crate) struct KnownEvent {
 layout_struct!(EventPage { events });
 layout_struct!(KnownEvent { number, message, received_at, fields_weight, counts });
 
-impl From<EventAtRest> for KnownEvent {
-    fn from(event: EventAtRest) -> Self {
-        let EventAtRest { number, message, received_at, fields_weight, counts, event: _ } = event;
+impl From<EventEntry> for KnownEvent {
+    fn from(event: EventEntry) -> Self {
+        let EventEntry {
+            number,
+            message_id_hash: message,
+            received_at,
+            fields_weight,
+            is_visible_to_rules: counts,
+            event: _,
+        } = event;
         Self { number, message, received_at, fields_weight: fields_weight as u64, counts }
     }
 }
 
-impl From<KnownEvent> for EventAtRest {
+impl From<KnownEvent> for EventEntry {
     fn from(event: KnownEvent) -> Self {
         let KnownEvent { number, message, received_at, fields_weight, counts } = event;
         let fields_weight = usize::try_from(fields_weight).unwrap_or(usize::MAX);
-        Self { number, message, received_at, fields_weight, counts, event: EventSource::OnDisk }
+        Self {
+            number,
+            message_id_hash: message,
+            received_at,
+            fields_weight,
+            is_visible_to_rules: counts,
+            event: EventContent::OnDisk,
+        }
     }
 }

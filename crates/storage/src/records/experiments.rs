@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{Analytics, Assignment, Experiments, Side, Stopwatch, Stratum, Trial, Watch};
+use baton_customer::{
+    AnalyticsState, ConversionWatch, EnrolmentVariant, ExperimentState, HoldoutSide, Stopwatch, TrialStratum, UnitTrial,
+};
 use baton_customer::{Participant, ParticipantKind};
 use baton_model::bucket::holdout_seed;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
@@ -14,7 +16,7 @@ use jiff::Timestamp;
 use super::layout::{layout_enum, layout_struct};
 
 // The section has the other fields at its end.
-layout_struct!(Experiments { holdouts, assignments, policies } without { absorbed, participants });
+layout_struct!(ExperimentState { holdouts, assignments, policies } without { absorbed, participants });
 layout_struct!(Participant {
     journey,
     version,
@@ -31,12 +33,12 @@ layout_struct!(Participant {
     total
 });
 layout_enum!(ParticipantKind { 1 => Side, 2 => Customer, 3 => Enrolment });
-layout_struct!(Side { held_out, trial });
-layout_struct!(Assignment { enrolment, journey, variant, at, trial });
-layout_struct!(Trial { version, segments, converted, value, watch, stratum });
-layout_struct!(Stratum { version, weighting, until });
-layout_enum!(Watch { 1 => Goal { until, key, context }, 2 => Enrolment, 3 => Closed });
-layout_struct!(Analytics { cohorts, stopwatches, clicks });
+layout_struct!(HoldoutSide { held_out, trial });
+layout_struct!(EnrolmentVariant { enrolment, journey, variant, at, trial });
+layout_struct!(UnitTrial { version, segments, converted, value, watch, stratum });
+layout_struct!(TrialStratum { version, weighting, until });
+layout_enum!(ConversionWatch { 1 => Goal { until, key, context }, 2 => Enrolment, 3 => Closed });
+layout_struct!(AnalyticsState { cohorts, stopwatches, clicks });
 layout_struct!(Stopwatch { started_at, is_completed });
 
 /// Experiments in version 3 of the section. It has no seeds, values or segments, and its A/B tests watch only the enrolment.
@@ -76,17 +78,17 @@ layout_struct!(OldTrial { version, held_out, goal });
 layout_enum!(TrialGoal { 1 => Watched { until, key, context }, 2 => Reached, 3 => Missed });
 layout_struct!(OldAssignment { enrolment, journey, version, variant, at, is_first, reached });
 
-impl From<&Experiments> for Version3 {
-    fn from(Experiments { holdouts, assignments, .. }: &Experiments) -> Self {
-        let trial = |((journey, _), Side { held_out, trial }): (&(JourneyId, String), &Side)| {
+impl From<&ExperimentState> for Version3 {
+    fn from(ExperimentState { holdouts, assignments, .. }: &ExperimentState) -> Self {
+        let trial = |((journey, _), HoldoutSide { held_out, trial }): (&(JourneyId, String), &HoldoutSide)| {
             let goal = match trial.watch.clone() {
                 _ if trial.converted => TrialGoal::Reached,
-                Watch::Goal { until, key, context } => TrialGoal::Watched { until, key, context },
-                Watch::Enrolment | Watch::Closed => TrialGoal::Missed,
+                ConversionWatch::Goal { until, key, context } => TrialGoal::Watched { until, key, context },
+                ConversionWatch::Enrolment | ConversionWatch::Closed => TrialGoal::Missed,
             };
             (journey.clone(), OldTrial { version: trial.version, held_out: *held_out, goal })
         };
-        let assignment = |Assignment { enrolment, journey, variant, at, trial }| OldAssignment {
+        let assignment = |EnrolmentVariant { enrolment, journey, variant, at, trial }| OldAssignment {
             enrolment,
             journey,
             version: trial.as_ref().map_or(DefinitionsVersion(0), |trial| trial.version),
@@ -102,23 +104,29 @@ impl From<&Experiments> for Version3 {
     }
 }
 
-impl From<Version3> for Experiments {
+impl From<Version3> for ExperimentState {
     fn from(Version3 { trials, assignments }: Version3) -> Self {
-        let trial = |version, converted, watch| Trial { converted, ..Trial::new(version, watch) };
+        let trial = |version, converted, watch| UnitTrial { converted, ..UnitTrial::new(version, watch) };
         let side = |(journey, OldTrial { version, held_out, goal })| {
             let trial = match goal {
                 TrialGoal::Watched { until, key, context } => {
-                    trial(version, false, Watch::Goal { until, key, context })
+                    trial(version, false, ConversionWatch::Goal { until, key, context })
                 }
-                TrialGoal::Reached => trial(version, true, Watch::Closed),
-                TrialGoal::Missed => trial(version, false, Watch::Closed),
+                TrialGoal::Reached => trial(version, true, ConversionWatch::Closed),
+                TrialGoal::Missed => trial(version, false, ConversionWatch::Closed),
             };
             let seed = holdout_seed(&journey);
-            ((journey, seed), Side { held_out, trial })
+            ((journey, seed), HoldoutSide { held_out, trial })
         };
         let assignment = |OldAssignment { enrolment, journey, version, variant, at, is_first, reached }| {
-            let watch = if reached { Watch::Closed } else { Watch::Enrolment };
-            Assignment { enrolment, journey, variant, at, trial: is_first.then(|| trial(version, reached, watch)) }
+            let watch = if reached { ConversionWatch::Closed } else { ConversionWatch::Enrolment };
+            EnrolmentVariant {
+                enrolment,
+                journey,
+                variant,
+                at,
+                trial: is_first.then(|| trial(version, reached, watch)),
+            }
         };
         Self {
             holdouts: trials.into_iter().map(side).collect(),

@@ -2,7 +2,7 @@
 //!
 //! Key of the settings: kind 0x5b, in the system group. Layout version 1.
 
-use baton_customer::Head;
+use baton_customer::CustomerHead;
 use baton_model::erasure::CustomerRetention;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
@@ -40,7 +40,7 @@ pub fn cutoff_if_expired(
     let Some(days) = retention.days_for(id) else { return Ok(None) };
     let cutoff = saturating_add(now, SignedDuration::from_hours(-24 * i64::from(days)));
     // Inputs after the stored head can only be later activity, so most customers need not be loaded.
-    let stored = read_section(records, id, head::SECTION, |section| read_row::<Head>(head::VERSION, section))?;
+    let stored = read_section(records, id, head::SECTION, |section| read_row::<CustomerHead>(head::VERSION, section))?;
     if stored.is_some_and(|head| cutoff <= head.last_active()) || merged_into(records, id)?.is_some() {
         return Ok(None);
     }

@@ -2,7 +2,7 @@
 //!
 //! Section 8. At most one per customer. Layout version 1.
 
-use baton_customer::{Failure, Failures, Parked};
+use baton_customer::{DecisionFailure, DecisionFailures, ParkedState};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
@@ -15,12 +15,12 @@ pub(crate) const SECTION: u8 = 8;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(Failures { recent, parked });
-layout_struct!(Failure { at, version });
-layout_struct!(Parked { since, version, dead_letter });
+layout_struct!(DecisionFailures { recent, parked });
+layout_struct!(DecisionFailure { at, version });
+layout_struct!(ParkedState { since, version, dead_letter });
 
 /// Whether a customer is parked, without reading their other sections.
 pub fn is_parked(records: &dyn Records, customer: &CustomerId) -> Result<bool, ReadError> {
-    let failures = read_section(records, customer, SECTION, |section| read_row::<Failures>(VERSION, section))?;
+    let failures = read_section(records, customer, SECTION, |section| read_row::<DecisionFailures>(VERSION, section))?;
     Ok(failures.is_some_and(|failures| failures.parked.is_some()))
 }

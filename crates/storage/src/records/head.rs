@@ -2,7 +2,7 @@
 //!
 //! Section 1. One per customer. Layout version 1. From format 8 on, the time of the last activity may follow.
 
-use baton_customer::Head;
+use baton_customer::CustomerHead;
 use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
 use jiff::Timestamp;
@@ -15,11 +15,16 @@ pub(crate) const SECTION: u8 = 1;
 pub(crate) const VERSION: u8 = 1;
 
 /// The head of a customer whose newest input is the one of that number. A decision that is no activity therefore writes the head.
-pub(super) fn after(head: Head, number: InputNumber, at: Timestamp, version: DefinitionsVersion) -> Head {
-    Head { at, version, next_input: InputNumber(number.0 + 1), silent_since: None, ..head }
+pub(super) fn after(
+    head: CustomerHead,
+    number: InputNumber,
+    at: Timestamp,
+    version: DefinitionsVersion,
+) -> CustomerHead {
+    CustomerHead { at, version, next_input: InputNumber(number.0 + 1), silent_since: None, ..head }
 }
 
-impl Layout for Head {
+impl Layout for CustomerHead {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { at, version, first_input, next_input, first_record, next_record, silent_since } = *self;
         ((at, version), ((first_input, next_input), (first_record, next_record))).put(out);
@@ -36,7 +41,7 @@ impl Layout for Head {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for Head {
+impl super::tests::made_up::MadeUp for CustomerHead {
     fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
         use super::tests::made_up::MadeUp;
         let ((at, version), ((first_input, next_input), (first_record, next_record))) = MadeUp::make_up(choices);

@@ -3,7 +3,7 @@
 //! Key: customer rows, 0x80 and the input's number, big endian. Up to 10,000 events and what lies between them. Layout
 //! version 1.
 
-use baton_customer::{Choice, EventAtRest, EventRow, EventSource, HistoryRow, Input as CustomerInput};
+use baton_customer::{EventContent, EventEntry, EventRow, HistoryInput as CustomerInput, HistoryRow, ModelChoice};
 use baton_governance::{Asked, AttemptOutcome};
 use baton_model::event::EventKind;
 use baton_model::history::{InputNumber, StoredEvent};
@@ -20,7 +20,7 @@ use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_
 pub(crate) const VERSION: u8 = 1;
 
 layout_struct!(HistoryRow { number, at, version, input });
-layout_struct!(Choice { value, confidence });
+layout_struct!(ModelChoice { value, confidence });
 layout_enum!(CustomerInput {
     1 => Event { event, traits, from_the_future },
     2 => Timer { timer, due },
@@ -75,7 +75,7 @@ pub(crate) struct LookedOver {
     pub(crate) number: InputNumber,
     pub(crate) at: Timestamp,
     pub(crate) version: DefinitionsVersion,
-    pub(crate) event: Option<EventAtRest>,
+    pub(crate) event: Option<EventEntry>,
 }
 
 /// The tags of [`CustomerInput`] whose inputs hold an event.
@@ -147,10 +147,10 @@ pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, MalformedDataError> 
 }
 
 /// Passes over an event, field after field as [`StoredEvent`] has them.
-fn event_at_rest(input: &mut ByteReader<'_>, counts: bool) -> Result<EventAtRest, MalformedDataError> {
+fn event_at_rest(input: &mut ByteReader<'_>, counts: bool) -> Result<EventEntry, MalformedDataError> {
     let bytes = input.rest();
     let number = Layout::take(input)?;
-    let message = EventAtRest::hash(valid(input.text()?, MessageId::check)?);
+    let message = EventEntry::hash(valid(input.text()?, MessageId::check)?);
     let has_client_timestamp = input.bool()?;
     if has_client_timestamp {
         input.text()?;
@@ -164,8 +164,8 @@ fn event_at_rest(input: &mut ByteReader<'_>, counts: bool) -> Result<EventAtRest
     let bytes = bytes[..bytes.len() - input.rest().len()].into();
     let read =
         |row: &[u8]| StoredEvent::take(&mut ByteReader::new(row)).expect("the row was checked when it was looked over");
-    let event = EventSource::Row(EventRow { bytes, read });
-    Ok(EventAtRest { number, message, received_at, fields_weight, counts, event })
+    let event = EventContent::Row(EventRow { bytes, decode: read });
+    Ok(EventEntry { number, message_id_hash: message, received_at, fields_weight, is_visible_to_rules: counts, event })
 }
 
 fn valid(text: &str, check: fn(&str) -> Result<(), TextIdError>) -> Result<&str, MalformedDataError> {

@@ -2,7 +2,9 @@
 //!
 //! Section 11. Only a customer who was part of a merge has one. Layout version 1.
 
-use baton_customer::{Claim, Handover, Identity, MergeCause, MergeStep, Piece, Refused, Seal};
+use baton_customer::{
+    AliasSeal, CustomerIdentity, MergeBatch, MergeCause, MergeClaim, MergeHandover, MergeStep, RefusedMerge,
+};
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
@@ -24,11 +26,11 @@ const WITH_CONVERSATION: u8 = 1;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(Identity { seal, aliases, claims, refused, declined, claimed_by });
-layout_struct!(Seal { into, confirmed_at, claim, state });
-layout_struct!(Claim { secondary, number, at, cause });
-layout_struct!(Refused { secondary, at, reason });
-layout_struct!(Piece { secondary, is_first, events, rendered, state });
+layout_struct!(CustomerIdentity { seal, aliases, claims, refused, declined, claimed_by });
+layout_struct!(AliasSeal { into, confirmed_at, claim, state });
+layout_struct!(MergeClaim { secondary, number, at, cause });
+layout_struct!(RefusedMerge { secondary, at, reason });
+layout_struct!(MergeBatch { secondary, is_first, events, rendered, state });
 layout_enum!(MergeCause { 1 => Event { is_live }, 2 => Operator { by, reason } });
 layout_enum!(MergeStep {
     1 => Claim { secondary, cause },
@@ -39,7 +41,7 @@ layout_enum!(MergeStep {
 });
 
 /// The profile and the ledger are whole rows, because their layouts depend on what they contain.
-impl Layout for Handover {
+impl Layout for MergeHandover {
     fn put(&self, out: &mut Vec<u8>) {
         if let Some(conversation) = self.enrolments.conversation.as_deref() {
             out.push(WITH_CONVERSATION);
@@ -85,7 +87,7 @@ impl Layout for Handover {
 }
 
 #[cfg(test)]
-impl super::tests::made_up::MadeUp for Handover {
+impl super::tests::made_up::MadeUp for MergeHandover {
     fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
         use super::tests::made_up::MadeUp;
         let ((version, profile), (segments, enrolments)) = MadeUp::make_up(choices);
@@ -101,7 +103,7 @@ impl super::tests::made_up::MadeUp for Handover {
 }
 
 /// The section of a customer; an empty one if there is none.
-pub fn identity_of(records: &dyn Records, customer: &CustomerId) -> Result<Identity, ReadError> {
+pub fn identity_of(records: &dyn Records, customer: &CustomerId) -> Result<CustomerIdentity, ReadError> {
     Ok(read_section(records, customer, SECTION, |section| read_row(VERSION, section))?.unwrap_or_default())
 }
 
@@ -118,7 +120,7 @@ pub fn merged_into(records: &dyn Records, id: &CustomerId) -> Result<Option<(Cus
 }
 
 /// The section in a row of a customer, if that row has it. A delta never does.
-pub(super) fn in_row(part: key::CustomerPart, value: &[u8]) -> Result<Option<Identity>, MalformedDataError> {
+pub(super) fn in_row(part: key::CustomerPart, value: &[u8]) -> Result<Option<CustomerIdentity>, MalformedDataError> {
     let section = match part {
         key::CustomerPart::Base => State::salvage(value, &[]).section(SECTION)?,
         key::CustomerPart::Section(SECTION) => Some(value.into()),

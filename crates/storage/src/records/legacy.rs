@@ -69,7 +69,7 @@ pub(super) fn write(
         writes.push(put(section_key(id, section), value));
     });
     for page in completed {
-        let events = customer.events_at_rest(page * PAGE_INPUTS..(page + 1) * PAGE_INPUTS);
+        let events = customer.event_entries(page * PAGE_INPUTS..(page + 1) * PAGE_INPUTS);
         writes.push(put(page_key(id, page), event_pages::write(events, format)));
     }
     writes.extend(pages_ending_in(decision.history_removed.clone()).map(|page| delete(page_key(id, page))));

@@ -6,7 +6,8 @@
 use std::ops::Range;
 
 use baton_customer::{
-    Customer, EventAtRest, EventsOnDisk, Head, HistoryRow, Seen, StateRows, Stored, StoredRules, StoredSections,
+    Customer, CustomerHead, DedupEntry, EventEntry, EventsOnDisk, HistoryRow, StateRows, StoredCustomer, StoredRules,
+    StoredSections,
 };
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
@@ -37,7 +38,7 @@ pub fn load_customer_at_rest(records: &dyn Records, id: &CustomerId) -> Result<O
     let delta = records.get(&key::delta(id))?;
     let mut reading = Reading::default();
     let state = reading.take_state(id, &base, delta.as_deref())?;
-    let Head { first_input, next_input, .. } = *reading.head();
+    let CustomerHead { first_input, next_input, .. } = *reading.head();
     let Some(indexed) = event_index::read(records, id, &state, first_input)? else { return load_customer(records, id) };
     reading.on_disk = indexed;
     for number in state.header.checkpoint.max(first_input.0).. {
@@ -76,7 +77,7 @@ pub fn salvage(records: &dyn Records, id: &CustomerId) -> Result<Customer, ReadE
 }
 
 /// Reads the events among the inputs of those numbers, in order, each with its row.
-pub fn load_events(records: &dyn Records, id: &CustomerId, inputs: Range<u64>) -> Result<Vec<EventAtRest>, ReadError> {
+pub fn load_events(records: &dyn Records, id: &CustomerId, inputs: Range<u64>) -> Result<Vec<EventEntry>, ReadError> {
     let range = KeyRange::between(key::input(id, inputs.start), key::input(id, inputs.end));
     let event = |row: Result<Row, RecordError>| {
         let row = row?;
@@ -117,8 +118,8 @@ pub(super) struct Reading {
     sections: StoredSections,
     /// The events that the index has.
     pub(super) on_disk: EventsOnDisk,
-    events: Vec<EventAtRest>,
-    seen: Vec<Seen>,
+    events: Vec<EventEntry>,
+    seen: Vec<DedupEntry>,
     rules: StoredRules,
     state_rows: StateRows,
 }
@@ -129,7 +130,7 @@ impl Reading {
         self.state_rows != StateRows::None
     }
 
-    pub(super) fn head(&self) -> &Head {
+    pub(super) fn head(&self) -> &CustomerHead {
         &self.sections.head
     }
 
@@ -209,7 +210,8 @@ impl Reading {
     pub(super) fn finish(self, id: CustomerId) -> Customer {
         let Self { sections, mut on_disk, events, seen, rules, state_rows } = self;
         on_disk.remove_before(sections.head.first_input);
-        let mut customer = Customer::restore(id, Stored { sections, on_disk, events, seen, rules });
+        let mut customer =
+            Customer::restore(id, StoredCustomer { sections, on_disk, events, dedup_entries: seen, rules });
         customer.state_rows = state_rows;
         customer
     }

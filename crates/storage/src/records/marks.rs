@@ -2,7 +2,7 @@
 //!
 //! Section 6. At most one per customer. Layout version 1.
 
-use baton_customer::{Mark, Marks};
+use baton_customer::{RetentionMark, RetentionMarks};
 
 use super::layout::layout_struct;
 
@@ -11,5 +11,5 @@ pub(crate) const SECTION: u8 = 6;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(Marks { marks });
-layout_struct!(Mark { at, input, record });
+layout_struct!(RetentionMarks { marks });
+layout_struct!(RetentionMark { at, input, record });

@@ -5,7 +5,10 @@
 
 use std::sync::Arc;
 
-use baton_customer::{Claim, Handover, Identity, Input, MergeStep, Piece, Request, Task};
+use baton_customer::{
+    CrossCustomerRequest, CrossCustomerTask, CustomerIdentity, HistoryInput, MergeBatch, MergeClaim, MergeHandover,
+    MergeStep,
+};
 use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::SendId;
@@ -21,7 +24,7 @@ use super::key::{self, Kind};
 use super::layout::{MalformedDataError, layout_enum, layout_struct, read_row, row};
 use super::{ReadError, history, identity, render_inputs};
 
-/// Marks the key of a [`Task::Forget`].
+/// Marks the key of a [`CrossCustomerTask::Forget`].
 const FORGET_TAG: u8 = 4;
 
 /// A piece ends with the row that brings it to this size.
@@ -35,7 +38,7 @@ pub enum Call {
         /// The primary.
         into: CustomerId,
         /// Its claim. Without one the customer is only read, for a preview.
-        claim: Option<Claim>,
+        claim: Option<MergeClaim>,
         /// Where the piece begins; `None` for the first.
         from: Option<Cursor>,
     },
@@ -62,7 +65,7 @@ pub enum Reply {
     /// The customer refuses the claim, and will do so again.
     Refused(ReasonCode),
     /// A piece, and where the next one begins.
-    Piece(Arc<Piece>, Option<Cursor>),
+    Piece(Arc<MergeBatch>, Option<Cursor>),
     /// The opt-outs of an id that accepts events.
     OptOuts(RetainedState),
 }
@@ -76,8 +79,8 @@ pub struct Cursor {
     send: SendId,
 }
 
-layout_struct!(Request { customer, other, task });
-layout_enum!(Task { 1 => Merge(claim), 2 => Resume(claim), 3 => Seal(claim), 4 => Forget { tombstone, is_open } });
+layout_struct!(CrossCustomerRequest { customer, other, task });
+layout_enum!(CrossCustomerTask { 1 => Merge(claim), 2 => Resume(claim), 3 => Seal(claim), 4 => Forget { tombstone, is_open } });
 layout_enum!(Call { 1 => Seal { into, claim, from }, 2 => Confirm, 3 => Forget { tombstone, unless_not_of }, 4 => OptOuts, 5 => Repair(step) });
 layout_enum!(Reply { 1 => Done, 2 => Refused(reason), 3 => Piece(piece, next), 4 => OptOuts(kept) });
 layout_struct!(Cursor { before, send });
@@ -109,12 +112,14 @@ impl Reply {
 }
 
 /// The row of a request.
-pub fn request_write(request: &Request) -> RowWrite {
+pub fn request_write(request: &CrossCustomerRequest) -> RowWrite {
     let (tag, number) = match &request.task {
-        Task::Merge(claim) => (1, claim.number.0),
-        Task::Resume(claim) => (2, claim.number.0),
-        Task::Seal(claim) => (3, claim.number.0),
-        Task::Forget { tombstone, .. } => (FORGET_TAG, tombstone.erased_at.as_millisecond().cast_unsigned()),
+        CrossCustomerTask::Merge(claim) => (1, claim.number.0),
+        CrossCustomerTask::Resume(claim) => (2, claim.number.0),
+        CrossCustomerTask::Seal(claim) => (3, claim.number.0),
+        CrossCustomerTask::Forget { tombstone, .. } => {
+            (FORGET_TAG, tombstone.erased_at.as_millisecond().cast_unsigned())
+        }
     };
     let mut key = key::customer_prefix(Kind::Request, &request.customer);
     key::put_text(&mut key, request.other.as_str());
@@ -124,7 +129,7 @@ pub fn request_write(request: &Request) -> RowWrite {
 }
 
 /// The requests that are not done.
-pub fn requests(records: &dyn Records) -> Result<Vec<Request>, ReadError> {
+pub fn requests(records: &dyn Records) -> Result<Vec<CrossCustomerRequest>, ReadError> {
     list(records, Kind::Request, "request")
 }
 
@@ -152,7 +157,7 @@ pub fn has_request(
 pub fn piece(
     records: &dyn Records,
     secondary: &CustomerId,
-    state: Arc<Handover>,
+    state: Arc<MergeHandover>,
     from: Option<Cursor>,
 ) -> Result<Reply, ReadError> {
     let mut cursor = from.unwrap_or(Cursor { before: u64::MAX, send: SendId(0) });
@@ -168,8 +173,10 @@ pub fn piece(
         cursor.before = input.number.0;
         bytes = bytes + row.value.len();
         match input.input {
-            Input::Event { event, traits, .. } | Input::Absorbed { event, traits } => events.push((event, traits)),
-            Input::Emitted { event } => events.push((event, baton_model::value::Fields::new())),
+            HistoryInput::Event { event, traits, .. } | HistoryInput::Absorbed { event, traits } => {
+                events.push((event, traits))
+            }
+            HistoryInput::Emitted { event } => events.push((event, baton_model::value::Fields::new())),
             _ => {}
         }
     }
@@ -191,13 +198,13 @@ pub fn piece(
     let next = (bytes >= PIECE_BYTES).then_some(cursor);
     let is_first = from.is_none();
     let state = next.is_none().then_some(state);
-    Ok(Reply::Piece(Arc::new(Piece { secondary: secondary.clone(), is_first, events, rendered, state }), next))
+    Ok(Reply::Piece(Arc::new(MergeBatch { secondary: secondary.clone(), is_first, events, rendered, state }), next))
 }
 
 /// The requests that make both sides of each merge agree after a restore, found in some rows of a backup that began at `since`.
 ///
 /// A backup reads each shard at a different instant, so it can have one customer from before a merge and the other from after it.
-pub fn after_restore(rows: &[RowWrite], since: Timestamp) -> Result<Vec<Request>, ReadError> {
+pub fn after_restore(rows: &[RowWrite], since: Timestamp) -> Result<Vec<CrossCustomerRequest>, ReadError> {
     let mut requests = Vec::new();
     for RowWrite { key, value } in rows {
         let Some(((_, part), value)) = key::customer_row(key).zip(value.as_ref()) else { continue };
@@ -210,13 +217,14 @@ pub fn after_restore(rows: &[RowWrite], since: Timestamp) -> Result<Vec<Request>
 }
 
 /// The requests that repeat a customer's merges for the other side.
-pub fn repairs(id: &CustomerId, identity: &Identity) -> impl Iterator<Item = Request> {
-    let request = |customer: &CustomerId, task| Request { customer: customer.clone(), other: id.clone(), task };
+pub fn repairs(id: &CustomerId, identity: &CustomerIdentity) -> impl Iterator<Item = CrossCustomerRequest> {
+    let request =
+        |customer: &CustomerId, task| CrossCustomerRequest { customer: customer.clone(), other: id.clone(), task };
     let seal = identity.seal.iter().filter(|seal| seal.state.is_some());
-    let primary = seal.map(move |seal| request(&seal.into, Task::Resume(seal.claim.clone())));
+    let primary = seal.map(move |seal| request(&seal.into, CrossCustomerTask::Resume(seal.claim.clone())));
     // The primary may be from before it had absorbed this customer's own aliases.
     let aliases = identity.aliases.iter().chain(identity.handover().into_iter().flat_map(|state| &state.aliases));
-    primary.chain(aliases.map(move |alias| request(&alias.secondary, Task::Seal(alias.clone()))))
+    primary.chain(aliases.map(move |alias| request(&alias.secondary, CrossCustomerTask::Seal(alias.clone()))))
 }
 
 /// The cluster's settings.

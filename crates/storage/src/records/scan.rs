@@ -1,6 +1,6 @@
 //! Reads the customers of a shard in the order of their ids.
 
-use baton_customer::{Customer, Head};
+use baton_customer::{Customer, CustomerHead};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records, Row, Rows};
 use bytes::Bytes;
@@ -139,7 +139,7 @@ impl<'r> CustomerIds<'r> {
     }
 
     /// The head of the current customer as it was last written; `None` if there is none, or it is corrupt.
-    pub(super) fn stored_head(&mut self) -> Result<Option<Head>, ReadError> {
+    pub(super) fn stored_head(&mut self) -> Result<Option<CustomerHead>, ReadError> {
         let read = |section: &[u8]| read_row(head::VERSION, section).ok();
         if let Some((base, delta)) = self.state_rows()? {
             let section = State::parse(&base, delta.as_deref()).and_then(|state| state.section(head::SECTION));

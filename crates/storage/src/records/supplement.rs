@@ -4,7 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{Claim, Customer, HistoryRow, Input, MergeCause, Request, Task};
+use baton_customer::{
+    CrossCustomerRequest, CrossCustomerTask, Customer, HistoryInput, HistoryRow, MergeCause, MergeClaim,
+};
 use baton_model::event::Event;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
@@ -33,8 +35,12 @@ pub fn rows_of(records: &dyn Records, customer: &Customer, since: Timestamp) -> 
             MergeCause::Event { .. } => MergeCause::Event { is_live: false },
             operator @ MergeCause::Operator { .. } => operator.clone(),
         };
-        let task = Task::Resume(Claim { cause, ..claim.clone() });
-        rows.push(merges::request_write(&Request { customer: id.clone(), other: claim.secondary.clone(), task }));
+        let task = CrossCustomerTask::Resume(MergeClaim { cause, ..claim.clone() });
+        rows.push(merges::request_write(&CrossCustomerRequest {
+            customer: id.clone(),
+            other: claim.secondary.clone(),
+            task,
+        }));
     }
     Ok(rows)
 }
@@ -90,7 +96,7 @@ fn applied_statements(
 }
 
 fn statement(input: HistoryRow) -> Option<Deferred> {
-    let Input::Event { event, traits, .. } = input.input else { return None };
+    let HistoryInput::Event { event, traits, .. } = input.input else { return None };
     // A timestamp would let an undated import reverse opt-outs.
     let is_undated_import = event.historical && event.client_timestamp.is_none();
     let is_opt_out = matches!(event.properties.text("status"), None | Some("denied" | "unsubscribed"));

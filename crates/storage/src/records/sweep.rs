@@ -4,7 +4,7 @@
 //!
 //! Key: kind 0x3e alone. Value, layout version 1: the last scrub for which the shard was swept.
 
-use baton_customer::Input;
+use baton_customer::HistoryInput;
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records, Row};
@@ -84,7 +84,7 @@ impl Pass {
 /// Whether a message went to a customer who has been erased since, even if the id has returned.
 fn is_erased(records: &dyn Records, customer: &CustomerId, send: SendId) -> Result<bool, ReadError> {
     let first = inputs(records, customer, 2, 1)?.pop();
-    if !first.is_some_and(|row| matches!(row.input, Input::Returned(_))) {
+    if !first.is_some_and(|row| matches!(row.input, HistoryInput::Returned(_))) {
         return Ok(!has_customer(records, customer)?);
     }
     Ok(load_customer_at_rest(records, customer)?.is_none_or(|returned| {
@@ -107,7 +107,9 @@ pub fn is_in_a_cursor(records: &dyn Records) -> Result<bool, ReadError> {
 /// Whether a request names an erased customer, whose other ids have then not all been erased yet.
 pub fn is_in_a_request(records: &dyn Records) -> Result<bool, ReadError> {
     for request in super::merges::requests(records)? {
-        if matches!(request.task, baton_customer::Task::Forget { .. }) || !has_customer(records, &request.customer)? {
+        if matches!(request.task, baton_customer::CrossCustomerTask::Forget { .. })
+            || !has_customer(records, &request.customer)?
+        {
             return Ok(true);
         }
     }

@@ -3,7 +3,7 @@
 //! Section: customer rows, section 7, at most one per customer, layout version 1. Rows: kind 0x20, ordered by due instant,
 //! customer and timer; as many as are armed; the value is empty but for its version.
 
-use baton_customer::{TimerKey, Timers};
+use baton_customer::{ArmedTimers, TimerKey};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use jiff::Timestamp;
@@ -16,7 +16,7 @@ pub(crate) const SECTION: u8 = 7;
 /// The layout this version writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_struct!(Timers { armed });
+layout_struct!(ArmedTimers { armed });
 layout_enum!(TimerKey {
     1 => PauseEnd,
     2 => Segments,

@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use baton_customer::{Head, HistoryRow, Marks};
+use baton_customer::{CustomerHead, HistoryRow, RetentionMarks};
 use baton_model::decision::DecisionRecord;
 use baton_model::erasure::ErasureId;
 use baton_model::text_id::CustomerId;
@@ -63,7 +63,7 @@ pub fn read(
 ) -> Result<Position, ReadError> {
     let exists = has_customer(records, id)?;
     // Every decision that removes rows or adds records writes the head.
-    let head: Head =
+    let head: CustomerHead =
         read_section(records, id, head::SECTION, |section| read_row(head::VERSION, section))?.unwrap_or_default();
     let erased_ms = || erasures::tombstone(records, erasure).map(|it| it.map_or(0, |it| it.erased_at.as_millisecond()));
     let is_same = || -> Result<_, ReadError> {
@@ -122,7 +122,7 @@ fn count_without_cleanups(records: &dyn Records, id: &CustomerId, inputs: &Range
     if inputs.is_empty() {
         return Ok(0);
     }
-    let Marks { marks } =
+    let RetentionMarks { marks } =
         read_section(records, id, marks::SECTION, |section| read_row(marks::VERSION, section))?.unwrap_or_default();
     let cleanups = (1..marks.len()).filter(|at| marks[at - 1] == marks[*at]).map(|at| {
         let end = marks.get(at + 1).map_or(u64::MAX, |next| next.input.0);

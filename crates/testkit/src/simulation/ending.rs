@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_customer::Input;
+use baton_customer::HistoryInput;
 use baton_model::ids::SendId;
 use baton_model::send::SendState;
 use baton_shard_protocol::entry::Applied;
@@ -95,7 +95,7 @@ fn every_timer_fired_once(world: &World, portrait: &Portrait) -> Result<(), Stri
     let id = portrait.customer.id();
     let mut fired = BTreeSet::new();
     for input in &portrait.inputs {
-        if let Input::Timer { timer, due } = &input.input
+        if let HistoryInput::Timer { timer, due } = &input.input
             && !fired.insert((*due, *timer))
         {
             return Err(format!("timer {timer:?} of {id} fired twice"));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_customer::{Environment, Input};
+use baton_customer::{DecisionEnvironment, HistoryInput};
 use baton_model::decision::{DecisionOutcome, DecisionRecord, SendStatusChange};
 use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::{CustomerId, MessageId};
@@ -23,7 +23,7 @@ pub(super) fn of_a_customer(
     judge: &Judge,
     before: Option<&Portrait>,
     now: &mut Portrait,
-    environment: &Environment<'_>,
+    environment: &DecisionEnvironment<'_>,
 ) -> Result<(), String> {
     every_command_stands_in_the_order_of_the_shard(before, now)?;
     no_acknowledged_event_is_lost_and_none_applied_twice(judge, before, now)?;
@@ -58,7 +58,7 @@ fn nothing_leaves_before_it_is_committed(judge: &Judge, fact: &Fact) -> Result<(
 fn is_permitted(judge: &Judge, attempt: &Attempt) -> bool {
     let Some(portrait) = judge.portraits.get(&attempt.customer) else { return false };
     let permits = portrait.inputs.iter().filter(|row| match &row.input {
-        Input::Permit { send, epoch } => *send == attempt.send && *epoch == attempt.epoch,
+        HistoryInput::Permit { send, epoch } => *send == attempt.send && *epoch == attempt.epoch,
         _ => false,
     });
     let begun = |other: &&Attempt| other.send == attempt.send && other.epoch == attempt.epoch;
@@ -176,7 +176,7 @@ fn refusal(send: &OutboundMessage) -> Option<&'static str> {
 }
 
 /// 7. No live enrolment without a wake source: the customer says so, and the rows that wake it are there, and no others.
-fn every_enrolment_has_a_wake_source(now: &mut Portrait, environment: &Environment<'_>) -> Result<(), String> {
+fn every_enrolment_has_a_wake_source(now: &mut Portrait, environment: &DecisionEnvironment<'_>) -> Result<(), String> {
     if let Some(violation) = now.customer.wake_violations(environment).first() {
         return Err(format!("nothing wakes {}: {}", violation.enrolment, violation.detail));
     }

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_customer::{Customer, Environment, HistoryRow, Settings, TimerKey};
+use baton_customer::{Customer, DecisionEnvironment, DecisionSettings, HistoryRow, TimerKey};
 use baton_journey::library::Library;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
@@ -31,7 +31,7 @@ pub(super) struct Judge {
     pub openers: BTreeMap<Epoch, (usize, u64)>,
     pub acknowledged: BTreeMap<CustomerId, BTreeSet<MessageId>>,
     pub attempts: Vec<Attempt>,
-    pub settings: Settings,
+    pub settings: DecisionSettings,
 }
 
 /// A customer as the committed rows tell.
@@ -44,7 +44,7 @@ pub(super) struct Portrait {
 }
 
 impl Judge {
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(settings: DecisionSettings) -> Self {
         Self {
             log: Vec::new(),
             verdicts: Vec::new(),
@@ -141,7 +141,7 @@ impl Judge {
             let before = self.portraits.remove(customer);
             let known = before.as_ref().map_or(0, |before| before.inputs.len());
             let mut portrait = Portrait::read(&self.rows, customer, known)?;
-            let environment = Environment {
+            let environment = DecisionEnvironment {
                 library,
                 cluster: ClusterId(1),
                 settings: &self.settings,
@@ -193,7 +193,7 @@ impl Portrait {
     /// The events that were taken, oldest first.
     pub fn events(&self) -> impl Iterator<Item = &MessageId> {
         self.inputs.iter().filter_map(|row| match &row.input {
-            baton_customer::Input::Event { event, .. } => Some(&event.message_id),
+            baton_customer::HistoryInput::Event { event, .. } => Some(&event.message_id),
             _ => None,
         })
     }

@@ -11,7 +11,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_customer::{Answer, Command, Customer, OutboxChange, Settings, TimerChange, TimerKey};
+use baton_customer::{
+    CommandResponse, Customer, CustomerCommand, DecisionSettings, OutboxChange, TimerChange, TimerKey,
+};
 use baton_journey::library::Library;
 use baton_model::ids::{Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
@@ -53,7 +55,7 @@ pub(super) struct Setting<'a> {
     /// Customer time, as the clock of this node shows it.
     pub at: Timestamp,
     pub newest: &'a Arc<Library>,
-    pub settings: &'a Settings,
+    pub settings: &'a DecisionSettings,
     pub fault: Option<Fault>,
     pub seeded: &'a mut Seeded,
     pub replica: &'a mut Replica,
@@ -103,7 +105,7 @@ struct Reign {
 #[derive(Default)]
 struct ActiveCustomer {
     customer: Option<Customer>,
-    mailbox: VecDeque<(u64, Command)>,
+    mailbox: VecDeque<(u64, CustomerCommand)>,
 }
 
 /// A send in the outbox: whose, and from when on it may be attempted; `None` while it is.
@@ -119,7 +121,7 @@ struct Item {
     customer: CustomerId,
     timers: Vec<TimerChange>,
     outbox: Vec<OutboxChange>,
-    answer: Answer,
+    answer: CommandResponse,
 }
 
 /// A command in flight, and what it is for.

@@ -7,7 +7,7 @@ mod misfortune;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use baton_customer::{AttemptOutcome, Settings};
+use baton_customer::{AttemptOutcome, DecisionSettings};
 use baton_journey::library::Library;
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -58,7 +58,7 @@ pub(super) struct World {
     open_attempts: BTreeSet<(usize, u64, SendId)>,
     pub clients: Vec<Client>,
     libraries: Vec<Arc<Library>>,
-    settings: Settings,
+    settings: DecisionSettings,
     start: Timestamp,
     calls: u64,
     pub steps: u64,
@@ -69,7 +69,7 @@ impl World {
         let mut seeded = Seeded::new(seed);
         let customers: Vec<CustomerId> = (0..CUSTOMERS).map(customer).collect();
         let nodes = (0..VOTERS).map(|me| Node::new(me, groups, &mut seeded)).collect();
-        let settings = Settings::default();
+        let settings = DecisionSettings::default();
         let script = |client: usize, seeded: &mut Seeded| -> VecDeque<(CustomerId, MessageId)> {
             let whose = |seeded: &mut Seeded| customers[seeded.below(customers.len())].clone();
             (0..EVENTS).map(|number| (whose(seeded), message(client, number))).collect()

@@ -6,7 +6,7 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use baton_customer::Plan;
+use baton_customer::DeliveryPlan;
 use baton_model::ids::SendId;
 use baton_model::queue::DeliveryRoute;
 use baton_ports::clock::MachineTime;
@@ -17,7 +17,7 @@ pub(crate) struct Admissions(RefCell<Option<BTreeMap<SendId, Stage>>>);
 
 enum Stage {
     /// No provider has room for it.
-    Waiting(Plan),
+    Waiting(DeliveryPlan),
     Admitted(Admitted),
     /// Its request has ended. The slot stays taken until that is applied, so that no more sends are in doubt than there are slots.
     Spent(Admitted),
@@ -39,7 +39,7 @@ impl Default for Admissions {
 
 impl Admissions {
     /// Whether a send is admitted on its route, or can be at once. If not, its plan is kept.
-    pub(crate) fn admit(&self, send: SendId, plan: Plan, courier: &dyn Courier, now: MachineTime) -> bool {
+    pub(crate) fn admit(&self, send: SendId, plan: DeliveryPlan, courier: &dyn Courier, now: MachineTime) -> bool {
         let fits = |admitted: &Admitted| {
             let DeliveryRoute { category, channel, providers, platform, .. } = &admitted.route;
             let route = &plan.route;
@@ -60,7 +60,7 @@ impl Admissions {
     }
 
     /// Keeps the plan of a send that is to wait, unless an attempt at it is under way.
-    pub(crate) fn wait(&self, send: SendId, plan: Plan) {
+    pub(crate) fn wait(&self, send: SendId, plan: DeliveryPlan) {
         if let Some(all) = self.0.borrow_mut().as_mut() {
             all.entry(send).or_insert(Stage::Waiting(plan));
         }
@@ -84,7 +84,7 @@ impl Admissions {
     }
 
     /// The plan of a send that is to wait.
-    pub(crate) fn take_plan(&self, send: SendId) -> Option<Plan> {
+    pub(crate) fn take_plan(&self, send: SendId) -> Option<DeliveryPlan> {
         let mut all = self.0.borrow_mut();
         let all = all.as_mut().filter(|all| matches!(all.get(&send), Some(Stage::Waiting(_))))?;
         if let Stage::Waiting(plan) = all.remove(&send)? { Some(plan) } else { None }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::{Asked, Attempt, Permitted};
+use baton_customer::{Asked, Attempt, DeliveryPermit};
 use baton_governance::AttemptOutcome;
 use baton_journey::definitions::Definitions;
 use baton_model::reason::{Reason, ReasonCode};
@@ -27,7 +27,7 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         mut waiting: WaitingSend,
-        permitted: Box<Permitted>,
+        permitted: Box<DeliveryPermit>,
         admitted: Option<Admitted>,
         ctx: &mut Context<Self>,
     ) {
@@ -81,7 +81,7 @@ impl ShardActor {
         };
         waiting.count(&outcome);
         let last = waiting.attempts >= self.config.attempts_max;
-        let repeats = |permitted: &Permitted| !last && (!is_asked || !permitted.record_first);
+        let repeats = |permitted: &DeliveryPermit| !last && (!is_asked || !permitted.record_first);
         let outcome = match outcome {
             // While the test clock is stepped only the last outcome counts: how often it was tried is machine time. So the permit stays.
             AttemptOutcome::Failed(_) | AttemptOutcome::InDoubt(_)

@@ -9,7 +9,7 @@ mod queue;
 use std::collections::{BTreeMap, BTreeSet};
 
 use actix::SpawnHandle;
-use baton_customer::{Permitted, Plan};
+use baton_customer::{DeliveryPermit, DeliveryPlan};
 use baton_governance::AttemptOutcome;
 use baton_model::ids::SendId;
 use baton_model::queue::{DeliveryRoute, QueueId, QueueSet};
@@ -40,7 +40,7 @@ pub(crate) struct WaitingSend {
     /// The provider that failed it last, or that nobody could ask.
     pub(crate) waits_for: Option<String>,
     /// It has one already: while the test clock is stepped, further attempts are made with it.
-    pub(crate) permit: Option<Box<Permitted>>,
+    pub(crate) permit: Option<Box<DeliveryPermit>>,
     /// The trace of the decision that released it. It is not stored.
     pub(crate) trace: Trace,
     /// The release that it waits by.
@@ -116,7 +116,7 @@ impl Outbox {
     }
 
     /// The same for a send that was not admitted at once.
-    pub(crate) fn release_to_lane(&mut self, queue: QueueId, waiting: WaitingSend, plan: Plan) {
+    pub(crate) fn release_to_lane(&mut self, queue: QueueId, waiting: WaitingSend, plan: DeliveryPlan) {
         if !self.queues.values().any(|known| known.has(waiting.send)) {
             self.release(queue, waiting.clone(), true);
             self.line_up(waiting, plan);
@@ -124,7 +124,7 @@ impl Outbox {
     }
 
     /// A send waits for admission, unless it was withdrawn meanwhile.
-    pub(crate) fn line_up(&mut self, waiting: WaitingSend, plan: Plan) {
+    pub(crate) fn line_up(&mut self, waiting: WaitingSend, plan: DeliveryPlan) {
         if let Some(queue) = self.queues.values_mut().find(|queue| queue.has(waiting.send)) {
             let route = DeliveryRoute { was_turned_away: waiting.turned_away > 0, ..plan.route };
             queue.line_up(waiting, route, plan.deadline);

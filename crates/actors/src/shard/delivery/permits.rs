@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use actix::Context;
-use baton_customer::{Answer, Asked, Command, PermitAnswer};
+use baton_customer::{Asked, CommandResponse, CustomerCommand, PermitResponse};
 use baton_governance::AttemptOutcome;
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -38,7 +38,7 @@ impl ShardActor {
 
     /// Asks the customer of a send whether an attempt may begin.
     pub(super) fn ask_permit(&mut self, context: &Rc<ShardContext>, waiting: WaitingSend, ctx: &mut Context<Self>) {
-        let command = Command::Permit { send: waiting.send, epoch: context.epoch };
+        let command = CustomerCommand::Permit { send: waiting.send, epoch: context.epoch };
         let customer = waiting.customer.clone();
         let trace = waiting.trace.clone();
         let permit_context = Rc::clone(context);
@@ -64,13 +64,13 @@ impl ShardActor {
             return self.deliveries.outbox.line_up(waiting, plan);
         }
         match fate {
-            Fate::Applied(Answer::Permit(PermitAnswer::Given(permitted)), _)
+            Fate::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
                 if leads && !self.transfers.is_in_progress() =>
             {
                 self.attempt(context, waiting, permitted, admitted, ctx);
             }
-            Fate::Applied(Answer::Permit(PermitAnswer::Given(permitted)), _)
-            | Fate::Unknown(Answer::Permit(PermitAnswer::Given(permitted)))
+            Fate::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
+            | Fate::Unknown(CommandResponse::Permit(PermitResponse::Given(permitted)))
                 if permitted.attempt.number > 0 =>
             {
                 let reason =
@@ -83,7 +83,9 @@ impl ShardActor {
                 self.deliveries.attempts.borrow_mut().give_up(send);
                 match fate {
                     // Its items were to be read.
-                    Fate::Applied(Answer::Permit(PermitAnswer::Given(_)), _) => self.retry_later(waiting, None),
+                    Fate::Applied(CommandResponse::Permit(PermitResponse::Given(_)), _) => {
+                        self.retry_later(waiting, None)
+                    }
                     // Held: released again later. Ended or unknown: the decision withdrew the row, or there is nothing to send.
                     Fate::Applied(..) if leads => self.deliveries.outbox.forget(send, false),
                     // Its row is read again when the customer is tried again.

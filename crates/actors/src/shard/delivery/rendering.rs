@@ -1,6 +1,6 @@
 //! The variables that a permit gives its template.
 
-use baton_customer::Permitted;
+use baton_customer::DeliveryPermit;
 use baton_journey::library::Library;
 use baton_model::form_link::FormLink;
 use baton_model::taxonomy::ChannelKind;
@@ -12,7 +12,7 @@ use baton_ports::channel::{Form, RenderRequest, Variables};
 pub fn rendering(
     customer: &CustomerId,
     kind: Option<ChannelKind>,
-    permitted: Permitted,
+    permitted: DeliveryPermit,
     library: &Library,
     form_link: impl Fn(FormLink) -> Option<String>,
 ) -> RenderRequest {

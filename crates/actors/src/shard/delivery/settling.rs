@@ -8,7 +8,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{AsyncContext, Context};
-use baton_customer::{Answer, Asked, Attempt, Command};
+use baton_customer::{Asked, Attempt, CommandResponse, CustomerCommand};
 use baton_governance::AttemptOutcome;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
@@ -123,9 +123,9 @@ impl ShardActor {
         let AttemptEnd { attempt, outcome, asked, waiting, only_noted, .. } = end;
         let attempt = Some(attempt);
         let command = if only_noted {
-            Command::NoteOutcome { send, attempt, outcome, asked }
+            CustomerCommand::NoteOutcome { send, attempt, outcome, asked }
         } else {
-            Command::Settle { send, attempt, outcome, asked }
+            CustomerCommand::Settle { send, attempt, outcome, asked }
         };
         // Also after the epoch: then it tells whether the next one has to.
         let reply: Reply = Box::new(move |actor, ctx, fate| actor.outcome_told(send, &fate, ctx));
@@ -143,7 +143,7 @@ impl ShardActor {
                 _ if self.deliveries.inheritance.is_attempted_elsewhere(send) => {
                     let _ = self.deliveries.attempts.borrow_mut().begin(send, QueueId::Unnamed);
                 }
-                Some(end) if end.comes_again() && *answer != Answer::Unknown => {
+                Some(end) if end.comes_again() && *answer != CommandResponse::Unknown => {
                     if let AttemptOutcome::Prepared(_) = end.outcome {
                         self.deliveries.outbox.retry_at(end.waiting, self.ports.clock.machine_now());
                     } else {
@@ -151,7 +151,7 @@ impl ShardActor {
                     }
                 }
                 // If it was none of the send as it is now, the row says how that stands.
-                _ => self.deliveries.outbox.forget(send, *answer == Answer::Unknown),
+                _ => self.deliveries.outbox.forget(send, *answer == CommandResponse::Unknown),
             }
             return;
         }

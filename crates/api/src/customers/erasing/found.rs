@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{Customer, Input, RenderInputs, opt_outs_in, token_in};
+use baton_customer::{Customer, HistoryInput, RenderInputs, opt_outs_in, token_in};
 use baton_journey::definitions::Definitions;
 use baton_model::erasure::{ErasureId, RetainedState, Tombstone};
 use baton_model::event::EventKind;
@@ -122,7 +122,8 @@ impl Found {
             let some = inputs(records, customer, number, EVENTS_AT_ONCE.into())?;
             before = some.last().map(|oldest| oldest.number.0);
             for row in some {
-                if let Input::Event { event, traits, .. } | Input::Absorbed { event, traits } = row.input {
+                if let HistoryInput::Event { event, traits, .. } | HistoryInput::Absorbed { event, traits } = row.input
+                {
                     self.response.events += 1;
                     let traits = if event.kind == EventKind::Group { Fields::new() } else { traits };
                     self.note(channels, traits, &event.context);

@@ -3,7 +3,7 @@
 //! Every row has every column of its dataset, no value is null, and nested values are JSON in a string. A reader that
 //! infers a schema from a sample therefore finds the same columns in every file.
 
-use baton_customer::{HistoryRow, Input, MergeStep, MessageReport, goal_value};
+use baton_customer::{HistoryInput, HistoryRow, MergeStep, MessageReport, goal_value};
 use baton_model::decision::{DecisionOutcome, DecisionRecord};
 use baton_model::history::StoredEvent;
 use baton_model::redaction::SignedLinks;
@@ -68,16 +68,16 @@ fn of_input(row: &HistoryRow) -> Option<Row> {
         return Some(outcome(report));
     }
     Some(match &row.input {
-        Input::Event { event, traits, .. } => of_event(event, traits, "received"),
-        Input::Emitted { event } => of_event(event, &Fields::new(), "emitted"),
-        Input::SetAside { event: Some(event), .. } => of_event(event, &Fields::new(), "set_aside"),
+        HistoryInput::Event { event, traits, .. } => of_event(event, traits, "received"),
+        HistoryInput::Emitted { event } => of_event(event, &Fields::new(), "emitted"),
+        HistoryInput::SetAside { event: Some(event), .. } => of_event(event, &Fields::new(), "set_aside"),
 
-        Input::Merge(step) => match &**step {
+        HistoryInput::Merge(step) => match &**step {
             MergeStep::Absorb(piece) if piece.state.is_some() => change("merged", piece.secondary.as_str(), 0, 0),
             _ => return None,
         },
         // The original is in `events`, unless it expired before it was exported.
-        Input::Absorbed { event, traits } => {
+        HistoryInput::Absorbed { event, traits } => {
             let (_, mut row) = of_event(event, traits, "merged");
             row["alias"] = baton_model::identity::merged_from(&event.context).unwrap_or_default().into();
             ("merged_events", row)

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use baton_control::suppression::{Hasher, SuppressionList};
-use baton_customer::{Customer, HistoryRow, Input};
+use baton_customer::{Customer, HistoryInput, HistoryRow};
 use baton_journey::step::call::CALL;
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
@@ -40,7 +40,7 @@ pub(super) struct TouchedMessages {
 impl TouchedMessages {
     pub(super) fn add(&mut self, entry: &Entry<'_>) {
         match entry {
-            Entry::Erased(_) | Entry::Gap { .. } | Entry::Input(HistoryRow { input: Input::Merge(_), .. }) => {
+            Entry::Erased(_) | Entry::Gap { .. } | Entry::Input(HistoryRow { input: HistoryInput::Merge(_), .. }) => {
                 self.all = true;
             }
             Entry::Input(row) => self.ids.extend(row.input.send()),

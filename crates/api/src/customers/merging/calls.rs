@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_customer::{Answer, Claim, Command, MergeStep};
+use baton_customer::{CommandResponse, CustomerCommand, MergeClaim, MergeStep};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::AskError;
@@ -38,12 +38,12 @@ impl CustomerService {
             Call::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
             Call::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
             Call::OptOuts => self.events.opt_outs_here(id).await?,
-            Call::Repair(step) => match self.customers.command(id, Command::Merge(Box::new(step))).await {
+            Call::Repair(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await {
                 Ok(_) | Err(AskError::Merged { .. }) => Reply::Done,
                 Err(error) => return Err(error.into()),
             },
             Call::Confirm => {
-                self.customers.done(id, Command::Merge(Box::new(MergeStep::Confirm))).await?;
+                self.customers.done(id, CustomerCommand::Merge(Box::new(MergeStep::Confirm))).await?;
                 Reply::Done
             }
             Call::Forget { tombstone, unless_not_of } => {
@@ -61,7 +61,7 @@ impl CustomerService {
         &self,
         id: CustomerId,
         into: CustomerId,
-        claim: Claim,
+        claim: MergeClaim,
         from: Option<Cursor>,
     ) -> Result<Reply, AskError> {
         if self.primary_of(&id).await?.as_ref() != Some(&into) {
@@ -75,9 +75,10 @@ impl CustomerService {
                 }
                 None => {}
             }
-            let seal = Command::Merge(Box::new(MergeStep::Seal { into: into.clone(), claim, is_forced: false }));
+            let seal =
+                CustomerCommand::Merge(Box::new(MergeStep::Seal { into: into.clone(), claim, is_forced: false }));
             match self.customers.command(id.clone(), seal).await {
-                Ok(Answer::NotMerged(reason)) => return Ok(Reply::Refused(reason)),
+                Ok(CommandResponse::NotMerged(reason)) => return Ok(Reply::Refused(reason)),
                 Err(AskError::Exhausted { .. }) => {
                     let reason = "the other customer has a message in flight or events waiting, or is parked";
                     return Err(AskError::NotYet { reason: reason.to_owned() });

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_customer::{MergeStep, Request, Task};
+use baton_customer::{CrossCustomerRequest, CrossCustomerTask, MergeStep};
 use baton_rpc::status::Failure;
 use baton_storage::records::merges::{self, Call};
 use baton_storage::records::{CustomerScan, Detail};
@@ -56,7 +56,7 @@ impl CustomerService {
         }
     }
 
-    fn may_be_lost(&self, request: &Request) -> bool {
+    fn may_be_lost(&self, request: &CrossCustomerRequest) -> bool {
         let shard = self.customers.shard_of(&request.customer);
         let topology = self.customers.system.topology();
         topology.lineage(shard).filter_map(|shard| topology.rebuilds.get(&shard)).any(|rebuild| {
@@ -65,11 +65,16 @@ impl CustomerService {
         })
     }
 
-    async fn repair(&self, Request { customer, other, task }: Request) -> Result<(), Failure> {
+    async fn repair(
+        &self,
+        CrossCustomerRequest { customer, other, task }: CrossCustomerRequest,
+    ) -> Result<(), Failure> {
         let steps = match task {
-            Task::Resume(claim) => vec![MergeStep::Claim { secondary: other, cause: claim.cause }],
-            Task::Seal(claim) => vec![MergeStep::Seal { into: other, claim, is_forced: true }, MergeStep::Confirm],
-            Task::Merge(_) | Task::Forget { .. } => Vec::new(),
+            CrossCustomerTask::Resume(claim) => vec![MergeStep::Claim { secondary: other, cause: claim.cause }],
+            CrossCustomerTask::Seal(claim) => {
+                vec![MergeStep::Seal { into: other, claim, is_forced: true }, MergeStep::Confirm]
+            }
+            CrossCustomerTask::Merge(_) | CrossCustomerTask::Forget { .. } => Vec::new(),
         };
         for step in steps {
             self.call(&customer, &Call::Repair(step)).await?;

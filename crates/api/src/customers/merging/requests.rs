@@ -5,7 +5,10 @@
 use std::sync::Arc;
 
 use baton_actors::MergeWork;
-use baton_customer::{Answer, Claim, Command, MergeStep, Request, Task, why_not_merged};
+use baton_customer::{
+    CommandResponse, CrossCustomerRequest, CrossCustomerTask, CustomerCommand, MergeClaim, MergeStep,
+    explain_merge_refusal,
+};
 use baton_jobs::rebuilds::copy_tombstone;
 use baton_model::event::EventWarning;
 use baton_model::reason::ReasonCode;
@@ -50,10 +53,13 @@ impl Merger {
         }
     }
 
-    async fn carry_out(&self, Request { customer, other, task }: &Request) -> Result<(), Failure> {
+    async fn carry_out(
+        &self,
+        CrossCustomerRequest { customer, other, task }: &CrossCustomerRequest,
+    ) -> Result<(), Failure> {
         match task {
-            Task::Merge(claim) => self.merge(customer, claim).await,
-            Task::Resume(claim) => {
+            CrossCustomerTask::Merge(claim) => self.merge(customer, claim).await,
+            CrossCustomerTask::Resume(claim) => {
                 let step = MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() };
                 match self.decide(customer, step).await {
                     // The primary was absorbed later, together with this alias.
@@ -61,7 +67,7 @@ impl Merger {
                     Err(error) => Err(error.into()),
                 }
             }
-            Task::Forget { tombstone, is_open } => {
+            CrossCustomerTask::Forget { tombstone, is_open } => {
                 // Otherwise an archive could have the erasure of the alias without that of its primary.
                 if tombstone.expiry.is_none() {
                     copy_tombstone(&self.service.customers, &self.service.list, customer).await?;
@@ -70,11 +76,11 @@ impl Merger {
                     Call::Forget { tombstone: Arc::clone(tombstone), unless_not_of: is_open.then(|| customer.clone()) };
                 self.service.call(other, &call).await.map(drop)
             }
-            Task::Seal(_) => Err(AskError::internal("a shard seals its own customers").into()),
+            CrossCustomerTask::Seal(_) => Err(AskError::internal("a shard seals its own customers").into()),
         }
     }
 
-    async fn merge(&self, primary: &CustomerId, claim: &Claim) -> Result<(), Failure> {
+    async fn merge(&self, primary: &CustomerId, claim: &MergeClaim) -> Result<(), Failure> {
         let secondary = &claim.secondary;
         let mut from = None;
         loop {
@@ -93,7 +99,7 @@ impl Merger {
                 handed_over.await.map_err(ClusterError::from)?;
             }
             // Without an open claim, the merge is complete already or the primary was erased.
-            let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != Answer::Unknown;
+            let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != CommandResponse::Unknown;
             from = next.filter(|_| is_open);
             if from.is_none() {
                 return self.service.call(secondary, &Call::Confirm).await.map(drop);
@@ -101,20 +107,20 @@ impl Merger {
         }
     }
 
-    async fn decide(&self, customer: &CustomerId, step: MergeStep) -> Result<Answer, AskError> {
-        self.service.customers.command(customer.clone(), Command::Merge(Box::new(step))).await
+    async fn decide(&self, customer: &CustomerId, step: MergeStep) -> Result<CommandResponse, AskError> {
+        self.service.customers.command(customer.clone(), CustomerCommand::Merge(Box::new(step))).await
     }
 
     fn report_refusal(&self, customer: &CustomerId, reason: ReasonCode) {
         self.metrics.refused_merge(reason.as_str());
-        let message = format!("a merge was refused ({}): {}", reason.as_str(), why_not_merged(reason));
+        let message = format!("a merge was refused ({}): {}", reason.as_str(), explain_merge_refusal(reason));
         self.warnings.show(&EventWarning::new("merge_refused", "anonymous_id", message), Some(customer));
     }
 
-    fn report_delay(&self, request: &Request, status: &Status) {
+    fn report_delay(&self, request: &CrossCustomerRequest, status: &Status) {
         tracing::debug!(customer = %request.customer.pseudonym(), reason = status.message(), "a merge step will be retried");
         if self.service.clock.now().duration_since(request.since()) >= REPORTED_AFTER {
-            let is_erased = matches!(request.task, Task::Forget { .. });
+            let is_erased = matches!(request.task, CrossCustomerTask::Forget { .. });
             let what = if is_erased { "the erasure of an alias" } else { "a merge" };
             let warning =
                 EventWarning::new("merge_delayed", "anonymous_id", format!("{what} is delayed: {}", status.message()));

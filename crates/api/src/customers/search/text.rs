@@ -1,6 +1,6 @@
 //! How the text of a search is compared.
 
-use baton_customer::Input;
+use baton_customer::HistoryInput;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
 use baton_ports::record_store::Records;
@@ -40,7 +40,7 @@ pub(super) fn in_events(
     text: &str,
 ) -> Result<Option<(String, String)>, ReadError> {
     Ok(inputs(records, customer, u64::MAX, INPUTS_MAX)?.into_iter().find_map(|row| {
-        let Input::Event { event, .. } = row.input else { return None };
+        let HistoryInput::Event { event, .. } = row.input else { return None };
         event.properties.to_fields().iter().find_map(|(name, value)| {
             let is_equal = folded(&plain(value)).trim_start_matches('#') == text.trim_start_matches('#');
             is_equal.then(|| (format!("{} {name}", event.name), plain(value)))

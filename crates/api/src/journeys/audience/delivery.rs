@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_control::definitions::template_source;
-use baton_customer::{AttemptOutcome, Forecast, Permitted, Prospect};
+use baton_customer::{AttemptOutcome, CustomerForecast, DeliveryPermit, PredictedOutcome};
 use baton_delivery::links::Links;
 use baton_journey::journey::Journey;
 use baton_journey::library::Library;
@@ -37,8 +37,8 @@ const LOOKUPS_MAX: usize = 16;
 
 /// A customer whose message has reached an attempt.
 struct Pending {
-    forecast: Forecast,
-    attempt: Permitted,
+    forecast: CustomerForecast,
+    attempt: DeliveryPermit,
     demand: Option<Demand>,
     missing: BTreeSet<String>,
 }
@@ -62,7 +62,7 @@ impl JourneyService {
         step: Option<StepId>,
     ) -> Result<AudiencePage, AskError> {
         // The author of a correction wants to know what resuming would send.
-        let hold = journey.entry.broadcast().and_then(|_| world.settings.journey_holds.remove(&journey.id));
+        let hold = journey.entry.broadcast().and_then(|_| world.settings.journey_pauses.remove(&journey.id));
         let is_paused = hold.is_some_and(|hold| hold.until.is_none_or(|until| world.at < until));
         let mut sender = Sender {
             world,
@@ -80,7 +80,8 @@ impl JourneyService {
                 CustomerScan::new(records, after.as_ref(), Detail::History).within(|| is_full.get() || is_late());
             let mut pending = Vec::new();
             for customer in &mut scan {
-                let forecast = Forecast::new(customer?, &sender.journey, step.as_ref(), &sender.world.environment());
+                let forecast =
+                    CustomerForecast::new(customer?, &sender.journey, step.as_ref(), &sender.world.environment());
                 if let Some(next) = sender.advance(forecast, None, BTreeSet::new()) {
                     is_full.set(pending.len() + 1 >= if next.attempt.lacks_items { LOOKUPS_MAX } else { MESSAGES_MAX });
                     pending.push(next);
@@ -114,7 +115,7 @@ impl JourneyService {
     }
 
     /// The outcome of an attempt that only reads items. Attachments are not downloaded.
-    async fn prepare(&self, library: &Library, attempt: &Permitted) -> Option<AttemptOutcome> {
+    async fn prepare(&self, library: &Library, attempt: &DeliveryPermit) -> Option<AttemptOutcome> {
         let documents = library.version(attempt.version).filter(|_| attempt.lacks_items)?;
         Some(match self.items.read(documents, &attempt.template, &attempt.vars).await {
             Ok(items) => AttemptOutcome::Prepared(items.into()),
@@ -128,7 +129,7 @@ impl Sender {
     /// Runs a forecast up to its next attempt, or else counts its result.
     fn advance(
         &mut self,
-        mut forecast: Forecast,
+        mut forecast: CustomerForecast,
         demand: Option<Demand>,
         missing: BTreeSet<String>,
     ) -> Option<Pending> {
@@ -136,11 +137,11 @@ impl Sender {
             return Some(Pending { forecast, attempt, demand, missing });
         }
         let (field, reason) = match forecast.result() {
-            Prospect::Sent if self.is_paused => (HELD, ReasonCode::Paused.as_str().to_owned()),
-            Prospect::Sent => (SENT, String::new()),
-            Prospect::Held(reason) => (HELD, reason),
-            Prospect::NotSent(reason) => (NOT_SENT, reason),
-            Prospect::KeptOut(reason) => (KEPT_OUT, reason),
+            PredictedOutcome::Sent if self.is_paused => (HELD, ReasonCode::Paused.as_str().to_owned()),
+            PredictedOutcome::Sent => (SENT, String::new()),
+            PredictedOutcome::Deferred(reason) => (HELD, reason),
+            PredictedOutcome::NotSent(reason) => (NOT_SENT, reason),
+            PredictedOutcome::NotEntered(reason) => (KEPT_OUT, reason),
         };
         let earlier = forecast.other_charges().iter().map(|(at, charge)| {
             let mut demand = Demand::new(charge.budget, *at..*at, &self.world.settings.fallback_zone);
@@ -219,7 +220,7 @@ impl Sender {
     fn render(
         &mut self,
         customer: &CustomerId,
-        attempt: &Permitted,
+        attempt: &DeliveryPermit,
         kind: ChannelKind,
     ) -> Result<Option<Rendered>, Vec<String>> {
         let library = &self.world.library;
@@ -235,7 +236,7 @@ impl Sender {
         if let Ok(rendered) = templates.render(&request) {
             return Ok(Some(rendered));
         }
-        let has_event = Forecast::is_simulated(&self.journey);
+        let has_event = CustomerForecast::is_simulated(&self.journey);
         let holes = templates.preview(&request).unwrap_or_default().holes.into_iter();
         let certain = holes.filter(|hole| has_event || is_known_before_entry(&self.journey, &hole.variable));
         let names: Vec<_> =
@@ -243,7 +244,7 @@ impl Sender {
         if has_event || !names.is_empty() { Err(names) } else { Ok(None) }
     }
 
-    fn channel(&self, attempt: &Permitted) -> Channel {
+    fn channel(&self, attempt: &DeliveryPermit) -> Channel {
         self.world
             .library
             .channel(&attempt.channel, attempt.version)

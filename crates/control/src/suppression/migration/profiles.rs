@@ -1,6 +1,6 @@
 //! The bounces, complaints and unsubscribes in a profile, each for the address that the customer had at the time.
 
-use baton_customer::Input;
+use baton_customer::HistoryInput;
 use baton_model::address::AddressHash;
 use baton_model::profile::{ALL_TOPICS, Profile, StatedFact, Subscription};
 use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionScope, SuppressionStatement};
@@ -43,7 +43,7 @@ pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Re
         let has_former = profile.barred.iter().any(|barred| cause(&barred.stated).is_some());
         if has_former || profile.subscriptions.values().any(is_by_link) {
             changes.extend(inputs(records, id, u64::MAX, INPUTS_MAX)?.into_iter().filter_map(|row| match row.input {
-                Input::Event { traits, .. } if !traits.is_empty() => {
+                HistoryInput::Event { traits, .. } if !traits.is_empty() => {
                     Some((row.at, Profile { traits, ..Profile::default() }))
                 }
                 _ => None,

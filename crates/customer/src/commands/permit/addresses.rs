@@ -1,4 +1,8 @@
-//! The recipient of a message, and the addresses that documents compute: a step's `to`, and the copies and attachments of an email.
+//! Determines the recipient of a message, and protects the addresses that documents compute: a step's `to`, and the
+//! copies and attachments of an email.
+//!
+//! An *unsigned* value came from a browser event that anyone could have sent. A *guest* is another person who uses a
+//! browser whose anonymous id was merged into the customer.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -15,11 +19,11 @@ use baton_model::taxonomy::{Channel, text_or_number};
 use baton_model::value::{EncodedFields, Fields, Value};
 
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
 /// The address in a step's `to`, which is empty if it has no value. `None` if the message goes to the customer.
-pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: View<'_>) -> Option<String> {
-    let value = turn.bound_value(message.to.as_ref()?, view);
+pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: EvaluationView<'_>) -> Option<String> {
+    let value = turn.binding_value(message.to.as_ref()?, view);
     let address = value.as_ref().and_then(text_or_number).unwrap_or_default().trim().to_owned();
     let profile = &turn.state.profile;
     let country = turn.environment.settings.default_country.as_deref();
@@ -34,7 +38,8 @@ pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: View
     Some(if is_bypass { String::new() } else { address })
 }
 
-/// Where a message comes from. If an event under a visitor's alias chooses its `to`, the reader may be anyone, so they count as a guest.
+/// Returns the addresses and trust that a message inherits from its event. If an event under a visitor's alias chooses
+/// its `to`, the recipient may be anyone, so they count as a guest.
 pub(super) fn provenance(turn: &Turn<'_>, send: &OutboundMessage, carried: Option<&Carried>) -> Provenance {
     let provenance = carried.map(|carried| Provenance::of(&carried.event)).unwrap_or_default();
     let is_chosen = || {
@@ -50,7 +55,8 @@ pub(super) fn provenance(turn: &Turn<'_>, send: &OutboundMessage, carried: Optio
     provenance
 }
 
-/// The profile as a message sees it: with the message's own addresses, and for a guest with nothing of the customer.
+/// Returns the profile to render with: the customer's with the message's own addresses, or for a guest only the guest's
+/// traits.
 pub(super) fn recipient(customer: &Profile, Provenance { mut traits, trust, .. }: Provenance) -> Cow<'_, Profile> {
     if let Trust::Guest(id) = trust {
         traits.insert("id".to_owned(), Value::from(id.as_str()));
@@ -64,8 +70,8 @@ pub(super) fn recipient(customer: &Profile, Provenance { mut traits, trust, .. }
     recipient
 }
 
-/// Runs `work` without the unsigned traits and context fields that an address of the message mentions, directly or through a variable.
-/// Anyone can set those.
+/// Runs `work` without the unsigned traits and context fields that an address of the message mentions, directly or
+/// through a variable. Anyone can set those.
 pub(super) fn with_trusted_addresses<'t, T>(
     turn: &mut Turn<'t>,
     step: Option<(&Message, &Template)>,
@@ -125,7 +131,8 @@ fn without_addresses(value: Value) -> Value {
     }
 }
 
-/// Parts of a template, with the expressions of the variables that they mention and of `to`.
+/// Returns the source texts that determine addresses: `parts` of a template, the expressions of the variables that they
+/// mention, and that of `to`.
 fn sources<'s>(parts: impl Iterator<Item = &'s str>, message: &'s Message, to: Option<&'s Binding>) -> Vec<&'s str> {
     let mut sources: Vec<&str> = parts.collect();
     let used = message.vars.iter().filter(|(name, _)| mentions(&sources, name)).map(|(_, binding)| binding);

@@ -8,8 +8,8 @@ use baton_model::send::{OutboundMessage, SendAttributes};
 
 use crate::turn::Turn;
 
-/// A message that a provider may have accepted keeps its text, because its repetition must be the same message. So
-/// does a resend. Returns `None` if the message stays as it is.
+/// Moves a pending send to the current version. Returns `None` if it stays unchanged. A message that a provider may
+/// have accepted keeps its text, because a repeat must be the same message. So does a resend.
 pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let ledger = &turn.state.ledger;
     let current = &turn.current;

@@ -1,4 +1,4 @@
-//! The facts of enrolments: where they came and went, for how long they waited, and where they stand.
+//! Derives the statistics of enrolments: entries, transitions, exits, waiting times and current steps.
 
 use baton_model::decision::{DecisionOutcome, DecisionRecord, EnrolmentRef};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
@@ -6,25 +6,31 @@ use baton_model::send::MessageStatus;
 use baton_model::text_id::StepId;
 use baton_stats::{Amount, Bound, DURATION_BOUNDS, Fact, Figure, Measure};
 
-use super::{Facts, Place};
-use crate::{Assignment, Enrolment, Enrolments, Waiting};
+use super::{FactCollector, FactDimensions};
+use crate::{Enrolment, EnrolmentVariant, Enrolments, WaitState};
 
-/// The way by which a publish takes an enrolment from a step of one version to a step of another.
+/// The edge label for an enrolment that a publish moves to a step of another version.
 const MOVED: &str = "moved";
 
-/// What the records say.
-pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before: &Enrolments, after: &Enrolments) {
+/// Counts a decision's records. `before` and `after` are the enrolments before and after that decision.
+pub(super) fn count_records(
+    facts: &mut FactCollector<'_>,
+    records: &[DecisionRecord],
+    before: &Enrolments,
+    after: &Enrolments,
+) {
     for (number, DecisionRecord { verdict, at, definitions_version, .. }) in records.iter().enumerate() {
         if let DecisionOutcome::EntryRefused { journey, reason } = verdict {
-            let place = Place::of(journey, *definitions_version);
-            facts.happened(place, *at, Measure::Refused(reason.name().to_owned()), 0.0);
+            let dimensions = FactDimensions::for_journey(journey, *definitions_version);
+            facts.count_occurrence(dimensions, *at, Measure::Refused(reason.name().to_owned()), 0.0);
         }
         let Some(EnrolmentRef { enrolment, journey, version }) = verdict.enrolled() else { continue };
         let earlier = &records[..number];
         let library = facts.library;
         let variants = variants(*enrolment, earlier, before, after);
         let segments = after.analytics.segments_of(*enrolment);
-        let place = Place { variants: &variants, segments, ..Place::of(journey, *version) };
+        let dimensions =
+            FactDimensions { variants: &variants, segments, ..FactDimensions::for_journey(journey, *version) };
         if let DecisionOutcome::StepLeft { step, .. } | DecisionOutcome::Exited { step: Some(step), .. } = verdict
             && let Some(since) = waiting_since(*enrolment, earlier, before).filter(|since| since < at)
         {
@@ -32,47 +38,52 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
             let seconds = at.duration_since(since).as_secs_f64().floor();
             let stayed = Measure::Stayed(Bound::of(seconds, &DURATION_BOUNDS));
             let amount = Amount { value: seconds, ..Amount::of(1) };
-            facts.add(Place { step: Some(step), ..place }, Some(*at), stayed, amount);
+            facts.add(FactDimensions { step: Some(step), ..dimensions }, Some(*at), stayed, amount);
         }
-        let mut count = |place: Place<'_>, step: Option<&StepId>, measure| {
-            facts.happened(Place { step, ..place }, *at, measure, 0.0);
+        let mut count = |dimensions: FactDimensions<'_>, step: Option<&StepId>, measure| {
+            facts.count_occurrence(FactDimensions { step, ..dimensions }, *at, measure, 0.0);
         };
         match verdict {
             DecisionOutcome::Entered(_) => {
                 let entered = library.version(*version).and_then(|definitions| definitions.journeys.get(journey));
-                count(place, None, Measure::Entered);
-                count(place, entered.and_then(|it| it.steps.first()).map(|first| &first.id), Measure::Arrived);
+                count(dimensions, None, Measure::Entered);
+                count(dimensions, entered.and_then(|it| it.steps.first()).map(|first| &first.id), Measure::Arrived);
             }
             DecisionOutcome::StepLeft { step, to, by, .. } => {
-                // What follows the word may have values of the customer.
+                // The error message may contain customer data.
                 let by = if by.starts_with("error: ") { "error" } else { by }.to_owned();
                 let from_here = self::variants(*enrolment, &records[..=number], before, after);
-                let onward = Place { variants: &from_here, ..place };
+                let onward = FactDimensions { variants: &from_here, ..dimensions };
                 if from_here.len() > variants.len() {
                     facts.entered_variant(onward, *at);
                 }
-                facts.happened(Place { step: Some(step), ..onward }, *at, Measure::Left { by, to: to.clone() }, 0.0);
+                facts.count_occurrence(
+                    FactDimensions { step: Some(step), ..onward },
+                    *at,
+                    Measure::Left { by, to: to.clone() },
+                    0.0,
+                );
                 if to.is_some() {
-                    facts.happened(Place { step: to.as_ref(), ..onward }, *at, Measure::Arrived, 0.0);
+                    facts.count_occurrence(FactDimensions { step: to.as_ref(), ..onward }, *at, Measure::Arrived, 0.0);
                 }
             }
             DecisionOutcome::Followed { from, step, to, .. } => {
                 count(
-                    Place { version: *from, ..place },
+                    FactDimensions { version: *from, ..dimensions },
                     Some(step),
                     Measure::Left { by: MOVED.to_owned(), to: Some(to.clone()) },
                 );
-                count(place, Some(to), Measure::Arrived);
+                count(dimensions, Some(to), Measure::Arrived);
             }
             DecisionOutcome::Exited { step, reason, goal, .. } => {
-                count(place, ends_at(*enrolment, earlier, step.as_ref()), Measure::Exited(reason.clone()));
-                if *goal && !has_reached(*enrolment, earlier, before) {
-                    count(place, None, Measure::Goal);
+                count(dimensions, final_step(*enrolment, earlier, step.as_ref()), Measure::Exited(reason.clone()));
+                if *goal && !has_reached_goal(*enrolment, earlier, before) {
+                    count(dimensions, None, Measure::Goal);
                 }
             }
             DecisionOutcome::NoSend { step, reason, .. } => {
-                count(place, Some(step), Measure::Message(MessageStatus::Decided));
-                count(place, Some(step), Measure::NotSent(reason.name().to_owned()));
+                count(dimensions, Some(step), Measure::Message(MessageStatus::Decided));
+                count(dimensions, Some(step), Measure::NotSent(reason.name().to_owned()));
             }
 
             _ => {}
@@ -80,11 +91,11 @@ pub(super) fn recorded(facts: &mut Facts<'_>, records: &[DecisionRecord], before
     }
 }
 
-impl Facts<'_> {
-    /// An enrolment enters the newest of its variants.
-    fn entered_variant(&mut self, place: Place<'_>, at: jiff::Timestamp) {
-        let variant = place.variants.last().map(|newest| newest.variant.clone());
-        let subject = self.subject(place.journey, place.version);
+impl FactCollector<'_> {
+    /// Counts an entry into the enrolment's newest A/B variant.
+    fn entered_variant(&mut self, dimensions: FactDimensions<'_>, at: jiff::Timestamp) {
+        let variant = dimensions.variants.last().map(|newest| newest.variant.clone());
+        let subject = self.subject(dimensions.journey, dimensions.version);
         let amount = Amount::of(1);
         self.all.push(Fact {
             subject,
@@ -95,38 +106,38 @@ impl Facts<'_> {
     }
 }
 
-/// The variants that an enrolment has after those records: it has one from when it leaves its step.
+/// Returns an enrolment's variants after `records`. A variant counts once the enrolment has left the `split` step.
 fn variants<'a>(
     id: EnrolmentId,
     records: &[DecisionRecord],
     before: &Enrolments,
     after: &'a Enrolments,
-) -> Vec<&'a Assignment> {
+) -> Vec<&'a EnrolmentVariant> {
     let has_left = |split: &StepId| {
         let is_it = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::StepLeft { enrolled, step, .. } if enrolled.enrolment == id && step == split);
-        // A pause may have kept it there.
+        // A pause may have kept the enrolment at the split.
         let was_there = before.live.get(&id).is_some_and(|live| live.position.step == *split);
         records.iter().any(is_it) || (!was_there && assignments(before, id).any(|known| known.variant.split == *split))
     };
     assignments(after, id).filter(|assignment| has_left(&assignment.variant.split)).collect()
 }
 
-pub(super) fn assignments(enrolments: &Enrolments, id: EnrolmentId) -> impl Iterator<Item = &Assignment> {
+pub(super) fn assignments(enrolments: &Enrolments, id: EnrolmentId) -> impl Iterator<Item = &EnrolmentVariant> {
     enrolments.experiments.assignments.iter().filter(move |assignment| assignment.enrolment == id)
 }
 
 /// The step on which an enrolment ends: none if it has just left the last one.
-fn ends_at<'r>(id: EnrolmentId, records: &'r [DecisionRecord], stood_on: Option<&'r StepId>) -> Option<&'r StepId> {
+fn final_step<'r>(id: EnrolmentId, records: &'r [DecisionRecord], last_step: Option<&'r StepId>) -> Option<&'r StepId> {
     let went_to = |record: &'r DecisionRecord| match &record.verdict {
         DecisionOutcome::StepLeft { enrolled, to, .. } if enrolled.enrolment == id => Some(to.as_ref()),
         DecisionOutcome::Followed { enrolled, to, .. } if enrolled.enrolment == id => Some(Some(to)),
         _ => None,
     };
-    records.iter().rev().find_map(went_to).unwrap_or(stood_on)
+    records.iter().rev().find_map(went_to).unwrap_or(last_step)
 }
 
-/// An enrolment may meet its `goal` and then leave by an exit that is one too. That is one goal.
-fn has_reached(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> bool {
+/// Whether the goal was already counted. Meeting `goal` and then leaving by a goal exit is one conversion.
+fn has_reached_goal(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolments) -> bool {
     let is_it = |record: &DecisionRecord| matches!(&record.verdict, DecisionOutcome::GoalReached { enrolled, .. } if enrolled.enrolment == id);
     before.live.get(&id).is_some_and(|live| live.goal_reached) || records.iter().any(is_it)
 }
@@ -137,18 +148,27 @@ fn waiting_since(id: EnrolmentId, records: &[DecisionRecord], before: &Enrolment
     before.live.get(&id).filter(|_| !records.iter().any(moves)).map(|live| live.position.entered_at)
 }
 
-/// Counts each live enrolment where it stands, but those that stand alike in `others`.
-pub(super) fn standing(facts: &mut Facts<'_>, enrolments: &Enrolments, others: Option<&Enrolments>, count: i64) {
+/// Adds `count` to the gauges of each live enrolment's step, skipping enrolments that are unchanged in `others`.
+pub(super) fn count_gauges(
+    facts: &mut FactCollector<'_>,
+    enrolments: &Enrolments,
+    others: Option<&Enrolments>,
+    count: i64,
+) {
     for live in enrolments.live.values() {
         let other = others.and_then(|others| others.live.get(&live.id));
-        if other.is_some_and(|other| stand(other) == stand(live)) {
+        if other.is_some_and(|other| gauge_key(other) == gauge_key(live)) {
             continue;
         }
-        let (version, step, trouble) = stand(live);
+        let (version, step, extra_gauge) = gauge_key(live);
         let variants: Vec<_> = assignments(enrolments, live.id).collect();
-        for measure in [Measure::Waiting].into_iter().chain(trouble) {
+        for measure in [Measure::Waiting].into_iter().chain(extra_gauge) {
             facts.add(
-                Place { step: Some(step), variants: &variants, ..Place::of(&live.journey, version) },
+                FactDimensions {
+                    step: Some(step),
+                    variants: &variants,
+                    ..FactDimensions::for_journey(&live.journey, version)
+                },
                 None,
                 measure,
                 Amount::of(count),
@@ -157,11 +177,12 @@ pub(super) fn standing(facts: &mut Facts<'_>, enrolments: &Enrolments, others: O
     }
 }
 
-fn stand(live: &Enrolment) -> (DefinitionsVersion, &StepId, Option<Measure>) {
-    let trouble = match live.position.waiting {
-        Waiting::Faulted { .. } => Some(Measure::Stuck),
-        Waiting::Approval { .. } => Some(Measure::Asking),
+/// Returns the version, the step, and the extra gauge of an enrolment that is faulted or awaits approval.
+fn gauge_key(live: &Enrolment) -> (DefinitionsVersion, &StepId, Option<Measure>) {
+    let extra_gauge = match live.position.waiting {
+        WaitState::Faulted { .. } => Some(Measure::Stuck),
+        WaitState::Approval { .. } => Some(Measure::Asking),
         _ => None,
     };
-    (live.version, &live.position.step, trouble)
+    (live.version, &live.position.step, extra_gauge)
 }

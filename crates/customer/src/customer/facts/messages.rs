@@ -1,4 +1,5 @@
-//! The facts of messages. All that becomes of one counts for the time at which it went out.
+//! Derives the statistics of messages. Later reports, such as opens, are counted under the time at which the message
+//! was sent.
 
 use std::sync::Arc;
 
@@ -12,13 +13,19 @@ use baton_model::time::saturating_add;
 use baton_stats::{Amount, Fact, Figure, Horizon, Measure, Statistic, Subject};
 use jiff::Timestamp;
 
-use super::{Facts, Place};
-use crate::state::State;
+use super::{FactCollector, FactDimensions};
+use crate::state::CustomerState;
 use crate::state::participant::{Participant, ParticipantKind};
-use crate::{Assignment, Decision, Enrolments, Input, SectionSet};
+use crate::{Decision, EnrolmentVariant, Enrolments, HistoryInput, SectionSet};
 
-/// What is true of the decision's messages now and was not, and the reverse. Calls are no messages.
-pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledger, after: &State) {
+/// Adds the outcomes that the decision's messages have gained, and subtracts those that they have lost. The sends of
+/// `call` steps are skipped.
+pub(super) fn count_changes(
+    facts: &mut FactCollector<'_>,
+    decision: &Decision,
+    before: &Ledger,
+    after: &CustomerState,
+) {
     if !decision.sections.contains(SectionSet::LEDGER) {
         return;
     }
@@ -29,7 +36,7 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     let reported = decision
         .history
         .iter()
-        .filter_map(|row| if let Input::Report { send, .. } = row.input { Some(send) } else { None });
+        .filter_map(|row| if let HistoryInput::Report { send, .. } = row.input { Some(send) } else { None });
     let mut ids: Vec<_> = recorded.chain(reported).collect();
     ids.sort_unstable();
     ids.dedup();
@@ -38,25 +45,27 @@ pub(super) fn decided(facts: &mut Facts<'_>, decision: &Decision, before: &Ledge
     {
         let known = before.get(send.id);
         let variants = variants(&send, &after.enrolments);
-        let was = known.as_ref().map(|known| outcomes(known, before)).unwrap_or_default();
-        let is = outcomes(&send, &after.ledger);
-        let place = place(&send, &variants, &after.enrolments);
-        for (at, measure) in was.iter().filter(|outcome| !is.contains(outcome)) {
-            facts.add(place, Some(*at), measure.clone(), Amount::of(-1));
+        let old_outcomes = known.as_ref().map(|known| outcomes(known, before)).unwrap_or_default();
+        let new_outcomes = outcomes(&send, &after.ledger);
+        let dimensions = send_dimensions(&send, &variants, &after.enrolments);
+        for (at, measure) in old_outcomes.iter().filter(|outcome| !new_outcomes.contains(outcome)) {
+            facts.add(dimensions, Some(*at), measure.clone(), Amount::of(-1));
         }
-        for (at, measure) in is.into_iter().filter(|outcome| !was.contains(outcome)) {
-            facts.happened(place, at, measure, 0.0);
+        for (at, measure) in new_outcomes.into_iter().filter(|outcome| !old_outcomes.contains(outcome)) {
+            facts.count_occurrence(dimensions, at, measure, 0.0);
         }
         if let Some(at) =
             charged_at(&send, &after.ledger).filter(|_| known.as_ref().and_then(|it| charged_at(it, before)).is_none())
         {
-            let cost = charge(facts, place, at, &send, parts(decision, &send), (before, &mut charged));
+            let cost = charge(facts, dimensions, at, &send, parts(decision, &send), (before, &mut charged));
             for participant in after.enrolments.experiments.participants.iter().filter(|_| cost > Money::ZERO) {
                 charge_participant(facts, participant, &send, at, cost);
             }
         }
-        if let Some(reason) = held_by(&send).filter(|reason| known.as_ref().and_then(held_by) != Some(reason)) {
-            facts.happened(place, decision.at, Measure::Held(reason.to_owned()), 0.0);
+        if let Some(reason) =
+            deferral_reason(&send).filter(|reason| known.as_ref().and_then(deferral_reason) != Some(reason))
+        {
+            facts.count_occurrence(dimensions, decision.at, Measure::Held(reason.to_owned()), 0.0);
         }
     }
 }
@@ -66,11 +75,11 @@ fn charged_at(send: &OutboundMessage, ledger: &Ledger) -> Option<Timestamp> {
     send.counted_at().or_else(|| ledger.unknown().get(&send.id).copied())
 }
 
-/// Counts the cost of a message. That of its step counts only for the first send of a visit: none was charged before this decision, and
-/// none is among those `charged` in it.
+/// Counts and returns the cost of a message. The step's own cost applies once per visit, so it is omitted if another
+/// send of the visit was charged in the ledger `before`, or is among those `charged` in this decision.
 fn charge(
-    facts: &mut Facts<'_>,
-    place: Place<'_>,
+    facts: &mut FactCollector<'_>,
+    dimensions: FactDimensions<'_>,
     at: Timestamp,
     send: &OutboundMessage,
     parts: u32,
@@ -91,11 +100,11 @@ fn charge(
     }
     for (measure, cost) in [(Measure::SendingCost, sending), (Measure::StepCost, step)] {
         if cost > Money::ZERO {
-            facts.add(place, Some(at), measure, amount_of(cost));
+            facts.add(dimensions, Some(at), measure, amount_of(cost));
         }
     }
     let cost = sending.plus(step);
-    for assignment in place.variants.iter().filter(|_| cost > Money::ZERO) {
+    for assignment in dimensions.variants.iter().filter(|_| cost > Money::ZERO) {
         let Some(stratum) = assignment.trial.as_ref().and_then(|trial| trial.stratum.as_ref()) else { continue };
         let variant = Some(assignment.variant.clone());
         let weighting = Some(Arc::clone(&stratum.weighting));
@@ -112,15 +121,15 @@ fn charge(
 /// How many parts of a message its channel charges for.
 fn parts(decision: &Decision, send: &OutboundMessage) -> u32 {
     let extra = decision.history.iter().find_map(|row| match &row.input {
-        Input::Attempted { send: id, asked, .. } if *id == send.id => Some(asked.extra_parts),
+        HistoryInput::Attempted { send: id, asked, .. } if *id == send.id => Some(asked.extra_parts),
         _ => None,
     });
     1 + extra.unwrap_or(0)
 }
 
-/// Counts a cost for a participant whose arm has a say in the message.
+/// Counts a cost for a participant in an experiment, if their arm affects the message.
 fn charge_participant(
-    facts: &mut Facts<'_>,
+    facts: &mut FactCollector<'_>,
     participant: &Participant,
     send: &OutboundMessage,
     at: Timestamp,
@@ -164,21 +173,21 @@ fn amount_of(cost: Money) -> Amount {
     Amount::of(cost.0.try_into().unwrap_or(i64::MAX))
 }
 
-/// The pending messages of a customer who is erased are not sent, but an attempt that has begun may still arrive.
-pub(super) fn erased(facts: &mut Facts<'_>, at: Timestamp, ledger: &Ledger, enrolments: &Enrolments) {
+/// Counts the pending messages of an erased customer as not sent, or as unknown if an attempt has begun.
+pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger: &Ledger, enrolments: &Enrolments) {
     for send in ledger.pending().filter(|send| send.kind.channel.as_str() != CALL) {
         let is_attempted = matches!(send.state, SendState::Attempting { .. });
         let end =
             if is_attempted { Measure::Unknown } else { Measure::NotSent(ReasonCode::Erased.as_str().to_owned()) };
-        facts.happened(place(send, &variants(send, enrolments), enrolments), at, end, 0.0);
+        facts.count_occurrence(send_dimensions(send, &variants(send, enrolments), enrolments), at, end, 0.0);
     }
 }
 
-/// All that is true of a message for good, with the instant for which it counts.
+/// Returns the outcomes that a message has reached, each with the instant under which it is counted.
 fn outcomes(send: &OutboundMessage, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
     let not_sent = |at, reason: &str| Some((at, Measure::NotSent(reason.to_owned())));
     let end = match &send.state {
-        // The ledger names each unknown send but those that an earlier format has counted as sent.
+        // `ledger.unknown()` overrides this below, except for unknown sends that an earlier format has counted as sent.
         SendState::Accepted { at, .. } | SendState::Unknown { at, .. } => {
             Some((*at, Measure::Message(MessageStatus::Accepted)))
         }
@@ -202,9 +211,9 @@ fn outcomes(send: &OutboundMessage, ledger: &Ledger) -> Vec<(Timestamp, Measure)
     [(send.decided_at, Measure::Message(MessageStatus::Decided))].into_iter().chain(end).chain(reported).collect()
 }
 
-/// Counts each pending message by what it waits for, but those that wait alike in `others`.
-pub(super) fn standing(
-    facts: &mut Facts<'_>,
+/// Adds `count` to the gauge of each pending message's state, skipping messages that are unchanged in `others`.
+pub(super) fn count_gauges(
+    facts: &mut FactCollector<'_>,
     (ledger, enrolments): (&Ledger, &Enrolments),
     others: Option<&Ledger>,
     count: i64,
@@ -214,29 +223,29 @@ pub(super) fn standing(
     for send in ledger.pending() {
         while others.next_if(|other| other.id < send.id).is_some() {}
         if others.peek().is_some_and(|other| {
-            other.id == send.id && other.kind.version == send.kind.version && stand(other) == stand(send)
+            other.id == send.id && other.kind.version == send.kind.version && gauge_key(other) == gauge_key(send)
         }) {
             continue;
         }
-        let measure = match stand(send) {
+        let measure = match gauge_key(send) {
             (true, _) => Measure::Dead,
             (false, Some(reason)) => Measure::HeldNow(reason.to_owned()),
             (false, None) => Measure::Underway,
         };
-        facts.add(place(send, &variants(send, enrolments), enrolments), None, measure, Amount::of(count));
+        facts.add(send_dimensions(send, &variants(send, enrolments), enrolments), None, measure, Amount::of(count));
     }
 }
 
-/// Whether it is a dead letter, and what holds it.
-fn stand(send: &OutboundMessage) -> (bool, Option<&str>) {
-    (matches!(send.state, SendState::Dead { .. }), held_by(send))
+/// Returns whether the send is a dead letter, and why it is deferred.
+fn gauge_key(send: &OutboundMessage) -> (bool, Option<&str>) {
+    (matches!(send.state, SendState::Dead { .. }), deferral_reason(send))
 }
 
-fn held_by(send: &OutboundMessage) -> Option<&str> {
+fn deferral_reason(send: &OutboundMessage) -> Option<&str> {
     send.state.reason().filter(|_| !send.is_final()).map(Reason::name)
 }
 
-pub(super) fn variants<'a>(send: &OutboundMessage, enrolments: &'a Enrolments) -> Vec<&'a Assignment> {
+pub(super) fn variants<'a>(send: &OutboundMessage, enrolments: &'a Enrolments) -> Vec<&'a EnrolmentVariant> {
     enrolments
         .experiments
         .assignments
@@ -245,18 +254,18 @@ pub(super) fn variants<'a>(send: &OutboundMessage, enrolments: &'a Enrolments) -
         .collect()
 }
 
-pub(super) fn place<'p>(
+pub(super) fn send_dimensions<'p>(
     send: &'p OutboundMessage,
-    variants: &'p [&'p Assignment],
+    variants: &'p [&'p EnrolmentVariant],
     enrolments: &'p Enrolments,
-) -> Place<'p> {
+) -> FactDimensions<'p> {
     let kind = &*send.kind;
     let segments = enrolments.analytics.segments_of(send.enrolment);
-    Place {
+    FactDimensions {
         step: Some(&kind.step),
         variants,
         segments,
         channel: Some(&kind.channel),
-        ..Place::of(&kind.journey, kind.version)
+        ..FactDimensions::for_journey(&kind.journey, kind.version)
     }
 }

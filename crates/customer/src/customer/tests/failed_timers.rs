@@ -1,11 +1,17 @@
-//! What becomes of those whose timers failed or were taken away by other documents, and of those about whom nobody could decide.
+//! Tests how enrolments and segments recover after the decision for a timer or a call's response has failed, and what
+//! happens to a timer that a publish has made obsolete.
+//!
+//! A failed command is *set aside* as a dead letter, and its enrolment is *faulted* until an operator resumes the
+//! customer. Three failures within a minute *park* the customer, which suspends all their decisions. `Fixture` is one
+//! in-memory customer with published documents and a manual clock.
 
 use baton_model::decision::DecisionOutcome;
 
 use super::*;
 
-/// Waits for five days, unless nothing is heard for two.
-const QUIET: &str = "kind: Segment
+/// A segment and a journey that the customer leaves two days after their last sign-up. The journey would otherwise wait
+/// until its `max_age` of four days.
+const EXIT_WHEN_INACTIVE: &str = "kind: Segment
 id: recent
 rule: {did: {event: Signed Up, within: 2d}}
 ---
@@ -20,25 +26,26 @@ steps:
   - {id: wait, delay: {for: 9d}}
 ";
 
-impl Bench {
-    fn of(text: &str) -> Self {
-        let mut bench = Self::new();
-        bench.library = Library::new();
-        bench.library.insert(Arc::new(publish(text, 1)));
-        bench
+impl Fixture {
+    fn from_documents(text: &str) -> Self {
+        let mut fixture = Self::new();
+        fixture.library = Library::new();
+        fixture.library.insert(Arc::new(publish(text, 1)));
+        fixture
     }
 
-    fn after_hours(&mut self, hours: i64, command: Command) -> Decision {
+    fn apply_after_hours(&mut self, hours: i64, command: CustomerCommand) -> Decision {
         self.now += SignedDuration::from_hours(hours);
         self.apply(command)
     }
 }
 
-fn set_aside(id: &str) -> Command {
-    Command::SetAside { failed: Box::new(Command::Wake), dead_letter: id.to_owned() }
+/// Returns the command that records a failed timer decision as the dead letter `id`.
+fn failed_wake(id: &str) -> CustomerCommand {
+    CustomerCommand::SetAside { failed: Box::new(CustomerCommand::Wake), dead_letter: id.to_owned() }
 }
 
-fn exits(decision: &Decision) -> Vec<&str> {
+fn exit_reasons(decision: &Decision) -> Vec<&str> {
     let exit = decision.records.iter().filter_map(|record| match &record.verdict {
         DecisionOutcome::Exited { reason, .. } => Some(reason.as_str()),
         _ => None,
@@ -47,52 +54,55 @@ fn exits(decision: &Decision) -> Vec<&str> {
 }
 
 #[test]
-fn an_enrolment_whose_timer_failed_still_leaves_when_a_rule_says_so() {
-    let mut bench = Bench::of(QUIET);
-    bench.apply(sign_up("m1"));
-    bench.after_hours(25, set_aside("letter-1"));
-    assert_eq!(exits(&bench.after_hours(1, resume())), [""; 0]);
-    assert_eq!(exits(&bench.after_hours(22, Command::Wake)), ["quiet"]);
+fn exit_rules_still_apply_after_a_failed_timer() {
+    let mut fixture = Fixture::from_documents(EXIT_WHEN_INACTIVE);
+    fixture.apply(sign_up("m1"));
+    fixture.apply_after_hours(25, failed_wake("letter-1"));
+    assert_eq!(exit_reasons(&fixture.apply_after_hours(1, resume())), [""; 0]);
+    assert_eq!(exit_reasons(&fixture.apply_after_hours(22, CustomerCommand::Wake)), ["quiet"]);
 }
 
 #[test]
-fn an_enrolment_whose_timer_failed_is_too_old_when_it_would_have_been() {
-    let mut bench = Bench::of(&QUIET.replace("within: 2d}}}, reason", "within: 9d}}}, reason"));
-    bench.apply(sign_up("m1"));
-    bench.after_hours(25, set_aside("letter-1"));
-    assert_eq!(exits(&bench.after_hours(80, resume())), ["max_age"]);
+fn max_age_still_applies_after_a_failed_timer() {
+    let mut fixture =
+        Fixture::from_documents(&EXIT_WHEN_INACTIVE.replace("within: 2d}}}, reason", "within: 9d}}}, reason"));
+    fixture.apply(sign_up("m1"));
+    fixture.apply_after_hours(25, failed_wake("letter-1"));
+    assert_eq!(exit_reasons(&fixture.apply_after_hours(80, resume())), ["max_age"]);
 }
 
 #[test]
-fn a_segment_whose_timer_failed_is_looked_at_when_somebody_resumes() {
-    let mut bench = Bench::of(QUIET);
-    bench.apply(sign_up("m1"));
-    bench.now += SignedDuration::from_hours(50);
-    for letter in ["letter-1", "letter-2", "letter-3"] {
-        bench.apply(set_aside(letter));
+fn a_segment_whose_timer_failed_is_evaluated_on_resume() {
+    let mut fixture = Fixture::from_documents(EXIT_WHEN_INACTIVE);
+    fixture.apply(sign_up("m1"));
+    fixture.now += SignedDuration::from_hours(50);
+    for dead_letter in ["letter-1", "letter-2", "letter-3"] {
+        fixture.apply(failed_wake(dead_letter));
     }
     assert!(
-        bench.customer.sections().segments.members.len() == 1 && bench.customer.parked(DefinitionsVersion(1)).is_some()
+        fixture.customer.sections().segments.members.len() == 1
+            && fixture.customer.parked(DefinitionsVersion(1)).is_some()
     );
-    let resumed = bench.apply(resume());
+    let resumed = fixture.apply(resume());
     assert!(resumed.memberships.iter().any(|change| !change.entered), "{resumed:?}");
 }
 
-/// Whoever wakes the customer would do it again and again.
+/// If the obsolete timer stayed armed, the shard would wake the customer in an endless loop.
 #[test]
-fn a_timer_that_new_documents_took_away_is_gone_after_it_was_due() {
-    let mut bench = Bench::new();
-    bench.apply(sign_up("m1"));
+fn a_timer_made_obsolete_by_a_publish_is_disarmed_when_it_fires() {
+    let mut fixture = Fixture::new();
+    fixture.apply(sign_up("m1"));
     let longer = JOURNEY.replace("steps:", "running: {policy: follow}\nsteps:").replace("1d", "3d");
-    bench.library.insert(Arc::new(publish(&longer, 2)));
-    let woken = bench.after_hours(25, Command::Wake);
-    let gone = |change: &TimerChange| matches!(change, TimerChange::Disarm { timer: TimerKey::Step(_), .. });
-    assert!(woken.timers.iter().any(gone), "{woken:?}");
-    assert_eq!(exits(&bench.after_hours(48, Command::Wake)), ["completed"]);
+    fixture.library.insert(Arc::new(publish(&longer, 2)));
+    let decision = fixture.apply_after_hours(25, CustomerCommand::Wake);
+    let is_step_disarmed =
+        |change: &TimerChange| matches!(change, TimerChange::Disarm { timer: TimerKey::Step(_), .. });
+    assert!(decision.timers.iter().any(is_step_disarmed), "{decision:?}");
+    assert_eq!(exit_reasons(&fixture.apply_after_hours(48, CustomerCommand::Wake)), ["completed"]);
 }
 
-/// Asks a service, which does not know the customer.
-const ASKS: &str = "kind: Journey
+/// A journey that calls an HTTP service, and goes to the step `stranger` on a 4xx response.
+const CALL_JOURNEY: &str = "kind: Journey
 id: check
 category: transactional
 entry: {event: Signed Up}
@@ -103,16 +113,17 @@ steps:
 ";
 
 #[test]
-fn an_answer_that_is_only_noted_leads_on_once_somebody_resumes() {
-    let mut bench = Bench::of(ASKS);
-    let [OutboxChange::Release(send)] = bench.apply(sign_up("m1")).outbox[..] else { panic!("nobody is asked") };
-    bench.apply(Command::Permit { send, epoch: Epoch(1) });
+fn a_call_response_recorded_after_a_failure_continues_the_journey_on_resume() {
+    let mut fixture = Fixture::from_documents(CALL_JOURNEY);
+    let [OutboxChange::Release(send)] = fixture.apply(sign_up("m1")).outbox[..] else { panic!("nobody is asked") };
+    fixture.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
     let outcome = AttemptOutcome::Answered(properties([("status", Value::from(404))]));
-    let noted = Command::NoteOutcome { send, attempt: None, outcome, asked: Asked::default() };
-    assert_eq!(bench.apply(noted).answer, Answer::Done);
-    let step =
-        |bench: &Bench| bench.customer.sections().enrolments.live.values().next().unwrap().position.step.to_string();
-    assert!(matches!(bench.waiting(), Some(Waiting::Faulted { .. })) && step(&bench) == "stranger");
-    bench.apply(resume());
-    assert!(matches!(bench.waiting(), Some(Waiting::Until { .. })) && step(&bench) == "stranger");
+    let noted = CustomerCommand::NoteOutcome { send, attempt: None, outcome, asked: Asked::default() };
+    assert_eq!(fixture.apply(noted).response, CommandResponse::Done);
+    let step = |fixture: &Fixture| {
+        fixture.customer.sections().enrolments.live.values().next().unwrap().position.step.to_string()
+    };
+    assert!(matches!(fixture.waiting(), Some(WaitState::Faulted { .. })) && step(&fixture) == "stranger");
+    fixture.apply(resume());
+    assert!(matches!(fixture.waiting(), Some(WaitState::Until { .. })) && step(&fixture) == "stranger");
 }

@@ -1,4 +1,6 @@
-//! Whatever the order in which events arrive, what was stated last by their own time holds.
+//! Tests that the profile keeps the value with the latest event timestamp, in whatever order the events arrive.
+//!
+//! `Fixture` is one in-memory customer with published documents and a manual clock.
 
 use std::collections::BTreeMap;
 
@@ -8,36 +10,42 @@ use proptest::prelude::*;
 
 use super::*;
 
-/// What an event can state: about what, what holds if nothing newer does, and how the event says it.
-struct Statement {
-    about: &'static str,
-    holds: &'static str,
+/// An event that sets one `field` of the profile. `expected` is the field's value if this is the latest update, or
+/// empty if the update removes it. The other members are the event's name and its JSON parts.
+struct ProfileUpdate {
+    field: &'static str,
+    expected: &'static str,
     event: &'static str,
     properties: &'static str,
     context: &'static str,
     traits: &'static str,
 }
 
-const fn track(about: &'static str, holds: &'static str, event: &'static str, properties: &'static str) -> Statement {
-    Statement { about, holds, event, properties, context: "{}", traits: "{}" }
+const fn track(
+    field: &'static str,
+    expected: &'static str,
+    event: &'static str,
+    properties: &'static str,
+) -> ProfileUpdate {
+    ProfileUpdate { field, expected, event, properties, context: "{}", traits: "{}" }
 }
 
-const fn traits(about: &'static str, holds: &'static str, traits: &'static str) -> Statement {
-    Statement { about, holds, event: "identify", properties: "{}", context: "{}", traits }
+const fn traits(field: &'static str, expected: &'static str, traits: &'static str) -> ProfileUpdate {
+    ProfileUpdate { field, expected, event: "identify", properties: "{}", context: "{}", traits }
 }
 
-const fn seen(about: &'static str, holds: &'static str, context: &'static str) -> Statement {
-    Statement { about, holds, event: "Seen", properties: "{}", context, traits: "{}" }
+const fn with_context(field: &'static str, expected: &'static str, context: &'static str) -> ProfileUpdate {
+    ProfileUpdate { field, expected, event: "Seen", properties: "{}", context, traits: "{}" }
 }
 
-const STATEMENTS: &[Statement] = &[
+const UPDATES: &[ProfileUpdate] = &[
     traits("plan", "free", r#"{"plan": "free"}"#),
     traits("plan", "pro", r#"{"plan": "pro"}"#),
     traits("plan", "", r#"{"plan": null}"#),
     traits("email", "a@example.org", r#"{"email": "a@example.org"}"#),
     traits("email", "b@example.org", r#"{"email": "b@example.org"}"#),
-    Statement { event: "group", ..traits("group", "tea", r#"{"name": "tea"}"#) },
-    Statement { event: "group", ..traits("group", "cake", r#"{"name": "cake"}"#) },
+    ProfileUpdate { event: "group", ..traits("group", "tea", r#"{"name": "tea"}"#) },
+    ProfileUpdate { event: "group", ..traits("group", "cake", r#"{"name": "cake"}"#) },
     track("consent", "Granted", "Consent Changed", r#"{"purpose": "ads", "status": "granted"}"#),
     track("consent", "Denied", "Consent Changed", r#"{"purpose": "ads", "status": "denied"}"#),
     track("topic", "Subscribed", "Subscription Changed", r#"{"topic": "news", "status": "subscribed"}"#),
@@ -45,16 +53,16 @@ const STATEMENTS: &[Statement] = &[
     track("ticket", "high", "Ticket Opened", r#"{"ticket_id": "t1", "severity": "high"}"#),
     track("ticket", "", "Ticket Resolved", r#"{"ticket_id": "t1"}"#),
     track("ticket", "low", "Ticket Reopened", r#"{"ticket_id": "t1", "severity": "low"}"#),
-    seen("device", "ios", r#"{"device": {"token": "d1", "type": "ios"}}"#),
-    seen("device", "android", r#"{"device": {"token": "d1", "type": "android"}}"#),
-    seen("zone", "Europe/Prague", r#"{"timezone": "Europe/Prague"}"#),
-    seen("zone", "GMT+9", r#"{"timezone": "GMT+9"}"#),
-    seen("locale", "cs-CZ", r#"{"locale": "cs-CZ"}"#),
-    seen("locale", "ja-JP", r#"{"locale": "ja-JP"}"#),
+    with_context("device", "ios", r#"{"device": {"token": "d1", "type": "ios"}}"#),
+    with_context("device", "android", r#"{"device": {"token": "d1", "type": "android"}}"#),
+    with_context("zone", "Europe/Prague", r#"{"timezone": "Europe/Prague"}"#),
+    with_context("zone", "GMT+9", r#"{"timezone": "GMT+9"}"#),
+    with_context("locale", "cs-CZ", r#"{"locale": "cs-CZ"}"#),
+    with_context("locale", "ja-JP", r#"{"locale": "ja-JP"}"#),
 ];
 
-impl Statement {
-    /// The event that says it, the one of that number.
+impl ProfileUpdate {
+    /// Builds the event for this update. `number` determines its id, and every third event is marked as historical.
     fn event(&self, number: usize, at: Timestamp) -> Event {
         let kind = match self.event {
             "identify" => EventKind::Identify,
@@ -74,8 +82,8 @@ impl Statement {
     }
 }
 
-/// What holds, in the words of [`STATEMENTS`].
-fn holds(profile: &Profile) -> BTreeMap<&'static str, String> {
+/// Returns the profile's values, spelled like `field` and `expected` in [`UPDATES`].
+fn profile_values(profile: &Profile) -> BTreeMap<&'static str, String> {
     let text = |name: &str| profile.text_trait(name).map(str::to_owned);
     let group = profile.traits.get("group").and_then(|group| group.at(["name"])?.as_str());
     let consent = profile.consents.values().next().map(|stated| match stated.value {
@@ -97,15 +105,15 @@ fn holds(profile: &Profile) -> BTreeMap<&'static str, String> {
         ("zone", profile.last_seen.timezone.clone().map(String::from)),
         ("locale", profile.last_seen.locale.clone().map(String::from)),
     ];
-    all.into_iter().filter_map(|(about, word)| Some((about, word?))).collect()
+    all.into_iter().filter_map(|(field, word)| Some((field, word?))).collect()
 }
 
-/// Statements in the order in which they were made, and the order in which they arrive.
-fn life() -> impl Strategy<Value = (Vec<usize>, Vec<usize>)> {
-    let told = prop::collection::vec(0..STATEMENTS.len(), 1..40);
-    told.prop_flat_map(|told| {
-        let arrival: Vec<usize> = (0..told.len()).collect();
-        (Just(told), Just(arrival).prop_shuffle())
+/// Generates indices into [`UPDATES`] in timestamp order, and a permutation of their positions as the arrival order.
+fn updates_and_arrival_order() -> impl Strategy<Value = (Vec<usize>, Vec<usize>)> {
+    let updates = prop::collection::vec(0..UPDATES.len(), 1..40);
+    updates.prop_flat_map(|updates| {
+        let arrival: Vec<usize> = (0..updates.len()).collect();
+        (Just(updates), Just(arrival).prop_shuffle())
     })
 }
 
@@ -113,50 +121,50 @@ proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
-    fn the_newest_statement_holds_whatever_the_order_of_arrival((told, arrival) in life()) {
-        let mut bench = Bench::new();
-        let began = bench.now;
-        let stated_at = |number: usize| began + SignedDuration::from_mins(number.try_into().unwrap());
+    fn the_latest_update_wins_in_any_arrival_order((updates, arrival) in updates_and_arrival_order()) {
+        let mut fixture = Fixture::new();
+        let start = fixture.now;
+        let occurred_at = |number: usize| start + SignedDuration::from_mins(number.try_into().unwrap());
         let mut expected = BTreeMap::new();
-        for statement in told.iter().map(|told| &STATEMENTS[*told]) {
-            expected.insert(statement.about, statement.holds.to_owned());
+        for update in updates.iter().map(|updates| &UPDATES[*updates]) {
+            expected.insert(update.field, update.expected.to_owned());
         }
         expected.retain(|_, word| !word.is_empty());
 
-        bench.now = began + SignedDuration::from_hours(1);
+        fixture.now = start + SignedDuration::from_hours(1);
         for number in arrival {
-            bench.now += SignedDuration::from_secs(1);
-            let event = STATEMENTS[told[number]].event(number, stated_at(number));
-            let decision = bench.apply(Command::Ingest(Box::new(event)));
-            prop_assert!(matches!(decision.answer, Answer::Ingest(IngestAnswer::Accepted | IngestAnswer::Warned(_))));
+            fixture.now += SignedDuration::from_secs(1);
+            let event = UPDATES[updates[number]].event(number, occurred_at(number));
+            let decision = fixture.apply(CustomerCommand::Ingest(Box::new(event)));
+            prop_assert!(matches!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_))));
         }
-        prop_assert_eq!(holds(bench.customer.sections().profile), expected);
+        prop_assert_eq!(profile_values(fixture.customer.sections().profile), expected);
     }
 }
 
 #[test]
-fn the_newest_report_says_why_an_address_is_not_reached() {
+fn the_latest_delivery_report_determines_the_suppression_reason() {
     for order in [[0, 1], [1, 0]] {
-        let mut bench = Bench::new();
-        bench.library.insert(Arc::new(publish(LETTERS, 2)));
+        let mut fixture = Fixture::new();
+        fixture.library.insert(Arc::new(publish(LETTERS, 2)));
         let wrote =
             Event { properties: properties([("letter", "a".into())]), ..event("m1", EventKind::Track, "Wrote") };
-        bench.apply(Command::Ingest(Box::new(wrote)));
-        bench.now += SignedDuration::from_hours(25);
-        let sent = bench.apply(Command::Wake).outbox;
+        fixture.apply(CustomerCommand::Ingest(Box::new(wrote)));
+        fixture.now += SignedDuration::from_hours(25);
+        let sent = fixture.apply(CustomerCommand::Wake).outbox;
         let Some(OutboxChange::Release(send)) = sent.first() else { panic!("{sent:?}") };
-        bench.apply(Command::Permit { send: *send, epoch: Epoch(1) });
-        let told_at = bench.now;
+        fixture.apply(CustomerCommand::Permit { send: *send, epoch: Epoch(1) });
+        let sent_at = fixture.now;
         let reports = [(MessageStatus::Complained, 1), (MessageStatus::Bounced, 2)];
-        bench.now += SignedDuration::from_hours(1);
-        for (status, minute) in order.map(|place| reports[place]) {
-            let at = told_at + SignedDuration::from_mins(minute);
-            bench.apply(Command::Report { send: *send, status, at, detail: String::new(), attempted: false });
+        fixture.now += SignedDuration::from_hours(1);
+        for (status, minute) in order.map(|index| reports[index]) {
+            let at = sent_at + SignedDuration::from_mins(minute);
+            fixture.apply(CustomerCommand::Report { send: *send, status, at, detail: String::new(), attempted: false });
         }
-        let suppressed = bench.customer.sections().profile.suppressed.values().next().unwrap();
+        let suppressed = fixture.customer.sections().profile.suppressed.values().next().unwrap();
         assert_eq!(
             (&*suppressed.value, suppressed.at),
-            ("bounced", told_at + SignedDuration::from_mins(2)),
+            ("bounced", sent_at + SignedDuration::from_mins(2)),
             "{order:?}"
         );
     }

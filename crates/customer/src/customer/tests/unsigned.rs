@@ -1,11 +1,14 @@
-//! Unsigned events and addresses. The events arrive unrestricted, as from a node that does not know the channels.
+//! Tests that unsigned events, whose sender has not proved the customer's identity, cannot change where messages go.
+//!
+//! The events arrive with all their fields, as from a node that does not know the channels and so cannot filter out
+//! addresses. `Fixture` is one in-memory customer with published documents and a manual clock.
 
 use baton_governance::country_of;
 use baton_model::profile::Profile;
 use baton_model::text_id::ChannelId;
 
 use super::*;
-use crate::replay::{Documents, Recorded, replay};
+use crate::replay::{RecordedHistory, ReplayDocuments, replay};
 
 const CHANNELS: &str = "
 {kind: Channel, id: push, type: push}
@@ -15,7 +18,8 @@ const CHANNELS: &str = "
 {kind: Channel, id: team, type: chat, trait: group}
 ";
 
-const COPIES: &str = "
+/// A journey that copies the trait `new_email` to `email` by way of a third trait.
+const COPY_JOURNEY: &str = "
 kind: Journey
 id: copy
 category: transactional
@@ -25,15 +29,16 @@ steps:
   - {id: second, update_profile: {set: {email: customer.traits.next_email}}, on_error: continue}
 ";
 
-impl Bench {
-    fn with(documents: &str) -> Self {
-        let mut bench = Self::new();
-        bench.library.insert(Arc::new(publish(documents, 2)));
-        bench
+impl Fixture {
+    fn with_documents(documents: &str) -> Self {
+        let mut fixture = Self::new();
+        fixture.library.insert(Arc::new(publish(documents, 2)));
+        fixture
     }
 
-    /// Applies the event that a JSON object describes, one second after the previous one.
-    fn takes(&mut self, is_unsigned: bool, json: &str) -> Decision {
+    /// Advances the clock by a second, ingests an event and asserts that it is accepted. `json` has the event's `name`,
+    /// `traits` and `context`, all optional.
+    fn ingest_json(&mut self, is_unsigned: bool, json: &str) -> Decision {
         let call: Fields = serde_json::from_str(json).unwrap();
         let part =
             |name: &str| if let Some(Value::Map(fields)) = call.get(name) { fields.clone() } else { Fields::new() };
@@ -45,8 +50,8 @@ impl Bench {
         let context = part("context").into();
         let event = Event { traits, context, historical: is_unsigned, ..event(&id, kind, name) };
         assert!(!is_unsigned || crate::registered_device(&event).is_none());
-        let decision = self.apply(Command::Ingest(Box::new(event)));
-        assert_eq!(decision.answer, Answer::Ingest(IngestAnswer::Accepted), "{json}");
+        let decision = self.apply(CustomerCommand::Ingest(Box::new(event)));
+        assert_eq!(decision.response, CommandResponse::Ingest(IngestVerdict::Accepted), "{json}");
         decision
     }
 
@@ -63,13 +68,13 @@ impl Bench {
 #[test]
 fn no_unsigned_event_changes_an_address() {
     for format in [DataFormat::STATISTICS, DataFormat::NEWEST] {
-        let mut bench = Bench::with(CHANNELS);
-        bench.settings.format = format;
+        let mut fixture = Fixture::with_documents(CHANNELS);
+        fixture.settings.format = format;
         let own = r#"{"traits": {"email": "ana@example.org", "phone": "0151 1234567", "telegram_id": 7, "group": "g"},
             "context": {"locale": "de-DE", "device": {"token": "old"}}}"#;
-        bench.takes(false, own);
-        bench.takes(false, r#"{"context": {"device": {"token": "new"}}}"#);
-        let before = bench.profile().clone();
+        fixture.ingest_json(false, own);
+        fixture.ingest_json(false, r#"{"context": {"device": {"token": "new"}}}"#);
+        let before = fixture.profile().clone();
         for json in [
             r#"{"traits": {"telegram_id": 8, "email": "eve@example.org", "phone": "+15550100"}}"#,
             r#"{"traits": {"telegram_id": null, "email": null}}"#,
@@ -80,34 +85,34 @@ fn no_unsigned_event_changes_an_address() {
             r#"{"name": "group", "traits": {"size": 3}}"#,
             r#"{"context": {"locale": "en-GB"}}"#,
         ] {
-            bench.takes(true, json);
-            assert_eq!(*bench.profile(), before, "{json}");
+            fixture.ingest_json(true, json);
+            assert_eq!(*fixture.profile(), before, "{json}");
         }
         for json in [r#""locale": "en-GB""#, r#""country": "GB""#, r#""address": {"country": "GB"}"#] {
-            bench.takes(true, &format!(r#"{{"traits": {{"plan": "pro", "telegram_id": 8, {json}}}}}"#));
-            assert_eq!(country_of(bench.profile()).as_deref(), Some("DE"), "{json}");
-            assert_eq!(bench.profile().text_trait("plan"), Some("pro"));
-            assert_eq!(bench.profile().traits.len(), before.traits.len() + 1, "{json}");
+            fixture.ingest_json(true, &format!(r#"{{"traits": {{"plan": "pro", "telegram_id": 8, {json}}}}}"#));
+            assert_eq!(country_of(fixture.profile()).as_deref(), Some("DE"), "{json}");
+            assert_eq!(fixture.profile().text_trait("plan"), Some("pro"));
+            assert_eq!(fixture.profile().traits.len(), before.traits.len() + 1, "{json}");
         }
     }
 }
 
 #[test]
-fn a_value_from_before_it_was_an_address_counts_only_once_a_trusted_sender_states_it() {
-    let mut bench = Bench::new();
+fn an_unsigned_trait_becomes_an_address_only_after_a_trusted_event_confirms_it() {
+    let mut fixture = Fixture::new();
     let values = r#"{"traits": {"telegram_id": "chat"}, "context": {"locale": "en-GB"}}"#;
-    bench.takes(true, values);
-    assert_eq!(country_of(bench.profile()).as_deref(), Some("GB"), "it is no part of an address yet");
-    bench.library.insert(Arc::new(publish(CHANNELS, 2)));
-    bench.takes(false, r#"{"traits": {"phone": "0151 1234567"}}"#);
-    assert_eq!((bench.address("telegram"), country_of(bench.profile())), (None, None));
-    bench.takes(false, values);
-    assert_eq!((bench.address("telegram"), country_of(bench.profile())), (Some("chat".into()), Some("GB".into())));
+    fixture.ingest_json(true, values);
+    assert_eq!(country_of(fixture.profile()).as_deref(), Some("GB"), "it is no part of an address yet");
+    fixture.library.insert(Arc::new(publish(CHANNELS, 2)));
+    fixture.ingest_json(false, r#"{"traits": {"phone": "0151 1234567"}}"#);
+    assert_eq!((fixture.address("telegram"), country_of(fixture.profile())), (None, None));
+    fixture.ingest_json(false, values);
+    assert_eq!((fixture.address("telegram"), country_of(fixture.profile())), (Some("chat".into()), Some("GB".into())));
 }
 
 #[test]
 fn a_journey_copies_no_unsigned_value_into_an_address_and_neither_does_its_replay() {
-    let mut bench = Bench::with(COPIES);
+    let mut fixture = Fixture::with_documents(COPY_JOURNEY);
     let mut inputs = Vec::new();
     let mut records = Vec::new();
     for (is_unsigned, json, email) in [
@@ -116,32 +121,35 @@ fn a_journey_copies_no_unsigned_value_into_an_address_and_neither_does_its_repla
         (false, r#"{"name": "Confirmed"}"#, "old@example.org"),
         (false, r#"{"name": "Confirmed", "traits": {"new_email": "new@example.org"}}"#, "new@example.org"),
     ] {
-        let decision = bench.takes(is_unsigned, json);
-        assert_eq!(bench.profile().text_trait("email"), Some(email), "{json}");
+        let decision = fixture.ingest_json(is_unsigned, json);
+        assert_eq!(fixture.profile().text_trait("email"), Some(email), "{json}");
         inputs.extend(decision.history);
         records.extend(decision.records);
     }
-    let recorded = Recorded { customer: bench.customer.id().clone(), inputs };
-    let documents = Documents::OfThen(Arc::new(bench.library));
-    assert_eq!(replay(recorded, documents, ClusterId(1), &bench.settings, bench.now), Ok(records));
+    let recorded = RecordedHistory { customer: fixture.customer.id().clone(), inputs };
+    let documents = ReplayDocuments::Original(Arc::new(fixture.library));
+    assert_eq!(replay(recorded, documents, ClusterId(1), &fixture.settings, fixture.now), Ok(records));
 }
 
 #[test]
 fn a_trusted_country_stays_for_a_phone_number_that_comes_later() {
-    let mut bench = Bench::new();
-    bench.takes(false, r#"{"traits": {"country": "DE"}}"#);
-    bench.takes(true, r#"{"traits": {"country": "FR"}}"#);
-    bench.takes(false, r#"{"traits": {"phone": "0151 1234567"}}"#);
-    assert_eq!(bench.profile().country_traits().get("country").and_then(Value::as_str), Some("DE"));
+    let mut fixture = Fixture::new();
+    fixture.ingest_json(false, r#"{"traits": {"country": "DE"}}"#);
+    fixture.ingest_json(true, r#"{"traits": {"country": "FR"}}"#);
+    fixture.ingest_json(false, r#"{"traits": {"phone": "0151 1234567"}}"#);
+    assert_eq!(fixture.profile().country_traits().get("country").and_then(Value::as_str), Some("DE"));
 }
 
 #[test]
 fn a_late_order_reaches_a_goal_unless_it_is_unsigned() {
-    let mut bench = Bench::with(
+    let mut fixture = Fixture::with_documents(
         "{kind: Journey, id: wait, category: service, entry: {event: Seen}, goal: {event: Paid}, steps: [{id: wait, delay: {for: 9d}}]}",
     );
-    bench.takes(false, "{}");
-    assert_eq!(bench.takes(true, r#"{"name": "Paid"}"#).counted, []);
+    fixture.ingest_json(false, "{}");
+    assert_eq!(fixture.ingest_json(true, r#"{"name": "Paid"}"#).counted, []);
     let late = Event { historical: true, ..event("late", EventKind::Track, "Paid") };
-    assert_eq!(bench.apply(Command::Ingest(Box::new(late))).counted[0].figure.measure, baton_stats::Measure::Goal);
+    assert_eq!(
+        fixture.apply(CustomerCommand::Ingest(Box::new(late))).counted[0].figure.measure,
+        baton_stats::Measure::Goal
+    );
 }

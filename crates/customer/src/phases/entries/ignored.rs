@@ -1,7 +1,8 @@
-//! Events that a journey ignores: they fail the part of `entry.where` that reads only the event, or the journey is past `valid.until`.
+//! Events that a journey ignores: they fail the part of `entry.where` that reads only the event, or the journey is past
+//! `valid.until`.
 //!
-//! Most events are of this kind for most journeys, so the refusal is not stored. It follows from the event and the document, and is
-//! derived on request.
+//! Most events are of this kind for most journeys, so the refusal is not stored. It follows from the event and the
+//! document, and is derived on request.
 
 use baton_journey::journey::{Journey, Trigger};
 use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
@@ -9,10 +10,10 @@ use baton_model::history::StoredEvent;
 use baton_model::reason::{Reason, ReasonCode};
 
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
-use crate::{HistoryRow, Input};
+use crate::turn::evaluate::EvaluationView;
+use crate::{HistoryInput, HistoryRow};
 
-/// Whether the journey ignores an event of its name.
+/// Whether the journey ignores an event that has the name of its trigger.
 pub(super) fn is_ignored(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> bool {
     let has_ended = journey.valid.until.is_some() && journey.valid.has_ended(turn.at, &turn.zone_for(journey));
     let filter = journey.entry.event_filter.as_ref();
@@ -22,7 +23,7 @@ pub(super) fn is_ignored(turn: &mut Turn<'_>, journey: &Journey, event: &StoredE
 /// The event of an input, if it was offered to journeys.
 pub(crate) fn event_of(row: &HistoryRow) -> Option<&StoredEvent> {
     match &row.input {
-        Input::Event { event, .. } | Input::Emitted { event } if !event.historical => Some(event),
+        HistoryInput::Event { event, .. } | HistoryInput::Emitted { event } if !event.historical => Some(event),
         _ => None,
     }
 }
@@ -53,6 +54,6 @@ pub(crate) fn refusal(turn: &mut Turn<'_>, journey: &Journey, row: &HistoryRow) 
     })
 }
 
-fn view<'v>(journey: &'v Journey, event: &'v StoredEvent) -> View<'v> {
-    View { journey: Some(journey), event: Some(event), ..View::default() }
+fn view<'v>(journey: &'v Journey, event: &'v StoredEvent) -> EvaluationView<'v> {
+    EvaluationView { journey: Some(journey), event: Some(event), ..EvaluationView::default() }
 }

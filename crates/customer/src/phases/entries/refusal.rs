@@ -1,4 +1,4 @@
-//! Why an event does not let the customer in, in the order in which it is asked.
+//! The checks that can refuse a customer's entry into a journey.
 
 use baton_governance::entry_refusal;
 use baton_journey::journey::{Journey, OnDuplicateKey, ReentryPolicy, Trigger};
@@ -13,30 +13,30 @@ use crate::Enrolment;
 use crate::Enrolments;
 use crate::phases::{exits, patterns};
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 
 /// In debug builds, a decision panics when it tries to enter a journey with this id. Tests park customers with it.
 const PANICKING_JOURNEY: &str = "inject-panic";
 
-/// An entry that nothing refuses.
+/// An entry that has passed all checks.
 #[derive(Debug)]
-pub(super) struct Admitted {
+pub(super) struct AdmittedEntry {
     /// The correlation key.
     pub key: Option<CorrelationKey>,
-    /// An enrolment with that key is live; what happens then, the journey says. Only a restart is an entry, which other rules
-    /// can refuse.
+    /// The live enrolment with the same key, to which `on_duplicate_key` applies. Only a restart counts as an entry,
+    /// which re-entry rules can refuse.
     pub live: Option<EnrolmentId>,
-    /// When an exit rule can change by itself.
+    /// When time alone can next change the value of an exit rule.
     pub exit_flip: Option<Timestamp>,
 }
 
-/// Asks everything that can refuse an entry.
+/// Runs all entry checks in order, and appends the evaluated rules to `checks`.
 pub(super) fn admit(
     turn: &mut Turn<'_>,
     journey: &Journey,
     event: &StoredEvent,
     checks: &mut Vec<CheckRecord>,
-) -> Result<Admitted, Reason> {
+) -> Result<AdmittedEntry, Reason> {
     debug_assert!(journey.id.as_str() != PANICKING_JOURNEY, "an injected failure");
     if matches!(&journey.entry.on, Trigger::Segment { segment, .. } if turn.state.segments.undecided.contains(segment))
     {
@@ -45,7 +45,12 @@ pub(super) fn admit(
     if !journey.valid.contains(turn.at, &turn.zone_for(journey)) {
         return Err(Reason::new(ReasonCode::NotValid, ""));
     }
-    let view = View { journey: Some(journey), event: Some(event), context: Some(&event.properties), ..View::default() };
+    let view = EvaluationView {
+        journey: Some(journey),
+        event: Some(event),
+        context: Some(&event.properties),
+        ..EvaluationView::default()
+    };
     let rules = [("entry.where", &journey.entry.filter), ("audience", &journey.audience)];
     for (name, rule) in rules {
         let Some(rule) = rule else {
@@ -67,29 +72,30 @@ pub(super) fn admit(
     if key.is_none() && journey.entry.key.is_some() {
         return Err(Reason::new(ReasonCode::MissingKey, "the event has no string or number at `entry.key`"));
     }
-    let live = live(turn, journey, key.as_ref());
+    let live = find_live(turn, journey, key.as_ref());
     if live.is_some() && journey.reentry.on_duplicate_key != OnDuplicateKey::Restart {
         if journey.reentry.on_duplicate_key == OnDuplicateKey::Update {
-            space(turn, event, live)?;
+            check_state_size(turn, event, live)?;
         }
-        return Ok(Admitted { key, live, exit_flip: None });
+        return Ok(AdmittedEntry { key, live, exit_flip: None });
     }
-    again(turn, journey, key.as_ref())?;
-    concurrency(turn, journey)?;
-    room(turn, journey, live)?;
-    space(turn, event, live)?;
-    let exit_flip = exits::standing(turn, journey, view).map_err(|ending| {
+    check_reentry(turn, journey, key.as_ref())?;
+    check_concurrency(turn, journey)?;
+    check_enrolment_limits(turn, journey, live)?;
+    check_state_size(turn, event, live)?;
+    let exit_flip = exits::check_at_entry(turn, journey, view).map_err(|ending| {
         checks.extend(ending.checks);
         ending.reason
     })?;
-    // Last, so that those who are held out are those who would have entered.
+    // This comes last, so that the hold-out contains only customers who would have entered.
     if live.is_none() && is_held_out(turn, journey) {
         return Err(Reason::new(ReasonCode::Holdout, ""));
     }
-    Ok(Admitted { key, live, exit_flip })
+    Ok(AdmittedEntry { key, live, exit_flip })
 }
 
-/// The side of the hold-out follows from the id, unless the customer has had a side under an id that was merged into it.
+/// Whether the customer is in the journey's hold-out. That follows from their id, unless they already had a side under
+/// an id that was merged into it.
 pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
     let holdout = &journey.holdout;
     let enrolments = &turn.state.enrolments;
@@ -99,7 +105,7 @@ pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
             return side.held_out;
         }
         // Entries under another seed say nothing about this one.
-        if enrolments.runs.has(&journey.id) && sides.keys().all(|(known, _)| *known != journey.id) {
+        if enrolments.runs.contains_journey(&journey.id) && sides.keys().all(|(known, _)| *known != journey.id) {
             return false;
         }
     }
@@ -107,19 +113,19 @@ pub(super) fn is_held_out(turn: &Turn<'_>, journey: &Journey) -> bool {
 }
 
 /// Why an enrolment of a merged customer cannot run beside the live ones.
-pub(crate) fn no_room_for(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Option<Reason> {
+pub(crate) fn capacity_refusal(turn: &mut Turn<'_>, enrolment: &Enrolment) -> Option<Reason> {
     let journey = turn.journey_of(enrolment)?;
-    let fits = concurrency(turn, &journey).and_then(|()| room(turn, &journey, None));
-    fits.and_then(|()| space(turn, &enrolment.event, None)).err()
+    let fits = check_concurrency(turn, &journey).and_then(|()| check_enrolment_limits(turn, &journey, None));
+    fits.and_then(|()| check_state_size(turn, &enrolment.event, None)).err()
 }
 
-fn live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {
+fn find_live(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Option<EnrolmentId> {
     let mut live = turn.state.enrolments.live.values();
     live.find(|enrolment| enrolment.journey == journey.id && enrolment.key.as_ref() == key).map(|live| live.id)
 }
 
-/// Whether the key may enter again.
-pub(super) fn again(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Result<(), Reason> {
+/// Checks the re-entry policy and `min_interval` for this key.
+pub(super) fn check_reentry(turn: &Turn<'_>, journey: &Journey, key: Option<&CorrelationKey>) -> Result<(), Reason> {
     let Some(runs) = turn.state.enrolments.runs.get(&journey.id, key) else {
         return Ok(());
     };
@@ -136,8 +142,8 @@ pub(super) fn again(turn: &Turn<'_>, journey: &Journey, key: Option<&Correlation
     Ok(())
 }
 
-/// Whether the policies let the customer be in this journey beside the others.
-pub(super) fn concurrency(turn: &Turn<'_>, journey: &Journey) -> Result<(), Reason> {
+/// Checks that policies allow this journey alongside the customer's other journeys.
+pub(super) fn check_concurrency(turn: &Turn<'_>, journey: &Journey) -> Result<(), Reason> {
     let current = &turn.current;
     let names = |journey: &JourneyId, policy: &PolicyId| {
         current.journeys.get(journey).is_some_and(|journey| journey.policies.contains(policy))
@@ -147,16 +153,16 @@ pub(super) fn concurrency(turn: &Turn<'_>, journey: &Journey) -> Result<(), Reas
     refusal.map_or(Ok(()), Err)
 }
 
-/// Whether what is kept of the customer may grow by the event.
-fn space(turn: &Turn<'_>, event: &StoredEvent, live: Option<EnrolmentId>) -> Result<(), Reason> {
+/// Checks that the entry event fits within the size limit of the customer's state.
+fn check_state_size(turn: &Turn<'_>, event: &StoredEvent, live: Option<EnrolmentId>) -> Result<(), Reason> {
     if turn.state.has_room_for(event, live) {
         return Ok(());
     }
     Err(Reason::new(ReasonCode::CustomerTooLarge, "storing the entry event would exceed the customer's size limit"))
 }
 
-/// Whether there is room for one more. A restart takes the room of the enrolment it ends.
-fn room(turn: &mut Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> Result<(), Reason> {
+/// Checks the limits on live enrolments. A restart always passes, because it replaces one.
+fn check_enrolment_limits(turn: &mut Turn<'_>, journey: &Journey, live: Option<EnrolmentId>) -> Result<(), Reason> {
     if live.is_some() {
         return Ok(());
     }

@@ -1,4 +1,5 @@
-//! What is known of addresses that change, and change back.
+//! Tests that a bounce or a complaint stays with its address. A channel is no longer suppressed after the customer's
+//! address changes, but the profile remembers the old address in case they change back.
 
 use baton_model::profile::StatedFact;
 use baton_model::taxonomy::ChannelKind;
@@ -23,41 +24,41 @@ fn taxonomy() -> Taxonomy {
     Taxonomy { channels: channels.into(), ..Taxonomy::default() }
 }
 
-fn stated(word: &str) -> StatedFact<String> {
-    StatedFact::new(word.to_owned(), Timestamp::UNIX_EPOCH, String::new())
+fn suppression(reason: &str) -> StatedFact<String> {
+    StatedFact::new(reason.to_owned(), Timestamp::UNIX_EPOCH, String::new())
 }
 
-/// The profile once a trait is another one, or removed.
-fn with(before: &Profile, name: &str, value: Option<&str>) -> Profile {
+/// Returns the profile with a trait set, or removed if `value` is `None`, and its suppressions updated to match.
+fn with_trait(before: &Profile, name: &str, value: Option<&str>) -> Profile {
     let mut after = before.clone();
     match value {
         Some(value) => after.traits.insert(name.to_owned(), Value::from(value)),
         None => after.traits.remove(name),
     };
-    follow(before, &mut after, &mut Arc::default(), &taxonomy());
+    apply_changes(before, &mut after, &mut Arc::default(), &taxonomy());
     after
 }
 
-fn suppressed(profile: &Profile) -> Vec<&str> {
+fn suppressed_channels(profile: &Profile) -> Vec<&str> {
     profile.suppressed.keys().map(ChannelId::as_str).collect()
 }
 
 #[test]
-fn what_is_known_of_an_address_goes_and_comes_with_it() {
-    let mut profile = with(&Profile::default(), "phone", Some("+1"));
-    profile = with(&profile, "email", Some("a@example.org"));
-    for (id, word) in [("news", "complained"), ("sms", "bounced")] {
-        profile.suppressed.insert(ChannelId::new(id).unwrap(), stated(word));
+fn a_suppression_follows_its_address() {
+    let mut profile = with_trait(&Profile::default(), "phone", Some("+1"));
+    profile = with_trait(&profile, "email", Some("a@example.org"));
+    for (id, reason) in [("news", "complained"), ("sms", "bounced")] {
+        profile.suppressed.insert(ChannelId::new(id).unwrap(), suppression(reason));
     }
-    profile = with(&profile, "phone", Some("+2"));
-    assert_eq!(suppressed(&profile), ["news"]);
-    profile = with(&profile, "email", None);
-    assert_eq!(suppressed(&profile), [""; 0]);
-    profile = with(&profile, "email", Some("b@example.org"));
-    assert_eq!(suppressed(&profile), [""; 0]);
-    profile = with(&profile, "email", Some("A@example.org"));
-    profile = with(&profile, "phone", Some("+1"));
-    assert_eq!(suppressed(&profile), ["news", "sms"]);
+    profile = with_trait(&profile, "phone", Some("+2"));
+    assert_eq!(suppressed_channels(&profile), ["news"]);
+    profile = with_trait(&profile, "email", None);
+    assert_eq!(suppressed_channels(&profile), [""; 0]);
+    profile = with_trait(&profile, "email", Some("b@example.org"));
+    assert_eq!(suppressed_channels(&profile), [""; 0]);
+    profile = with_trait(&profile, "email", Some("A@example.org"));
+    profile = with_trait(&profile, "phone", Some("+1"));
+    assert_eq!(suppressed_channels(&profile), ["news", "sms"]);
     assert_eq!(
         profile.suppressed.values().map(|stated| stated.value.as_str()).collect::<Vec<_>>(),
         ["complained", "bounced"]
@@ -66,17 +67,17 @@ fn what_is_known_of_an_address_goes_and_comes_with_it() {
 }
 
 #[test]
-fn so_many_addresses_are_remembered_and_tokens_leave_first() {
+fn remembered_addresses_are_bounded_and_push_tokens_are_evicted_first() {
     let mut profile = Profile::default();
     let news = ChannelId::new("news").unwrap();
     let push = ChannelId::new("push").unwrap();
     for number in 0..50_u32 {
-        let (channel, word) = if number < 5 { (&news, "bounced") } else { (&push, UNREGISTERED) };
+        let (channel, reason) = if number < 5 { (&news, "bounced") } else { (&push, UNREGISTERED) };
         bar(
             &mut profile,
-            BlockedAddress { channel: channel.clone(), address: AddressHash(number), stated: stated(word) },
+            BlockedAddress { channel: channel.clone(), address: AddressHash(number), stated: suppression(reason) },
         );
     }
-    let left: Vec<u32> = profile.barred.iter().map(|barred| barred.address.0).collect();
-    assert_eq!(left, (0..5).chain(35..50).collect::<Vec<_>>());
+    let remaining: Vec<u32> = profile.barred.iter().map(|barred| barred.address.0).collect();
+    assert_eq!(remaining, (0..5).chain(35..50).collect::<Vec<_>>());
 }

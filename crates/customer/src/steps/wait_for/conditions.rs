@@ -1,4 +1,5 @@
-//! What a branch of a wait looks for, and whether it is there.
+//! Evaluates the branch conditions of a `wait_for` step. A *flip* is the next instant at which time alone can change a
+//! rule's value.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,90 +12,91 @@ use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_rules::Rule;
 use jiff::Timestamp;
 
-use crate::phases::pass::touched::Touched;
+use crate::phases::pass::changed_facts::ChangedFacts;
 use crate::phases::patterns;
-use crate::steps::Visiting;
+use crate::steps::StepVisit;
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 use crate::turn::record::check;
 
-/// What was seen of the rules of a wait.
+/// The state that is collected while a wait's conditions are evaluated.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Looked {
+pub(super) struct WaitEvaluation {
     /// The earliest flip of the rules that were evaluated.
     next: Option<Timestamp>,
     /// A rule was not evaluated, because nothing can have changed it.
     skipped: bool,
-    /// What the conditions of `edge: new` branches were when last looked at.
+    /// The last value of each `edge: new` condition, by branch index.
     pub edges: BTreeMap<u32, bool>,
 }
 
-impl Looked {
-    /// Nothing yet, but what was known of the edges.
-    pub fn after(edges: BTreeMap<u32, bool>) -> Self {
+impl WaitEvaluation {
+    /// Starts an evaluation from the stored values of `edge: new` conditions.
+    pub fn with_edges(edges: BTreeMap<u32, bool>) -> Self {
         Self { edges, ..Self::default() }
     }
 
-    /// When a rule can change by itself after `due`: the earliest flip seen, or the one `known` from before for rules not looked at.
+    /// Returns the earliest flip after `due`. The previous flip, `known`, still counts if a rule was skipped.
     pub fn flip(&self, due: Timestamp, known: Option<Timestamp>) -> Option<Timestamp> {
         let still = known.filter(|_| self.skipped);
         [still, self.next].into_iter().flatten().min().filter(|flip| *flip > due)
     }
 
-    /// Whether a value lets a branch be taken: with `edge: new` only if it was false before and is `news`.
-    fn passes(&mut self, place: usize, edge: Edge, value: bool, news: bool) -> bool {
+    /// Whether a condition's value selects its branch. With `edge: new`, it must have been false before, and
+    /// `can_trigger` must be set.
+    fn passes(&mut self, branch_index: usize, edge: Edge, value: bool, can_trigger: bool) -> bool {
         if edge == Edge::Level {
             return value;
         }
-        let before = self.edges.insert(index(place), value);
-        value && news && before == Some(false)
+        let before = self.edges.insert(edge_key(branch_index), value);
+        value && can_trigger && before == Some(false)
     }
 }
 
 /// An input, as a branch sees it.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Input<'i> {
+pub(super) struct BranchInput<'i> {
     /// The input.
     pub stimulus: &'i Stimulus,
     /// Its event, if it is one that still counts.
     pub event: Option<&'i Arc<StoredEvent>>,
     /// The facts that changed.
-    pub touched: &'i Touched,
-    /// A rule of the wait may have changed by itself.
+    pub touched: &'i ChangedFacts,
+    /// Whether the wait's flip is due.
     pub due: bool,
 }
 
-/// Whether a branch can be taken on arrival. Events and transitions count only from then on.
-pub(super) fn holds_on_arrival(
+/// Whether a branch can be taken on arrival. Events and segment changes count only afterwards.
+pub(super) fn is_met_on_arrival(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
-    place: usize,
+    step_visit: StepVisit<'_>,
+    branch_index: usize,
     branch: &WaitBranch,
-    looked: &mut Looked,
+    evaluation: &mut WaitEvaluation,
 ) -> bool {
     let value = match &branch.condition {
-        Condition::When(rule) => look(turn, visiting, rule, looked),
-        Condition::Message { step, statuses } => reached(turn, visiting, *step, statuses),
+        Condition::When(rule) => evaluate_rule(turn, step_visit, rule, evaluation),
+        Condition::Message { step, statuses } => has_reached_status(turn, step_visit, *step, statuses),
         Condition::Event(_) | Condition::SegmentEnters(_) | Condition::SegmentExits(_) => return false,
     };
-    looked.passes(place, branch.edge, value, false)
+    evaluation.passes(branch_index, branch.edge, value, false)
 }
 
 /// Whether an input satisfies a branch.
-pub(super) fn satisfied(
+pub(super) fn is_satisfied(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
-    place: usize,
+    step_visit: StepVisit<'_>,
+    branch_index: usize,
     branch: &WaitBranch,
-    input: Input<'_>,
-    looked: &mut Looked,
+    input: BranchInput<'_>,
+    evaluation: &mut WaitEvaluation,
 ) -> bool {
     let value = match &branch.condition {
         Condition::Event(pattern) => {
-            let key = turn.enrolment(visiting.id).and_then(|enrolment| enrolment.key.clone());
+            let key = turn.enrolment(step_visit.id).and_then(|enrolment| enrolment.key.clone());
             return input.event.is_some_and(|event| {
-                patterns::matches(turn, pattern, visiting.journey, visiting.id, key.as_ref(), event)
+                patterns::matches(turn, pattern, step_visit.journey, step_visit.id, key.as_ref(), event)
             });
         }
         Condition::SegmentEnters(wanted) | Condition::SegmentExits(wanted)
@@ -109,60 +111,62 @@ pub(super) fn satisfied(
         Condition::SegmentExits(wanted) => {
             return matches!(input.stimulus, Stimulus::Segment { segment, entered: false } if segment == wanted);
         }
-        Condition::When(rule) if input.due || input.touched.concerns(rule.reads()) => {
-            look(turn, visiting, rule, looked)
+        Condition::When(rule) if input.due || input.touched.affects(rule.reads()) => {
+            evaluate_rule(turn, step_visit, rule, evaluation)
         }
         Condition::When(_) => {
-            looked.skipped = true;
+            evaluation.skipped = true;
             return false;
         }
-        Condition::Message { step, statuses } => reached(turn, visiting, *step, statuses),
+        Condition::Message { step, statuses } => has_reached_status(turn, step_visit, *step, statuses),
     };
-    looked.passes(place, branch.edge, value, !matches!(input.stimulus, Stimulus::Past))
+    evaluation.passes(branch_index, branch.edge, value, !matches!(input.stimulus, Stimulus::Historical))
 }
 
-/// What made a branch be taken, for the record.
+/// Explains why a branch was taken, for the decision record.
 pub(super) fn explain(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
-    place: usize,
+    step_visit: StepVisit<'_>,
+    branch_index: usize,
     branch: &WaitBranch,
     event: Option<&StoredEvent>,
 ) -> CheckRecord {
-    let name = format!("branch {}", place + 1);
+    let name = format!("branch {}", branch_index + 1);
     match (&branch.condition, event) {
-        (Condition::When(rule), _) => turn.check_rule(&name, rule, View::of(visiting.journey, visiting.id)),
+        (Condition::When(rule), _) => {
+            turn.check_rule(&name, rule, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))
+        }
         (Condition::Event(_), Some(event)) => check(name, true, format!("{} {}", event.name, event.message_id)),
         (Condition::SegmentEnters(segment), _) => check(name, true, format!("entered {segment}")),
         (Condition::SegmentExits(segment), _) => check(name, true, format!("left {segment}")),
         (Condition::Message { step, .. }, _) => {
-            let step = visiting.journey.step(*step).map_or("", |step| step.id.as_str());
+            let step = step_visit.journey.step(*step).map_or("", |step| step.id.as_str());
             check(name, true, format!("message {step}"))
         }
         (Condition::Event(_), None) => check(name, true, ""),
     }
 }
 
-fn look(turn: &mut Turn<'_>, visiting: Visiting<'_>, rule: &Rule, looked: &mut Looked) -> bool {
-    let outcome = turn.evaluate(rule, View::of(visiting.journey, visiting.id));
-    looked.next = [looked.next, outcome.next_flip].into_iter().flatten().min();
+fn evaluate_rule(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, rule: &Rule, evaluation: &mut WaitEvaluation) -> bool {
+    let outcome = turn.evaluate(rule, EvaluationView::for_enrolment(step_visit.journey, step_visit.id));
+    evaluation.next = [evaluation.next, outcome.next_flip].into_iter().flatten().min();
     outcome.value
 }
 
-/// Whether the message of the last visit to a step reached one of the statuses, or one that was sent again in its place.
-fn reached(turn: &Turn<'_>, visiting: Visiting<'_>, step: StepIndex, statuses: &[MessageStatus]) -> bool {
-    let Some(step) = visiting.journey.step(step) else {
+/// Whether a message from the last visit to a step, or a resend of it, has reached one of the statuses.
+fn has_reached_status(turn: &Turn<'_>, step_visit: StepVisit<'_>, step: StepIndex, statuses: &[MessageStatus]) -> bool {
+    let Some(step) = step_visit.journey.step(step) else {
         return false;
     };
-    let Some(visit) = turn.enrolment(visiting.id).and_then(|enrolment| enrolment.visits.get(&step.id)) else {
+    let Some(visit) = turn.enrolment(step_visit.id).and_then(|enrolment| enrolment.visits.get(&step.id)) else {
         return false;
     };
     let ledger = &turn.state.ledger;
     let counts = |send: &OutboundMessage| !ledger.is_requested(send.id) || send.counted_at().is_some();
-    let mut sends = ledger.visit_and_resends(visiting.id, &step.id, *visit).filter(counts);
+    let mut sends = ledger.visit_and_resends(step_visit.id, &step.id, *visit).filter(counts);
     sends.any(|send| statuses.iter().any(|status| send.reached_at(*status).is_some()))
 }
 
-fn index(place: usize) -> u32 {
-    u32::try_from(place).unwrap_or(u32::MAX)
+fn edge_key(branch_index: usize) -> u32 {
+    u32::try_from(branch_index).unwrap_or(u32::MAX)
 }

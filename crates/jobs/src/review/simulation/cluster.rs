@@ -5,7 +5,8 @@ use std::sync::Arc;
 
 use baton_control::definitions::requests::DocumentView;
 use baton_customer::{
-    Answer, Asked, AttemptOutcome, Command, Customer, Environment, MergeCause, MergeStep, OutboxChange, Piece, Settings,
+    Asked, AttemptOutcome, CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings,
+    MergeBatch, MergeCause, MergeStep, OutboxChange,
 };
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
@@ -31,7 +32,7 @@ pub(super) struct Cluster {
     pub common: String,
     journey: String,
     library: Library,
-    settings: Settings,
+    settings: DecisionSettings,
     customers: BTreeMap<String, Customer>,
     journal: JournalEntry,
     events: u64,
@@ -66,19 +67,19 @@ impl Cluster {
             context: EncodedFields::default(),
             traits: Fields::new(),
         };
-        let [OutboxChange::Release(send)] = self.apply(customer, Command::Ingest(Box::new(event)))[..] else {
+        let [OutboxChange::Release(send)] = self.apply(customer, CustomerCommand::Ingest(Box::new(event)))[..] else {
             return false;
         };
-        self.apply(customer, Command::Permit { send, epoch: Epoch(1) });
+        self.apply(customer, CustomerCommand::Permit { send, epoch: Epoch(1) });
         self.apply(
             customer,
-            Command::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, asked: Asked::default() },
+            CustomerCommand::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, asked: Asked::default() },
         );
         true
     }
 
     pub fn sign_in(&mut self, guest: &str, account: &str) {
-        let merge = |step| Command::Merge(Box::new(step));
+        let merge = |step| CustomerCommand::Merge(Box::new(step));
         self.apply(
             account,
             merge(MergeStep::Claim { secondary: guest.parse().unwrap(), cause: MergeCause::Event { is_live: true } }),
@@ -86,7 +87,7 @@ impl Cluster {
         let claim = self.customers[account].sections().identity.claims[0].clone();
         self.apply(guest, merge(MergeStep::Seal { into: account.parse().unwrap(), claim, is_forced: false }));
         let state = self.customers[guest].sections().identity.seal.as_ref().unwrap().state.clone();
-        let piece = Piece {
+        let piece = MergeBatch {
             secondary: guest.parse().unwrap(),
             is_first: true,
             events: Vec::new(),
@@ -149,16 +150,20 @@ impl Cluster {
         (experiment, findings::find(&[results], &[], &calendar))
     }
 
-    fn apply(&mut self, id: &str, command: Command) -> Vec<OutboxChange> {
+    fn apply(&mut self, id: &str, command: CustomerCommand) -> Vec<OutboxChange> {
         let Self { library, settings, .. } = self;
-        let environment = Environment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: self.now };
+        let environment =
+            DecisionEnvironment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: self.now };
         let customer = self.customers.entry(id.to_owned()).or_insert_with(|| Customer::new(id.parse().unwrap()));
-        let before = customer.before();
+        let before = customer.stats_baseline();
         let decision = customer.apply(command, &environment);
         assert!(
-            matches!(decision.answer, Answer::Ingest(_) | Answer::Permit(_) | Answer::Done),
+            matches!(
+                decision.response,
+                CommandResponse::Ingest(_) | CommandResponse::Permit(_) | CommandResponse::Done
+            ),
             "{:?}",
-            decision.answer
+            decision.response
         );
         for fact in customer.facts(&before, &decision, library) {
             self.journal.add(fact);

@@ -1,6 +1,6 @@
 //! Attempts among the other inputs of a customer.
 
-use baton_customer::{HistoryRow, Input};
+use baton_customer::{HistoryInput, HistoryRow};
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::reason::{Reason, ReasonCode};
@@ -19,17 +19,17 @@ const OTHER: SendId = SendId(2);
 #[test]
 fn attempts_are_told_in_order_and_those_for_which_nobody_was_asked_together() {
     let reason = |text: &str| Reason::new(ReasonCode::Provider, text);
-    let outcome = |send, outcome| Input::Outcome { send, outcome };
+    let outcome = |send, outcome| HistoryInput::Outcome { send, outcome };
     let attempted = |send, outcome, answer: &str| {
         let asked = Asked { provider: "relay".to_owned(), answer: answer.to_owned(), extra_parts: 0 };
-        Input::Attempted { send, outcome, asked, only_noted: false }
+        HistoryInput::Attempted { send, outcome, asked, only_noted: false }
     };
     let busy = || outcome(ONE, AttemptOutcome::NotAsked(reason("busy")));
     let failed = || attempted(ONE, AttemptOutcome::Failed(reason("451 later")), "");
     let inputs = [
         attempted(ONE, AttemptOutcome::Accepted, "older than the message"),
         outcome(ONE, AttemptOutcome::Failed(reason("by a release before"))),
-        Input::Permit { send: ONE, epoch: Epoch(1) },
+        HistoryInput::Permit { send: ONE, epoch: Epoch(1) },
         busy(),
         attempted(OTHER, AttemptOutcome::Accepted, "250 of another"),
         busy(),
@@ -41,7 +41,7 @@ fn attempts_are_told_in_order_and_those_for_which_nobody_was_asked_together() {
     let customer = CustomerId::new("ana").unwrap();
     let folder = tempfile::tempdir().unwrap();
     let rows = FjallStore::open(folder.path(), 1 << 20).unwrap().open(&KeyspaceName::new("a").unwrap()).unwrap();
-    let write = |(number, input): (u64, Input)| {
+    let write = |(number, input): (u64, HistoryInput)| {
         let at = from_millis(i64::try_from(number).unwrap());
         let input = HistoryRow { number: InputNumber(number), at, version: DefinitionsVersion(1), input };
         RowWrite { key: key::input(&customer, number), value: Some(row(history::VERSION, &input)) }

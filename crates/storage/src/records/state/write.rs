@@ -43,7 +43,7 @@ pub(in crate::records) fn write(
         StateRows::Base { base, delta } => (State::parse(base, delta.as_deref()).expect(WAS_CHECKED), base.len()),
         StateRows::None | StateRows::Legacy => (State::default(), 0),
     };
-    let mut header = Header { has_seen: customer.seen().next().is_some(), ..old.header };
+    let mut header = Header { has_seen: customer.dedup_entries().next().is_some(), ..old.header };
     if customer.state_rows == StateRows::Legacy {
         writes.extend(legacy::removal(customer, decision));
         sections = sections.with(legacy::stored_sections(customer));

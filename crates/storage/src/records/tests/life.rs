@@ -9,8 +9,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use baton_customer::{
-    Answer, Asked, AttemptOutcome, Command, Customer, Decision, Environment, IngestAnswer, SectionSet, Settings,
-    TimerKey,
+    Asked, AttemptOutcome, CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings,
+    IngestVerdict, SectionSet, TimerKey,
 };
 use baton_journey::library::Library;
 use baton_journey::text::Source;
@@ -52,15 +52,15 @@ fn examples() -> Library {
     library
 }
 
-fn settle(send: SendId, outcome: AttemptOutcome) -> Command {
+fn settle(send: SendId, outcome: AttemptOutcome) -> CustomerCommand {
     let asked = Asked { provider: "relay".to_owned(), answer: "250 OK".to_owned(), extra_parts: 0 };
-    Command::Settle { send, attempt: None, outcome, asked }
+    CustomerCommand::Settle { send, attempt: None, outcome, asked }
 }
 
 /// One customer in memory, and the same one in rows.
 struct Life {
     library: Library,
-    settings: Settings,
+    settings: DecisionSettings,
     at: Timestamp,
     customer: Customer,
     /// The same, leaving older events to the rows before each command.
@@ -83,7 +83,7 @@ impl Life {
         let at = from_millis(1_704_700_000_000);
         let leaving = customer.clone();
         let library = examples();
-        let settings = Settings::default();
+        let settings = DecisionSettings::default();
         let followed = CustomerRows::read(rows.as_ref(), customer.id()).unwrap();
         Self {
             library,
@@ -107,8 +107,8 @@ impl Life {
 
     /// Carries a command out in memory and on what the rows give, which must decide alike, and writes the rows.
     #[track_caller]
-    fn command(&mut self, command: Command) -> Decision {
-        let environment = Environment {
+    fn command(&mut self, command: CustomerCommand) -> Decision {
+        let environment = DecisionEnvironment {
             library: &self.library,
             cluster: ClusterId(1),
             epoch: Epoch(1),
@@ -121,7 +121,7 @@ impl Life {
         assert_eq!(format!("{:?}", loaded.sections()), format!("{:?}", self.customer.sections()));
         assert_eq!(loaded.history(), self.customer.history());
         let event_index = |customer: &Customer| -> Vec<_> {
-            customer.events_at_rest(0..u64::MAX).map(|event| (event.number, event.message)).collect()
+            customer.event_entries(0..u64::MAX).map(|event| (event.number, event.message_id_hash)).collect()
         };
         let events_before = event_index(&self.customer);
         let decision = self.customer.apply(command.clone(), &environment);
@@ -166,18 +166,18 @@ impl Life {
     fn decided_without_past(
         &self,
         customer: &mut Customer,
-        command: Command,
-        environment: &Environment<'_>,
+        command: CustomerCommand,
+        environment: &DecisionEnvironment<'_>,
     ) -> Decision {
         let sections = format!("{:?}", customer.sections());
         let decision = customer.apply(command.clone(), environment);
-        if decision.answer != Answer::EventsNeeded {
+        if decision.response != CommandResponse::EventsNeeded {
             return decision;
         }
         assert!(decision.sections.is_empty() && decision.history.is_empty());
         assert_eq!(format!("{:?}", customer.sections()), sections);
         let events = load_events(self.rows.as_ref(), customer.id(), customer.events_on_disk()).unwrap();
-        customer.take_events(events).unwrap();
+        customer.load_events(events).unwrap();
         customer.apply(command, environment)
     }
 
@@ -199,12 +199,12 @@ impl Life {
         self.at = saturating_add(self.at, SignedDuration::from_hours(hours));
     }
 
-    fn event(&mut self, kind: EventKind, name: &str, fields: &[(&str, Value)]) -> Command {
+    fn event(&mut self, kind: EventKind, name: &str, fields: &[(&str, Value)]) -> CustomerCommand {
         self.events += 1;
         let fields: Fields = fields.iter().map(|(name, value)| ((*name).to_owned(), value.clone())).collect();
         let (properties, traits) =
             if kind == EventKind::Identify { (Fields::new(), fields) } else { (fields, Fields::new()) };
-        Command::Ingest(Box::new(Event {
+        CustomerCommand::Ingest(Box::new(Event {
             message_id: MessageId::new(&format!("m{}", self.events)).unwrap(),
             former_message_id: None,
             kind,
@@ -224,7 +224,7 @@ impl Life {
         if sends.is_empty() { SendId(1) } else { choices.one_of(&sends) }
     }
 
-    fn some_command(&mut self, choices: &mut Choices<'_>) -> Command {
+    fn some_command(&mut self, choices: &mut Choices<'_>) -> CustomerCommand {
         let send = self.some_send(choices);
         let by = Owner::new("ops").unwrap();
         let reason = Reason::new(ReasonCode::QuietHours, "because");
@@ -234,19 +234,19 @@ impl Life {
             1 => self.event(EventKind::Track, "Cart Updated", &cart),
             2 => self.event(EventKind::Track, "Cart Emptied", &cart),
             3 => self.event(EventKind::Identify, "identify", &[("timezone", "Asia/Tokyo".into())]),
-            4 | 5 => Command::Wake,
-            6 => Command::Permit { send, epoch: Epoch(1) },
+            4 | 5 => CustomerCommand::Wake,
+            6 => CustomerCommand::Permit { send, epoch: Epoch(1) },
             7 => settle(send, AttemptOutcome::Accepted),
             8 => settle(send, AttemptOutcome::InDoubt(reason)),
-            9 => Command::Report {
+            9 => CustomerCommand::Report {
                 send,
                 status: MessageStatus::Opened,
                 at: self.at,
                 detail: String::new(),
                 attempted: true,
             },
-            10 => Command::Pause(SendingPause { by, reason: "asked".to_owned(), since: self.at, until: None }),
-            _ => Command::Resume { by, reason: "back".to_owned() },
+            10 => CustomerCommand::Pause(SendingPause { by, reason: "asked".to_owned(), since: self.at, until: None }),
+            _ => CustomerCommand::Resume { by, reason: "back".to_owned() },
         }
     }
 
@@ -292,11 +292,11 @@ fn a_message_is_sent_by_a_customer_from_rows() {
     let order = life.event(EventKind::Track, "Order Completed", &[]);
     life.command(order);
     life.pass(12);
-    life.command(Command::Wake);
+    life.command(CustomerCommand::Wake);
     let released = outbox(life.rows.as_ref(), usize::MAX).unwrap();
     assert!(!released.is_empty(), "{:?}", life.customer.sections());
     let send = released[0].0;
-    life.command(Command::Permit { send, epoch: Epoch(1) });
+    life.command(CustomerCommand::Permit { send, epoch: Epoch(1) });
     life.command(settle(send, AttemptOutcome::Accepted));
     assert!(outbox(life.rows.as_ref(), usize::MAX).unwrap().iter().all(|(left, _)| *left != send));
 }
@@ -329,7 +329,7 @@ fn a_page_with_a_hole_before_it_is_not_believed() {
     }
     let hole = RowWrite { key: crate::records::legacy::page_key(life.customer.id(), 0), value: None };
     life.rows.write(&[hole]).unwrap();
-    assert_eq!(life.command(first).answer, Answer::Ingest(IngestAnswer::Duplicate));
+    assert_eq!(life.command(first).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
 }
 
 /// Whoever follows the rows believes the same pages as whoever reads them.
@@ -359,7 +359,7 @@ fn rows_that_are_too_old_are_gone() {
     let mut life = Life::new();
     for _ in 0..2_500 {
         let seen = life.event(EventKind::Page, "Home", &[]);
-        let environment = Environment {
+        let environment = DecisionEnvironment {
             library: &life.library,
             cluster: ClusterId(1),
             epoch: Epoch(1),
@@ -380,13 +380,13 @@ fn rows_that_are_too_old_are_gone() {
     assert!(left(&life).0 > 2_500);
 
     life.pass(24 * 500);
-    let decision = life.command(Command::Wake);
+    let decision = life.command(CustomerCommand::Wake);
     assert_eq!(decision.history_removed, 1..1_001);
     assert!(decision.records_removed.contains(&1));
     let mut removed = 1_000;
     while life.customer.sections().head.first_input.0 <= 2_501 {
         life.at = saturating_add(life.at, SignedDuration::from_millis(1));
-        let decision = life.command(Command::Wake);
+        let decision = life.command(CustomerCommand::Wake);
         let count = decision.history_removed.end - decision.history_removed.start;
         assert!((1..=1_000).contains(&count), "{count} rows");
         removed += count;
@@ -403,7 +403,8 @@ fn rows_that_are_too_old_are_gone() {
 fn message_ids_that_outlive_their_events_are_rows_until_they_are_too_old() {
     let mut life = Life::new();
     let text = Value::String("x".repeat(1 << 20));
-    let all: Vec<Command> = (0..12).map(|_| life.event(EventKind::Track, "Seen", &[("text", text.clone())])).collect();
+    let all: Vec<CustomerCommand> =
+        (0..12).map(|_| life.event(EventKind::Track, "Seen", &[("text", text.clone())])).collect();
     for event in &all {
         life.command(event.clone());
     }
@@ -414,9 +415,9 @@ fn message_ids_that_outlive_their_events_are_rows_until_they_are_too_old() {
     let kept = ids(&life);
     assert!(kept > 2, "{kept} events have left");
     life.followed = CustomerRows::of(&life.customer);
-    assert_eq!(life.command(all[0].clone()).answer, Answer::Ingest(IngestAnswer::Duplicate));
+    assert_eq!(life.command(all[0].clone()).response, CommandResponse::Ingest(IngestVerdict::Duplicate));
     life.pass(24 * 30);
-    life.command(Command::Wake);
+    life.command(CustomerCommand::Wake);
     assert_eq!(ids(&life), 0);
 }
 

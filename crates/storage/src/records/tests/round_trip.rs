@@ -1,7 +1,8 @@
 //! Every value comes back from its row, and every row that is not what was written is refused or is another value.
 
 use baton_customer::{
-    Enrolments, EventAtRest, EventSource, Failures, Head, HistoryRow, Input, Marks, Seen, Segments, Timers,
+    ArmedTimers, CustomerHead, DecisionFailures, DedupEntry, Enrolments, EventContent, EventEntry, HistoryInput,
+    HistoryRow, RetentionMarks, SegmentMemberships,
 };
 use baton_governance::Ledger;
 use baton_model::access::Role;
@@ -33,17 +34,17 @@ const FLIPS: usize = 24;
 proptest! {
     #[test]
     fn each_kind_of_row_comes_back(choices in vec(any::<u8>(), 0..400), flip in 1u8..=255) {
-        check::<Head>(&choices, flip);
+        check::<CustomerHead>(&choices, flip);
         check::<Profile>(&choices, flip);
-        check::<Segments>(&choices, flip);
+        check::<SegmentMemberships>(&choices, flip);
         check::<Enrolments>(&choices, flip);
         check::<Ledger>(&choices, flip);
-        check::<Marks>(&choices, flip);
-        check::<Timers>(&choices, flip);
-        check::<Failures>(&choices, flip);
+        check::<RetentionMarks>(&choices, flip);
+        check::<ArmedTimers>(&choices, flip);
+        check::<DecisionFailures>(&choices, flip);
         check::<EventPage>(&choices, flip);
         check::<HistoryRow>(&choices, flip);
-        check::<Seen>(&choices, flip);
+        check::<DedupEntry>(&choices, flip);
         check::<DecisionRecord>(&choices, flip);
         check::<PublishedDocument>(&choices, flip);
         check::<ClusterRecord>(&choices, flip);
@@ -59,8 +60,8 @@ proptest! {
         check::<baton_customer::RenderInputs>(&choices, flip);
         check::<baton_stats::Figure>(&choices, flip);
         check::<Tombstone>(&choices, flip);
-        check::<baton_customer::Identity>(&choices, flip);
-        check::<baton_customer::Request>(&choices, flip);
+        check::<baton_customer::CustomerIdentity>(&choices, flip);
+        check::<baton_customer::CrossCustomerRequest>(&choices, flip);
         check::<crate::records::merges::Call>(&choices, flip);
         check::<Change>(&choices, flip);
         check::<crate::records::scrubs::Scrubs>(&choices, flip);
@@ -95,15 +96,20 @@ fn look_over_as_read(bytes: &[u8]) {
     let LookedOver { number, at, version, event: at_rest } = looked_over;
     assert_eq!((number, at, version), (read.number, read.at, read.version));
     let (event, counts) = match read.input {
-        Input::Event { event, .. } | Input::Emitted { event } | Input::Absorbed { event, .. } => (event, true),
-        Input::SetAside { event: Some(event), .. } => (event, false),
+        HistoryInput::Event { event, .. } | HistoryInput::Emitted { event } | HistoryInput::Absorbed { event, .. } => {
+            (event, true)
+        }
+        HistoryInput::SetAside { event: Some(event), .. } => (event, false),
         _ => return assert!(at_rest.is_none(), "it is no event"),
     };
     let at_rest = at_rest.unwrap();
-    let EventSource::Row(row) = at_rest.event else { panic!("it is not a row") };
-    assert_eq!((row.read)(&row.bytes), *event);
-    assert_eq!((at_rest.number, at_rest.received_at, at_rest.counts), (event.number, event.received_at, counts));
-    assert_eq!(at_rest.message, EventAtRest::hash(event.message_id.as_str()));
+    let EventContent::Row(row) = at_rest.event else { panic!("it is not a row") };
+    assert_eq!((row.decode)(&row.bytes), *event);
+    assert_eq!(
+        (at_rest.number, at_rest.received_at, at_rest.is_visible_to_rules),
+        (event.number, event.received_at, counts)
+    );
+    assert_eq!(at_rest.message_id_hash, EventEntry::hash(event.message_id.as_str()));
     assert_eq!(at_rest.fields_weight, event.properties.weight() + event.context.weight());
 }
 

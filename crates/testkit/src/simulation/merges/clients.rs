@@ -1,6 +1,6 @@
 //! What clients and operators do. Each repeats a call until it has a final answer.
 
-use baton_customer::{Answer, Command, IngestAnswer, MergeCause, MergeStep};
+use baton_customer::{CommandResponse, CustomerCommand, IngestVerdict, MergeCause, MergeStep};
 use baton_model::event::{Event, EventKind};
 use baton_model::identity::{ANONYMOUS_ID, with_merged_from};
 use baton_model::reason::ReasonCode;
@@ -131,13 +131,13 @@ impl Node {
         if id != named {
             event.context = with_merged_from(&event.context, named);
         }
-        match self.command(id, Command::Ingest(Box::new(event.clone()))).await? {
-            Answer::Ingest(IngestAnswer::Rejected(rejection)) if rejection.reason == ReasonCode::Merged => {
+        match self.command(id, CustomerCommand::Ingest(Box::new(event.clone()))).await? {
+            CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) if rejection.reason == ReasonCode::Merged => {
                 return Ok(Some(CustomerId::new(&rejection.detail).unwrap()));
             }
-            Answer::Ingest(IngestAnswer::Rejected(rejection)) if rejection.reason == ReasonCode::Erased => {}
-            Answer::Ingest(answer @ (IngestAnswer::Accepted | IngestAnswer::Duplicate)) => {
-                if id != named && answer == IngestAnswer::Duplicate {
+            CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) if rejection.reason == ReasonCode::Erased => {}
+            CommandResponse::Ingest(answer @ (IngestVerdict::Accepted | IngestVerdict::Duplicate)) => {
+                if id != named && answer == IngestVerdict::Duplicate {
                     self.note("an event under an alias is a duplicate");
                 }
                 self.world().judge.acknowledged.insert(event.message_id, (named.clone(), event.name));
@@ -157,6 +157,6 @@ impl Node {
         }
         let cause = MergeCause::Operator { by: Owner::new("operator").unwrap(), reason: String::new() };
         let answer = self.decide(primary, MergeStep::Claim { secondary, cause }).await?;
-        Ok(if let Answer::Moved(into) = answer { Some(into) } else { None })
+        Ok(if let CommandResponse::Moved(into) = answer { Some(into) } else { None })
     }
 }

@@ -3,7 +3,10 @@
 
 use std::sync::Arc;
 
-use baton_customer::{Answer, Claim, Command, Customer, Handover, MergeStep, Piece, Request, Task};
+use baton_customer::{
+    CommandResponse, CrossCustomerRequest, CrossCustomerTask, Customer, CustomerCommand, MergeBatch, MergeClaim,
+    MergeHandover, MergeStep,
+};
 use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, Owner};
@@ -16,20 +19,23 @@ use super::node::{Failed, Node};
 use super::shard::erasure_id;
 
 impl Node {
-    pub async fn carry_out(&self, Request { customer, other, task }: &Request) -> Result<(), Failed> {
+    pub async fn carry_out(
+        &self,
+        CrossCustomerRequest { customer, other, task }: &CrossCustomerRequest,
+    ) -> Result<(), Failed> {
         match task {
-            Task::Merge(claim) => self.merge(customer, claim).await,
-            Task::Forget { is_open: true, .. } if self.breaks(Fault::SparesOpenClaims) => Ok(()),
-            Task::Forget { tombstone, is_open } => {
+            CrossCustomerTask::Merge(claim) => self.merge(customer, claim).await,
+            CrossCustomerTask::Forget { is_open: true, .. } if self.breaks(Fault::SparesOpenClaims) => Ok(()),
+            CrossCustomerTask::Forget { tombstone, is_open } => {
                 let unless_not_of = is_open.then(|| customer.clone());
                 self.call(other, &Call::Forget { tombstone: Arc::clone(tombstone), unless_not_of }).await.map(drop)
             }
-            Task::Resume(claim) => {
+            CrossCustomerTask::Resume(claim) => {
                 self.decide(customer, MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() })
                     .await?;
                 self.merge(customer, claim).await
             }
-            Task::Seal(claim) => self
+            CrossCustomerTask::Seal(claim) => self
                 .decide(customer, MergeStep::Seal { into: other.clone(), claim: claim.clone(), is_forced: true })
                 .await
                 .map(drop),
@@ -47,11 +53,11 @@ impl Node {
         if self.read(&id, |rows| merges::has_request(rows, &id, None)).await { Err(Failed) } else { Ok(None) }
     }
 
-    pub async fn decide(&self, id: &CustomerId, step: MergeStep) -> Result<Answer, Failed> {
-        self.command(id, Command::Merge(Box::new(step))).await
+    pub async fn decide(&self, id: &CustomerId, step: MergeStep) -> Result<CommandResponse, Failed> {
+        self.command(id, CustomerCommand::Merge(Box::new(step))).await
     }
 
-    async fn merge(&self, primary: &CustomerId, claim: &Claim) -> Result<(), Failed> {
+    async fn merge(&self, primary: &CustomerId, claim: &MergeClaim) -> Result<(), Failed> {
         let secondary = &claim.secondary;
         let mut from = None;
         loop {
@@ -73,7 +79,7 @@ impl Node {
             if self.breaks(Fault::ConfirmsEarly) {
                 self.call(secondary, &Call::Confirm).await?;
             }
-            let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != Answer::Unknown;
+            let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != CommandResponse::Unknown;
             from = next.filter(|_| is_open);
             if from.is_none() {
                 return self.call(secondary, &Call::Confirm).await.map(drop);
@@ -113,12 +119,12 @@ impl Node {
         &self,
         id: &CustomerId,
         into: CustomerId,
-        claim: Claim,
+        claim: MergeClaim,
         from: Option<Cursor>,
     ) -> Result<Reply, Failed> {
         if self.primary_of(id).await.as_ref() != Some(&into) {
             let seal = MergeStep::Seal { into: into.clone(), claim, is_forced: self.breaks(Fault::ForcesSeals) };
-            if let Answer::NotMerged(reason) = self.decide(id, seal).await? {
+            if let CommandResponse::NotMerged(reason) = self.decide(id, seal).await? {
                 return Ok(Reply::Refused(reason));
             }
         }
@@ -169,8 +175,8 @@ impl Node {
     }
 
     /// Removes the part of a piece that a fault loses.
-    fn damage(&self, piece: &mut Piece) {
-        let empty = Handover::default();
+    fn damage(&self, piece: &mut MergeBatch) {
+        let empty = MergeHandover::default();
         match (self.world().fault, piece.state.as_mut()) {
             (Some(Fault::SkipsPieces), None) => piece.events.clear(),
             (Some(Fault::DropsEnrolments), Some(state)) => Arc::make_mut(state).enrolments = empty.enrolments,

@@ -1,6 +1,6 @@
 //! The work that a leader finds in its rows: requests, erasures, sends and timers. It repeats the logic of `actors/src/shard`.
 
-use baton_customer::{Answer, Asked, AttemptOutcome, Command, PermitAnswer, Request};
+use baton_customer::{Asked, AttemptOutcome, CommandResponse, CrossCustomerRequest, CustomerCommand, PermitResponse};
 use baton_model::erasure::Tombstone;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::reason::{Reason, ReasonCode};
@@ -113,7 +113,7 @@ impl Node {
         if self.world().shards[shard_of(id)].epoch() == epoch { Ok(()) } else { Err(Failed) }
     }
 
-    async fn run_request(self, request: Request, epoch: Epoch) -> Result<(), Failed> {
+    async fn run_request(self, request: CrossCustomerRequest, epoch: Epoch) -> Result<(), Failed> {
         self.carry_out(&request).await?;
         self.still_leads(&request.customer, epoch).inspect_err(|_| self.note("a deposed leader finishes a request"))?;
         let writes = vec![RowWrite { value: None, ..request_write(&request) }];
@@ -122,7 +122,7 @@ impl Node {
 
     async fn run_erasure(self, id: CustomerId, tombstone: Tombstone, epoch: Epoch) -> Result<(), Failed> {
         self.still_leads(&id, epoch)?;
-        self.command(&id, Command::Erase(Box::new(tombstone.clone()))).await?;
+        self.command(&id, CustomerCommand::Erase(Box::new(tombstone.clone()))).await?;
         loop {
             let (mut writes, mut is_last) = self.read(&id, |rows| erasures::removal(rows, &id, ROWS_AT_ONCE)).await;
             if self.breaks(Fault::LeavesRecords) && writes.iter().all(|row| records::customer_row(&row.key).is_none()) {
@@ -142,7 +142,8 @@ impl Node {
 
     async fn deliver(self, id: CustomerId, send: SendId, epoch: Epoch) -> Result<(), Failed> {
         self.still_leads(&id, epoch)?;
-        let Answer::Permit(PermitAnswer::Given(permitted)) = self.command(&id, Command::Permit { send, epoch }).await?
+        let CommandResponse::Permit(PermitResponse::Given(permitted)) =
+            self.command(&id, CustomerCommand::Permit { send, epoch }).await?
         else {
             return Ok(());
         };
@@ -154,7 +155,8 @@ impl Node {
             self.world().judge.delivered.insert(send);
             AttemptOutcome::Accepted
         };
-        let settle = Command::Settle { send, attempt: Some(permitted.attempt), outcome, asked: Asked::default() };
+        let settle =
+            CustomerCommand::Settle { send, attempt: Some(permitted.attempt), outcome, asked: Asked::default() };
         self.command(&id, settle).await.map(drop)
     }
 
@@ -164,7 +166,7 @@ impl Node {
         self.sleep(millis).await;
         if self.read(id, |rows| records::has_timer(rows, &timer)).await {
             self.still_leads(id, epoch)?;
-            self.command(id, Command::Wake).await?;
+            self.command(id, CustomerCommand::Wake).await?;
         }
         Ok(())
     }

@@ -3,7 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 
-use baton_customer::{Answer, Customer, Decision, HistoryRow, Identity, Input, PermitAnswer, Permitted};
+use baton_customer::{
+    CommandResponse, Customer, CustomerIdentity, Decision, DeliveryPermit, HistoryInput, HistoryRow, PermitResponse,
+};
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::text_id::{CustomerId, EventName, MessageId, StepId};
@@ -97,7 +99,7 @@ impl Judge {
             }
         }
         for (id, customer) in &self.customers {
-            let Identity { seal, claims, .. } = customer.sections().identity;
+            let CustomerIdentity { seal, claims, .. } = customer.sections().identity;
             let person = self.person(id);
             let is_listed = self.identity(person).is_some_and(|identity| identity.has_alias(id));
             if self.tombstones.contains(person) {
@@ -113,7 +115,7 @@ impl Judge {
 
     fn check_decision(&mut self, id: &CustomerId, decision: &Decision) {
         for row in &decision.history {
-            if let Input::Event { event, .. } = &row.input
+            if let HistoryInput::Event { event, .. } = &row.input
                 && !self.decided.insert(event.message_id.clone())
             {
                 self.violations.push(format!("event {} is decided twice", event.message_id));
@@ -128,12 +130,12 @@ impl Judge {
         }
         let stuck = decision.wake_violations.iter().map(|stuck| format!("nothing wakes {}", stuck.enrolment));
         self.violations.extend(stuck);
-        if let Answer::Permit(PermitAnswer::Given(permitted)) = &decision.answer {
+        if let CommandResponse::Permit(PermitResponse::Given(permitted)) = &decision.response {
             self.check_permit(id, permitted);
         }
     }
 
-    fn check_permit(&mut self, id: &CustomerId, permitted: &Permitted) {
+    fn check_permit(&mut self, id: &CustomerId, permitted: &DeliveryPermit) {
         let send = permitted.send;
         let millis = permitted.at.as_millisecond();
         if self.erased.contains(id) || self.tombstones.contains(id) {
@@ -213,7 +215,9 @@ impl Judge {
             }
             let read = || inputs(&shards[shard_of(person)].rows, person, u64::MAX, usize::MAX).unwrap();
             let is_copy = |row: &&HistoryRow| match &row.input {
-                Input::Event { event, .. } | Input::Absorbed { event, .. } => event.message_id == *message,
+                HistoryInput::Event { event, .. } | HistoryInput::Absorbed { event, .. } => {
+                    event.message_id == *message
+                }
                 _ => false,
             };
             let copies = histories.entry(person).or_insert_with(read).iter().filter(is_copy).count();
@@ -231,7 +235,7 @@ impl Judge {
 
     /// Notes what is difficult about a step, from the customer as they were before it.
     fn note_cases(&mut self, id: &CustomerId, step: Option<Step>) {
-        let Some(Identity { seal, aliases, claims, .. }) = self.identity(id) else { return };
+        let Some(CustomerIdentity { seal, aliases, claims, .. }) = self.identity(id) else { return };
         let case = match step {
             Some(Step::Seal) if !aliases.is_empty() => "a primary becomes an alias",
             Some(Step::Erase) if !claims.is_empty() => "a primary is erased during a merge",
@@ -243,7 +247,7 @@ impl Judge {
         self.cases.insert(case);
     }
 
-    fn identity(&self, id: &CustomerId) -> Option<&Identity> {
+    fn identity(&self, id: &CustomerId) -> Option<&CustomerIdentity> {
         self.customers.get(id).map(|customer| customer.sections().identity)
     }
 

@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
-use baton_customer::{Answer, Command};
+use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
 use baton_storage::records::ReadError;
@@ -128,13 +128,13 @@ impl Node {
     }
 
     /// Has a customer decide, and returns the answer once the decision is committed.
-    pub async fn command(&self, id: &CustomerId, command: Command) -> Result<Answer, Failed> {
-        if self.world().shard(id).leader.erasing.contains(id) && !matches!(command, Command::Erase(_)) {
+    pub async fn command(&self, id: &CustomerId, command: CustomerCommand) -> Result<CommandResponse, Failed> {
+        if self.world().shard(id).leader.erasing.contains(id) && !matches!(command, CustomerCommand::Erase(_)) {
             return Err(Failed);
         }
         let (answer, batch) = self.world().decide(id, command);
         self.propose(batch).await?;
-        if answer == Answer::Later { Err(Failed) } else { Ok(answer) }
+        if answer == CommandResponse::Later { Err(Failed) } else { Ok(answer) }
     }
 
     /// Returns when the batch is committed.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_customer::{Answer, Input};
+use baton_customer::{CommandResponse, HistoryInput};
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{erasures, merges};
@@ -40,7 +40,7 @@ pub(super) fn restore(log: &[(i64, Batch)], ends: [usize; 2], repairs: bool) -> 
     let mut judge = Judge::default();
     for (_, Batch { customer, decision, .. }) in &log[..ends[0].min(ends[1])] {
         for row in decision.iter().flat_map(|decision| &decision.history) {
-            if let Input::Event { event, .. } = &row.input {
+            if let HistoryInput::Event { event, .. } = &row.input {
                 judge.acknowledged.insert(event.message_id.clone(), (customer.clone(), event.name.clone()));
             }
         }
@@ -77,7 +77,7 @@ fn repair(world: &mut World, archived: &[(i64, Batch)], ends: [usize; 2]) {
             Some(Step::RecordErasure) => is_alias(later.customer.clone()),
             _ => false,
         });
-        if let Some(Answer::Erased(tombstone)) = decision.as_ref().map(|decision| &decision.answer)
+        if let Some(CommandResponse::Erased(tombstone)) = decision.as_ref().map(|decision| &decision.response)
             && is_copied
             && index >= ends[shard_of(customer)]
         {

@@ -4,7 +4,9 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::rc::Rc;
 
-use baton_customer::{Answer, Command, Customer, Decision, Environment, Input, MergeStep};
+use baton_customer::{
+    CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, HistoryInput, MergeStep,
+};
 use baton_model::erasure::ErasureId;
 use baton_model::ids::{Epoch, Slot, WorkspaceId};
 use baton_model::text_id::CustomerId;
@@ -85,18 +87,23 @@ impl Shard {
     }
 
     /// Has a customer decide. Returns the answer, and the batch that must be committed first.
-    pub fn decide(&mut self, id: &CustomerId, command: Command, environment: &Environment<'_>) -> (Answer, Batch) {
-        let is_confirm = matches!(&command, Command::Merge(step) if **step == MergeStep::Confirm);
+    pub fn decide(
+        &mut self,
+        id: &CustomerId,
+        command: CustomerCommand,
+        environment: &DecisionEnvironment<'_>,
+    ) -> (CommandResponse, Batch) {
+        let is_confirm = matches!(&command, CustomerCommand::Merge(step) if **step == MergeStep::Confirm);
         let mut decision = self.customer(id).apply(command.clone(), environment);
-        if decision.answer == Answer::EventsNeeded {
+        if decision.response == CommandResponse::EventsNeeded {
             let inputs = self.customer(id).events_on_disk();
             let events = records::load_events(&self.rows, id, inputs).unwrap();
-            self.customer(id).take_events(events).unwrap();
+            self.customer(id).load_events(events).unwrap();
             decision = self.customer(id).apply(command, environment);
         }
         let writes = records::decision_writes(self.customer(id), &decision, environment.settings.format);
         let step = if is_confirm { Some(Step::Confirm) } else { Step::of(&decision) }.filter(|_| !writes.is_empty());
-        (decision.answer.clone(), Batch { decision: Some(decision), ..Batch::of_rows(id, writes, step) })
+        (decision.response.clone(), Batch { decision: Some(decision), ..Batch::of_rows(id, writes, step) })
     }
 }
 
@@ -109,7 +116,7 @@ impl Batch {
 impl Step {
     fn of(decision: &Decision) -> Option<Self> {
         let merge = decision.history.iter().find_map(|row| match &row.input {
-            Input::Merge(step) => Some(match &**step {
+            HistoryInput::Merge(step) => Some(match &**step {
                 MergeStep::Claim { .. } => Self::Claim,
                 MergeStep::Refuse { .. } => Self::Refuse,
                 MergeStep::Seal { .. } => Self::Seal,
@@ -119,7 +126,7 @@ impl Step {
             }),
             _ => None,
         });
-        merge.or(matches!(decision.answer, Answer::Erased(_)).then_some(Self::Erase))
+        merge.or(matches!(decision.response, CommandResponse::Erased(_)).then_some(Self::Erase))
     }
 }
 

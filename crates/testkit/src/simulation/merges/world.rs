@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, LazyLock};
 
-use baton_customer::{Answer, Command, Environment, Settings};
+use baton_customer::{CommandResponse, CustomerCommand, DecisionEnvironment, DecisionSettings};
 use baton_journey::library::Library;
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::ClusterId;
@@ -74,7 +74,7 @@ pub(super) struct World {
     pub log: Vec<(i64, Batch)>,
     trouble: Trouble,
     start: Timestamp,
-    settings: Settings,
+    settings: DecisionSettings,
 }
 
 impl World {
@@ -92,7 +92,7 @@ impl World {
             log: Vec::new(),
             trouble: plan.trouble,
             start: START.parse().unwrap(),
-            settings: Settings { merge, ..Settings::default() },
+            settings: DecisionSettings { merge, ..DecisionSettings::default() },
         }
     }
 
@@ -105,13 +105,13 @@ impl World {
         &mut self.shards[shard_of(id)]
     }
 
-    pub fn decide(&mut self, id: &CustomerId, command: Command) -> (Answer, Batch) {
+    pub fn decide(&mut self, id: &CustomerId, command: CustomerCommand) -> (CommandResponse, Batch) {
         let at = self.at();
         let shard = &mut self.shards[shard_of(id)];
         let library = &**LIBRARY;
         let settings = &self.settings;
         let epoch = shard.epoch();
-        shard.decide(id, command, &Environment { library, cluster: ClusterId(1), settings, epoch, at })
+        shard.decide(id, command, &DecisionEnvironment { library, cluster: ClusterId(1), settings, epoch, at })
     }
 
     /// True once in so many times while a storm lasts.

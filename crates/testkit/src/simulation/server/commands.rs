@@ -1,6 +1,6 @@
 //! Commands to customers: each waits in its customer's mailbox, is decided, and goes to the chain.
 
-use baton_customer::{Answer, Command, Customer, Environment};
+use baton_customer::{CommandResponse, Customer, CustomerCommand, DecisionEnvironment};
 use baton_model::event::Event;
 use baton_model::ids::{ClusterId, Epoch};
 use baton_model::text_id::{CustomerId, MessageId};
@@ -23,7 +23,7 @@ impl Server {
             setting.said.push(Said::Answered { call, customer, message, answer });
             return;
         }
-        self.send(customer, Purpose::Event { call, message }, Command::Ingest(Box::new(event)));
+        self.send(customer, Purpose::Event { call, message }, CustomerCommand::Ingest(Box::new(event)));
     }
 
     /// A read came in: it waits until all is applied that was committed before.
@@ -51,7 +51,7 @@ impl Server {
         self.commands_begun
     }
 
-    pub(super) fn send(&mut self, customer: &CustomerId, purpose: Purpose, command: Command) {
+    pub(super) fn send(&mut self, customer: &CustomerId, purpose: Purpose, command: CustomerCommand) {
         let number = self.begin(customer, purpose);
         if let Some(reign) = &mut self.reign {
             reign.active_customers.entry(customer.clone()).or_default().mailbox.push_back((number, command));
@@ -71,7 +71,7 @@ impl Server {
         };
         let Some((number, command)) = active.mailbox.pop_front() else { return };
         reign.clock = reign.clock.max(setting.at);
-        let environment = Environment {
+        let environment = DecisionEnvironment {
             library: &reign.library,
             cluster: ClusterId(1),
             settings: setting.settings,
@@ -79,10 +79,10 @@ impl Server {
             at: reign.clock,
         };
         let mut decision = customer.apply(command.clone(), &environment);
-        if decision.answer == Answer::EventsNeeded {
+        if decision.response == CommandResponse::EventsNeeded {
             let events = records::load_events(&setting.replica.standing.rows, id, customer.events_on_disk());
             let taken = events.map_err(|error| error.to_string());
-            if let Err(error) = taken.and_then(|events| customer.take_events(events).map_err(|error| error.to_string()))
+            if let Err(error) = taken.and_then(|events| customer.load_events(events).map_err(|error| error.to_string()))
             {
                 setting.said.push(Said::Wrong(format!("the events of {id} cannot be read: {error}")));
             }
@@ -94,7 +94,7 @@ impl Server {
         let writes = records::decision_writes(customer, &decision, setting.settings.format);
         let timers = decision.timers;
         let outbox = decision.outbox;
-        let answer = decision.answer;
+        let answer = decision.response;
         reign.chain.push(writes, Item { command: number, customer: id.clone(), timers, outbox, answer });
     }
 
@@ -107,7 +107,7 @@ impl Server {
         for customer in due {
             let Some(reign) = &mut self.reign else { return };
             if reign.waking.insert(customer.clone()) {
-                self.send(&customer, Purpose::Wake, Command::Wake);
+                self.send(&customer, Purpose::Wake, CustomerCommand::Wake);
             }
         }
     }
@@ -120,7 +120,7 @@ pub(in crate::simulation) fn events_of(
 ) -> Result<Vec<MessageId>, String> {
     let inputs = records::inputs(rows, customer, u64::MAX, usize::MAX).map_err(|error| error.to_string())?;
     let message = |row: baton_customer::HistoryRow| match row.input {
-        baton_customer::Input::Event { event, .. } => Some(event.message_id.clone()),
+        baton_customer::HistoryInput::Event { event, .. } => Some(event.message_id.clone()),
         _ => None,
     };
     Ok(inputs.into_iter().filter_map(message).collect())

@@ -1,6 +1,6 @@
 //! The outbox: a permit, an attempt, its outcome, and again later if that is not the last word.
 
-use baton_customer::{Answer, Asked, AttemptOutcome, Command, PermitAnswer, Permitted};
+use baton_customer::{Asked, AttemptOutcome, CommandResponse, CustomerCommand, DeliveryPermit, PermitResponse};
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -32,7 +32,7 @@ impl Server {
         }
         for (send, customer) in ready {
             if self.attempts.begin(send, QueueId::Unnamed) {
-                self.send(&customer, Purpose::Permit(send), Command::Permit { send, epoch });
+                self.send(&customer, Purpose::Permit(send), CustomerCommand::Permit { send, epoch });
             }
         }
     }
@@ -48,7 +48,7 @@ impl Server {
         let untold: Vec<SendId> = self.attempts.untold().map(|(send, _)| send).collect();
         for send in untold {
             let Some(Ended { customer, attempt, outcome }) = self.attempts.tell(send) else { continue };
-            let command = Command::Settle { send, attempt: Some(attempt), outcome, asked: Asked::default() };
+            let command = CustomerCommand::Settle { send, attempt: Some(attempt), outcome, asked: Asked::default() };
             self.send(&customer, Purpose::Settle(send), command);
         }
     }
@@ -65,9 +65,9 @@ impl Server {
     }
 
     /// A permit of an epoch that is over: nobody is asked any more.
-    pub(super) fn permit_is_late(&mut self, send: SendId, customer: &CustomerId, answer: &Answer, told: Told) {
+    pub(super) fn permit_is_late(&mut self, send: SendId, customer: &CustomerId, answer: &CommandResponse, told: Told) {
         match (told, answer) {
-            (Told::Applied(_) | Told::Unknown, Answer::Permit(PermitAnswer::Given(permitted))) => {
+            (Told::Applied(_) | Told::Unknown, CommandResponse::Permit(PermitResponse::Given(permitted))) => {
                 let outcome = AttemptOutcome::NotAsked(Reason::new(ReasonCode::Internal, "the epoch is over"));
                 self.attempts.end(send, Ended { customer: customer.clone(), attempt: permitted.attempt, outcome });
             }
@@ -76,7 +76,7 @@ impl Server {
     }
 }
 
-pub(super) fn begin(permitted: &Permitted, customer: CustomerId, epoch: Epoch, setting: &mut Setting<'_>) {
+pub(super) fn begin(permitted: &DeliveryPermit, customer: CustomerId, epoch: Epoch, setting: &mut Setting<'_>) {
     let send = permitted.send;
     let which = permitted.attempt;
     setting.said.push(Said::Attempted(Attempt { send, customer, epoch, which }));

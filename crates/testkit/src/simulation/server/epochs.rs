@@ -131,7 +131,7 @@ impl Server {
             customer,
             timers: Vec::new(),
             outbox: Vec::new(),
-            answer: baton_customer::Answer::Done,
+            answer: baton_customer::CommandResponse::Done,
         };
         if let Some(reign) = &mut self.reign {
             reign.chain.push_barrier(item);

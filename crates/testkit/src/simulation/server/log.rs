@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_customer::{Answer, IngestAnswer, OutboxChange, PermitAnswer, TimerChange};
+use baton_customer::{CommandResponse, IngestVerdict, OutboxChange, PermitResponse, TimerChange};
 use baton_shard_protocol::chain::{Arrivals, Chain, Next, Settled, Stamp};
 use baton_shard_protocol::entry::{Batch, Entry};
 use baton_shard_protocol::outcome::{Outcome, Told};
@@ -58,10 +58,10 @@ impl Server {
         self.propose(Proposal::Batch(batch.clone()), Entry::Batch(batch), setting);
     }
 
-    fn act_too_early(&mut self, early: Vec<(u64, Answer)>, fault: Fault, setting: &mut Setting<'_>) {
+    fn act_too_early(&mut self, early: Vec<(u64, CommandResponse)>, fault: Fault, setting: &mut Setting<'_>) {
         for (number, answer) in early {
-            let event = matches!(answer, Answer::Ingest(_)) && fault == Fault::AnswersBeforeApplied;
-            let permit = matches!(answer, Answer::Permit(_)) && fault == Fault::AttemptsBeforeApplied;
+            let event = matches!(answer, CommandResponse::Ingest(_)) && fault == Fault::AnswersBeforeApplied;
+            let permit = matches!(answer, CommandResponse::Permit(_)) && fault == Fault::AttemptsBeforeApplied;
             if event || permit {
                 self.effective(number, answer, setting);
             }
@@ -159,12 +159,12 @@ impl Server {
     }
 
     /// A command has come to its end.
-    fn effective(&mut self, number: u64, answer: Answer, setting: &mut Setting<'_>) {
+    fn effective(&mut self, number: u64, answer: CommandResponse, setting: &mut Setting<'_>) {
         let Some(command) = self.commands.get(&number) else { return };
         let Some(reign) = &mut self.reign else { return };
         match (&command.purpose, answer) {
             (Purpose::Event { .. }, answer) => return self.reply(number, event_answer(&answer), setting),
-            (Purpose::Permit(send), Answer::Permit(PermitAnswer::Given(permitted))) => {
+            (Purpose::Permit(send), CommandResponse::Permit(PermitResponse::Given(permitted))) => {
                 debug_assert_eq!(*send, permitted.send, "a permit is for the send that was asked about");
                 super::deliver::begin(&permitted, command.customer.clone(), command.epoch, setting);
             }
@@ -200,10 +200,10 @@ impl Server {
     }
 }
 
-fn event_answer(answer: &Answer) -> EventAnswer {
+fn event_answer(answer: &CommandResponse) -> EventAnswer {
     match answer {
-        Answer::Ingest(IngestAnswer::Accepted | IngestAnswer::Warned(_)) => EventAnswer::Accepted,
-        Answer::Ingest(IngestAnswer::Duplicate) => EventAnswer::Duplicate,
+        CommandResponse::Ingest(IngestVerdict::Accepted | IngestVerdict::Warned(_)) => EventAnswer::Accepted,
+        CommandResponse::Ingest(IngestVerdict::Duplicate) => EventAnswer::Duplicate,
         _ => EventAnswer::Unknown,
     }
 }

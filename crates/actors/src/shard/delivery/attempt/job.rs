@@ -3,7 +3,7 @@
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use baton_customer::{Asked, HttpCall, Permitted};
+use baton_customer::{Asked, DeliveryPermit, HttpCall};
 use baton_governance::{AttemptOutcome, destination};
 use baton_journey::definitions::Definitions;
 use baton_model::ids::Epoch;
@@ -46,7 +46,11 @@ pub(super) struct Job {
 }
 
 impl Job {
-    pub(super) async fn run(self, mut permitted: Permitted, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
+    pub(super) async fn run(
+        self,
+        mut permitted: DeliveryPermit,
+        admission: Option<&mut Box<dyn Admission>>,
+    ) -> Attempted {
         if permitted.lacks_items {
             return Box::pin(self.prepare(permitted)).await.into();
         }
@@ -60,7 +64,7 @@ impl Job {
     }
 
     /// The parts of an SMS after the first, and the price of each, if its channel charges for them.
-    fn extra_parts(&self, permitted: &Permitted) -> Option<(u32, Money)> {
+    fn extra_parts(&self, permitted: &DeliveryPermit) -> Option<(u32, Money)> {
         if self.kind != Some(ChannelKind::Sms) {
             return None;
         }
@@ -73,7 +77,7 @@ impl Job {
 
     async fn send_within_budget(
         &self,
-        mut permitted: Permitted,
+        mut permitted: DeliveryPermit,
         admission: Option<&mut Box<dyn Admission>>,
     ) -> Attempted {
         let Some(charge) = permitted.charge.take() else { return self.send(permitted, admission).await };
@@ -92,7 +96,7 @@ impl Job {
         attempted
     }
 
-    async fn send(&self, permitted: Permitted, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
+    async fn send(&self, permitted: DeliveryPermit, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
         let Self { ports, .. } = self;
         let route = route(&permitted);
         let screening = self.screening(&permitted);
@@ -117,7 +121,7 @@ impl Job {
 
     /// Reads the items of a message, which are stored so that each attempt shows the same. Its attachments go into the cache, so that no
     /// provider's slot waits for their download.
-    async fn prepare(&self, mut permitted: Permitted) -> AttemptOutcome {
+    async fn prepare(&self, mut permitted: DeliveryPermit) -> AttemptOutcome {
         let items = self.ports.items.of(permitted.version, &permitted.template, &permitted.vars).await;
         let items = match items {
             Ok(items) => items,
@@ -156,13 +160,13 @@ impl Job {
         Ok(())
     }
 
-    fn documents(&self, permitted: &Permitted) -> Option<Arc<Definitions>> {
+    fn documents(&self, permitted: &DeliveryPermit) -> Option<Arc<Definitions>> {
         let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
         library.load(permitted.version).ok()?.cloned()
     }
 
-    fn screening(&self, permitted: &Permitted) -> Screening {
-        let Permitted { journey, address, country_traits: traits, category, topic, profile, .. } = permitted;
+    fn screening(&self, permitted: &DeliveryPermit) -> Screening {
+        let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permitted;
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         let destination =
             self.kind.and_then(|kind| destination::of(kind, address, traits, settings.default_country.as_deref()));
@@ -185,7 +189,7 @@ impl Job {
     /// Renders the message. The error is how the attempt ends without a provider.
     fn delivery(
         &self,
-        mut permitted: Permitted,
+        mut permitted: DeliveryPermit,
         destination: Option<&DestinationAddress>,
     ) -> Result<Delivery, AttemptOutcome> {
         let Self { ports, epoch, customer, kind, .. } = self;
@@ -284,8 +288,8 @@ impl Job {
     }
 }
 
-fn route(permitted: &Permitted) -> DeliveryRoute {
-    let Permitted { category, channel, providers, device, .. } = permitted;
+fn route(permitted: &DeliveryPermit) -> DeliveryRoute {
+    let DeliveryPermit { category, channel, providers, device, .. } = permitted;
     let platform = device.as_ref().map(|device| device.kind.clone());
     DeliveryRoute {
         category: *category,

@@ -62,8 +62,8 @@ fn a_load_takes_few_point_reads_and_the_index_expires_with_its_events() {
     }
     assert!(life.parts().starts_with(&[CustomerPart::IndexPage(0), CustomerPart::IndexPage(1)]));
     life.pass(24 * 420);
-    life.command(Command::Wake);
-    life.command(Command::Wake);
+    life.command(CustomerCommand::Wake);
+    life.command(CustomerCommand::Wake);
     assert_eq!(life.parts(), [CustomerPart::Base]);
     life.view_pages(40);
 }
@@ -101,7 +101,7 @@ fn a_converted_customer_keeps_no_legacy_row_even_under_a_leader_whose_format_lag
     life.view_pages(70);
     assert_eq!(unconverted(&*life.rows, None, 10).unwrap().0, [life.customer.id().clone()]);
     life.settings.format = DataFormat::BASE_ROWS;
-    life.command(Command::Load);
+    life.command(CustomerCommand::Load);
     assert_eq!(life.parts(), [CustomerPart::IndexPage(0), CustomerPart::Base]);
     assert_eq!(unconverted(&*life.rows, None, 10).unwrap(), (Vec::new(), None));
 
@@ -116,7 +116,7 @@ fn a_converted_customer_keeps_no_legacy_row_even_under_a_leader_whose_format_lag
 #[test]
 fn loading_an_unknown_customer_writes_nothing() {
     let mut life = Life::new();
-    life.command(Command::Load);
+    life.command(CustomerCommand::Load);
     assert_eq!(life.written, []);
 }
 
@@ -141,6 +141,6 @@ steps: [{id: wait, delay: {for: 1m}}]";
     life.command(login);
     assert!(has_code(&life));
     life.pass(1);
-    life.command(Command::Wake);
+    life.command(CustomerCommand::Wake);
     assert!(!has_code(&life));
 }

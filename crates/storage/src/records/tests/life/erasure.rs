@@ -29,7 +29,7 @@ fn half_removed() -> Life {
     assert!(!life.command(order).records.is_empty());
     let id = life.customer.id().clone();
     let email = "new@example.org";
-    let Command::Ingest(event) = life.event(EventKind::Identify, "identify", &[("email", email.into())]) else {
+    let CustomerCommand::Ingest(event) = life.event(EventKind::Identify, "identify", &[("email", email.into())]) else {
         panic!("it is an event");
     };
     let writes = [
@@ -38,7 +38,7 @@ fn half_removed() -> Life {
         erasures::pending_write(&id, &tombstone()),
     ];
     life.rows.write(&writes).unwrap();
-    life.command(Command::Erase(Box::new(tombstone())));
+    life.command(CustomerCommand::Erase(Box::new(tombstone())));
     life
 }
 
@@ -46,7 +46,7 @@ fn half_removed() -> Life {
 fn add_neighbour(life: &mut Life, id: &str) -> Bytes {
     let mut customer = Customer::new(CustomerId::new(id).unwrap());
     let page = life.event(EventKind::Page, "Home", &[]);
-    let environment = Environment {
+    let environment = DecisionEnvironment {
         library: &life.library,
         cluster: ClusterId(1),
         epoch: Epoch(1),

@@ -23,7 +23,7 @@ impl Life {
         self.library.insert(Arc::new(baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap()));
     }
 
-    fn track(&mut self, name: &str, total: i64) -> Command {
+    fn track(&mut self, name: &str, total: i64) -> CustomerCommand {
         self.event(EventKind::Track, name, &[("total", total.into())])
     }
 
@@ -48,7 +48,7 @@ proptest! {
                 3 => life.track("Other", total),
                 _ => {
                     life.publish(*byte);
-                    Command::Adopt
+                    CustomerCommand::Adopt
                 }
             };
             life.command(command);
@@ -69,8 +69,12 @@ fn a_customer_from_rows_decides_without_reading_older_events() {
         if let Some(mut loaded) = load_customer_at_rest(life.rows.as_ref(), life.customer.id()).unwrap() {
             let library = &life.library;
             let settings = &life.settings;
-            let environment = Environment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: life.at };
-            assert_eq!(loaded.apply(command.clone(), &environment).answer, Answer::Ingest(IngestAnswer::Accepted));
+            let environment =
+                DecisionEnvironment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: life.at };
+            assert_eq!(
+                loaded.apply(command.clone(), &environment).response,
+                CommandResponse::Ingest(IngestVerdict::Accepted)
+            );
             assert!(number < 40 || !loaded.events_on_disk().is_empty());
         }
         life.command(command);
@@ -95,7 +99,7 @@ fn tracks_are_written_at_checkpoints_if_they_changed_and_leave_with_their_events
     assert_eq!([writes("Paid"), writes("Other"), writes("Other")], [[7, 0], [1, 4], [0, 8]]);
     assert_eq!(life.stored_matches(), Some(64));
     life.pass(24 * 420);
-    life.command(Command::Wake);
+    life.command(CustomerCommand::Wake);
     assert_eq!(life.stored_matches(), Some(0));
 }
 

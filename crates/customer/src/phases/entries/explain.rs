@@ -1,4 +1,4 @@
-//! What an entry would meet now: for whoever asks why a customer never came in. Nothing is decided.
+//! Explains why a customer has not entered a journey, by running its entry checks without enrolling them.
 
 use std::sync::Arc;
 
@@ -9,19 +9,19 @@ use baton_model::reason::ReasonCode;
 use baton_model::text_id::{EventName, SegmentId};
 use jiff::Timestamp;
 
-use super::refusal::{Admitted, admit, again, concurrency};
+use super::refusal::{AdmittedEntry, admit, check_concurrency, check_reentry};
 use super::started;
-use crate::phases::{exits, invitations};
+use crate::phases::{exits, scheduled_entries};
 use crate::turn::Turn;
-use crate::turn::evaluate::View;
+use crate::turn::evaluate::EvaluationView;
 use crate::turn::record::check;
 
-/// The name of the check of what lets customers in.
+/// The name of the check that describes the journey's trigger.
 const ENTRY: &str = "entry";
 
-/// What lets the customer in, and whatever else would be asked: of the newest event that did not, as if it came now; without one, what can
-/// be said of the customer alone.
-pub(crate) fn outlook(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
+/// Returns the checks of the trigger and the entry rules. The latest triggering event is evaluated as if it arrived
+/// now. Without one, only rules about the customer are checked.
+pub(crate) fn explain_entry(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
     let event = match &journey.entry.on {
         Trigger::Event(name) => {
             newest(turn, name, |_| true).ok_or_else(|| format!("the stored history has no event `{name}`"))
@@ -31,22 +31,22 @@ pub(crate) fn outlook(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord
             let event = name.ok().and_then(|name| newest(turn, &name, |event| starts(event, journey)));
             event.ok_or_else(|| format!("`{id}` has not been started for the customer"))
         }
-        Trigger::Scheduled => return of_schedule(turn, journey),
+        Trigger::Scheduled => return schedule_checks(turn, journey),
         Trigger::Segment { segment, entered } => {
-            let check = of_segment(turn, segment, *entered);
+            let check = segment_check(turn, segment, *entered);
             return [check].into_iter().chain(audience(turn, journey)).collect();
         }
     };
     match event {
-        Ok(event) => as_if_now(turn, journey, &event),
+        Ok(event) => event_checks(turn, journey, &event),
         Err(missing) => [check(ENTRY, false, missing)].into_iter().chain(audience(turn, journey)).collect(),
     }
 }
 
-/// What would keep the customer out whichever event came. Rules that look at the event are not asked, and of a segment that lets in its
-/// members are meant.
-pub(crate) fn standing_refusal(turn: &mut Turn<'_>, journey: &Journey) -> Option<ReasonCode> {
-    let view = View { journey: Some(journey), ..View::default() };
+/// Returns the reason that would refuse the customer whichever event arrived. Rules that read the event are skipped,
+/// and a segment trigger is taken to require membership.
+pub(crate) fn event_independent_refusal(turn: &mut Turn<'_>, journey: &Journey) -> Option<ReasonCode> {
+    let view = EvaluationView { journey: Some(journey), ..EvaluationView::default() };
     let is_member = |segment| turn.state.segments.members.contains_key(segment);
     let is_outside = matches!(&journey.entry.on, Trigger::Segment { segment, .. } if !is_member(segment));
     let scheduled = journey.entry.schedule.as_ref().and_then(|schedule| schedule.audience.as_ref());
@@ -58,10 +58,10 @@ pub(crate) fn standing_refusal(turn: &mut Turn<'_>, journey: &Journey) -> Option
     if turn.state.live_journeys.contains(&journey.id) {
         return None;
     }
-    if let Err(reason) = again(turn, journey, None).and_then(|()| concurrency(turn, journey)) {
+    if let Err(reason) = check_reentry(turn, journey, None).and_then(|()| check_concurrency(turn, journey)) {
         return Some(reason.code);
     }
-    if exits::standing(turn, journey, view).is_err() {
+    if exits::check_at_entry(turn, journey, view).is_err() {
         return Some(ReasonCode::ExitHolds);
     }
     super::refusal::is_held_out(turn, journey).then_some(ReasonCode::Holdout)
@@ -71,22 +71,22 @@ fn starts(event: &StoredEvent, journey: &Journey) -> bool {
     started(&event.name, &event.properties).is_some_and(|id| id == journey.id)
 }
 
-/// The newest event of that name that fits.
+/// Returns the newest event with this name for which `fits` is true.
 fn newest(turn: &Turn<'_>, name: &EventName, fits: impl Fn(&StoredEvent) -> bool) -> Option<Arc<StoredEvent>> {
     let events = turn.log.events().named_within(name, None, Timestamp::MAX);
     events.rev().find(|event| fits(event)).cloned()
 }
 
-/// What the event would meet now.
-fn as_if_now(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec<CheckRecord> {
+/// Returns the checks that the event would face if it arrived now.
+fn event_checks(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec<CheckRecord> {
     let triggered = if event.historical { ", but historical events do not trigger journeys" } else { "" };
-    let came = format!(
+    let detail = format!(
         "the latest `{}` occurred at {}{triggered}; the next one would be checked as follows",
         event.name, event.occurred_at
     );
-    let mut checks = vec![check(ENTRY, true, came)];
+    let mut checks = vec![check(ENTRY, true, detail)];
     match admit(turn, journey, event, &mut checks) {
-        Ok(Admitted { live: Some(live), .. }) => checks.push(check("already_live", false, live.to_string())),
+        Ok(AdmittedEntry { live: Some(live), .. }) => checks.push(check("already_live", false, live.to_string())),
         // The rule that refused is the last check.
         Err(_) if checks.last().is_some_and(|last| !last.passed) => {}
         Err(reason) => checks.push(check(reason.code.as_str(), false, reason.detail)),
@@ -95,8 +95,8 @@ fn as_if_now(turn: &mut Turn<'_>, journey: &Journey, event: &StoredEvent) -> Vec
     checks
 }
 
-/// The next scheduled time, and the rules on who enters then. Those that keep the customer out come first.
-fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
+/// Returns the checks of a schedule: its next time and its audience rules. Failed checks come first.
+fn schedule_checks(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
     if journey.valid.has_ended(turn.at, &turn.zone_for(journey)) {
         return vec![check(ReasonCode::NotValid.as_str(), false, "")];
     }
@@ -106,10 +106,10 @@ fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
         ("entry.where", journey.entry.filter.as_ref()),
         ("audience", journey.audience.as_ref()),
     ];
-    let view = View { journey: Some(journey), ..View::default() };
+    let view = EvaluationView { journey: Some(journey), ..EvaluationView::default() };
     let rules = rules.into_iter().filter_map(|(name, rule)| Some((name, rule.filter(|rule| !rule.reads().event)?)));
     let mut checks: Vec<_> = rules.map(|(name, rule)| turn.check_rule(name, rule, view)).collect();
-    let detail = invitations::upcoming(turn, journey).map_or_else(
+    let detail = scheduled_entries::upcoming(turn, journey).map_or_else(
         || match journey.entry.broadcast() {
             Some(_) => {
                 "the broadcast's time had passed before it was published, or before the customer joined its audience"
@@ -124,8 +124,8 @@ fn of_schedule(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
     checks
 }
 
-/// Whether the customer is where the change would have led that lets them in, and what the segment's rule says.
-fn of_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) -> CheckRecord {
+/// Describes the customer's membership in the triggering segment, and explains the segment's rule.
+fn segment_check(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) -> CheckRecord {
     let since = turn.state.segments.members.get(segment).copied();
     let detail = match (entered, since) {
         (true, None) => format!("the customer is not in segment `{segment}`"),
@@ -135,12 +135,12 @@ fn of_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) -> CheckR
     };
     let current = Arc::clone(&turn.current);
     let rule = current.segments.iter().find(|known| known.id == *segment).map(|known| &known.rule);
-    let explain = rule.map(|rule| turn.explain(rule, View::default()));
+    let explain = rule.map(|rule| turn.explain(rule, EvaluationView::default()));
     CheckRecord { explain, ..check(ENTRY, false, detail) }
 }
 
-/// The rule on who may enter at all, unless it looks at the event.
+/// Checks the journey's `audience`, unless it reads the event.
 fn audience(turn: &mut Turn<'_>, journey: &Journey) -> Option<CheckRecord> {
     let rule = journey.audience.as_ref().filter(|rule| !rule.reads().event)?;
-    Some(turn.check_rule("audience", rule, View { journey: Some(journey), ..View::default() }))
+    Some(turn.check_rule("audience", rule, EvaluationView { journey: Some(journey), ..EvaluationView::default() }))
 }

@@ -1,6 +1,7 @@
-//! The facts that changed and that nobody has looked at since, so that only rules that read them are evaluated again.
+//! Tracks which facts about a customer have changed, so that only the rules that read them are evaluated again.
 //!
-//! Only a pass takes them, and it asks everybody who reads facts. What no pass took is looked at with the customer's next input.
+//! Only a *pass*, which runs one input through all journeys, consumes the changes. Any that remain after a decision are
+//! handled with the customer's next input.
 
 use std::collections::BTreeSet;
 
@@ -11,11 +12,11 @@ use baton_rules::Reads;
 
 use crate::profile::zone_differs;
 
-/// Changed facts.
+/// The facts that have changed since the last pass.
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent fact, named like that of `Reads`")]
-pub(crate) struct Touched {
-    /// Everything may have changed: other documents, or facts that the last decision left.
+pub(crate) struct ChangedFacts {
+    /// Anything may have changed: there are new documents, or the last decision left changes unhandled.
     pub all: bool,
     /// Events of these names were added.
     pub events: Vec<EventName>,
@@ -35,18 +36,17 @@ pub(crate) struct Touched {
     pub tickets: bool,
     /// Sends.
     pub sends: bool,
-    /// The zone.
+    /// The time zone.
     pub zone: bool,
-    /// What an enrolment carries. Its own rules are looked at as if they were due.
+    /// The context of an enrolment. That enrolment's rules are marked as due separately.
     pub context: bool,
-    /// Everybody is always asked.
+    /// Treats every rule as affected, for tests.
     exhaustive: bool,
 }
 
-impl Touched {
-    /// What is to be looked at when a decision begins: everything, or nothing yet. `exhaustive` asks everybody each time, whatever
-    /// changed.
-    pub fn at_first(all: bool, exhaustive: bool) -> Self {
+impl ChangedFacts {
+    /// Creates the set with which a decision begins: everything if `all` is set, and otherwise empty.
+    pub fn new(all: bool, exhaustive: bool) -> Self {
         Self {
             all,
             events: Vec::new(),
@@ -64,14 +64,14 @@ impl Touched {
         }
     }
 
-    /// Everything.
+    /// Creates a set that affects every rule.
     pub fn everything() -> Self {
-        Self::at_first(true, false)
+        Self::new(true, false)
     }
 
-    /// Takes them all for a pass, which asks everybody.
+    /// Takes the changes for a pass, and leaves the set empty.
     pub(super) fn take(&mut self) -> Self {
-        let none = Self::at_first(false, self.exhaustive);
+        let none = Self::new(false, self.exhaustive);
         std::mem::replace(self, none)
     }
 
@@ -92,11 +92,11 @@ impl Touched {
     }
 
     /// Whether a rule that reads these facts may have another value.
-    pub fn concerns(&self, reads: &Reads) -> bool {
+    pub fn affects(&self, reads: &Reads) -> bool {
         self.all || self.exhaustive || self.has_changed(reads)
     }
 
-    /// Whether facts that these read are known to have changed.
+    /// Whether any fact in `reads` is known to have changed.
     pub fn has_changed(&self, reads: &Reads) -> bool {
         (self.traits && reads.traits)
             || (self.consents && reads.consents)
@@ -111,7 +111,8 @@ impl Touched {
             || self.journeys.iter().any(|journey| reads.journeys.contains(journey))
     }
 
-    /// The positions of all readers for which [`Touched::concerns`] may be true, found without visiting the others.
+    /// Returns the positions of all readers for which [`ChangedFacts::affects`] may be true, without visiting the
+    /// others.
     pub fn readers(&self, readers: &Readers) -> BTreeSet<usize> {
         if self.all || self.exhaustive {
             return (0..readers.count).collect();
@@ -133,20 +134,20 @@ impl Touched {
         found
     }
 
-    /// Whether enrolments may have to go on because of their messages.
-    pub fn concerns_sends(&self) -> bool {
+    /// Whether enrolments that wait for messages may be able to advance.
+    pub fn affects_sends(&self) -> bool {
         self.sends || self.all || self.exhaustive
     }
 
-    /// Whether times on the customer's clock may be other instants now.
-    pub fn concerns_clocks(&self) -> bool {
+    /// Whether the customer's local times may now map to other instants.
+    pub fn affects_local_times(&self) -> bool {
         self.zone || self.all || self.exhaustive
     }
 
-    /// Whether an instant that somebody waits for may be another one now: a time on the customer's clock, or one of the `dates`.
-    pub fn concerns_deadlines(&self, dates: Option<&Reads>) -> bool {
+    /// Whether a deadline may have moved, because it is a local time or is computed from the facts in `dates`.
+    pub fn affects_deadlines(&self, dates: Option<&Reads>) -> bool {
         let moves = |dates| self.has_changed(dates) || (self.context && dates.context);
-        self.concerns_clocks() || dates.is_some_and(moves)
+        self.affects_local_times() || dates.is_some_and(moves)
     }
 
     /// Adds what differs between two profiles.

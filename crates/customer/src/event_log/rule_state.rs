@@ -1,19 +1,20 @@
-//! The events as the incremental state of rules reads them, and when that state is stored.
+//! Feeds a customer's events to the incremental state of rules, and decides when that state is stored.
 //!
-//! The state is stored with every checkpoint. Loading a customer reads the inputs since then anyway, and adds their
-//! events to the state again.
+//! It is stored with every *checkpoint*, the position in the history from which loading a customer reads inputs. The
+//! load adds the events since then to the state again.
 
 use baton_model::format::DataFormat;
 use baton_model::history::{EventHistory, InputNumber, StoredEvent};
 use baton_rules::{Recall, RuleState, Save, Tracked};
 
 use super::EventLog;
-use crate::{Head, SectionSet};
+use crate::{CustomerHead, SectionSet};
 
 /// The most inputs between two checkpoints.
 pub const CHECKPOINT_INPUTS: u64 = 32;
 
-/// The inputs between them from format 9 on, while the state of rules has at most [`SMALL_STATE_BYTES`]. Each costs a load one read.
+/// The checkpoint interval from format 9 on, while the state of rules has at most [`SMALL_STATE_BYTES`]. Each input
+/// since the checkpoint costs one read when the customer is loaded.
 const FREQUENT_CHECKPOINT_INPUTS: u64 = 8;
 const SMALL_STATE_BYTES: usize = 8 << 10;
 
@@ -38,7 +39,7 @@ impl Tracked for EventLog {
         }
         let later = self.in_memory.iter().rev().take_while(|(summary, _)| summary.number > number);
         let mut events: Vec<_> =
-            later.filter(|(summary, _)| summary.counts).map(|(_, it)| &**it.read(|_| {})).collect();
+            later.filter(|(summary, _)| summary.is_visible_to_rules).map(|(_, it)| &**it.read(|_| {})).collect();
         events.reverse();
         Some(events)
     }
@@ -54,14 +55,19 @@ impl EventLog {
         self.on_disk.is_empty() && self.in_memory.len() as u64 <= CHECKPOINT_INPUTS
     }
 
-    /// The sections of the rule state that a decision writes. `forgets` says that events have passed their retention, so what the state
-    /// has of them must leave the disk too.
-    pub fn save_rules(&mut self, (before, after): (&Head, &Head), forgets: bool, format: DataFormat) -> SectionSet {
+    /// Returns the sections of the rule state that a decision must write. `has_expired_events` forces a save, because
+    /// data derived from expired events must be removed from disk too.
+    pub fn save_rules(
+        &mut self,
+        (before, after): (&CustomerHead, &CustomerHead),
+        has_expired_events: bool,
+        format: DataFormat,
+    ) -> SectionSet {
         let has_base = format >= DataFormat::BASE_ROWS;
         let interval = if has_base { FREQUENT_CHECKPOINT_INPUTS } else { CHECKPOINT_INPUTS };
         let passes = |interval| before.next_input.0 / interval != after.next_input.0 / interval;
         let is_due = passes(CHECKPOINT_INPUTS) || (passes(interval) && self.rules.memory() <= SMALL_STATE_BYTES);
-        if after.next_input.0 < interval || !(is_due || forgets || self.rules.is_urgent()) {
+        if after.next_input.0 < interval || !(is_due || has_expired_events || self.rules.is_urgent()) {
             return SectionSet::default();
         }
         self.rules.trim(after.at);

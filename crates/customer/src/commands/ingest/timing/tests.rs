@@ -1,16 +1,18 @@
-//! Clocks of clients that are right, wrong, slow and absent.
+//! Tests how the time of an event is derived from the client's `timestamp` and `sent_at` and the time of receipt, when
+//! the client's clock is right, skewed or missing.
 
 use baton_model::event::{Event, EventKind};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{EventName, MessageId};
 use jiff::Timestamp;
 
-use super::{Placed, place};
-use crate::{Rejection, Settings};
+use super::{EventTiming, resolve_timing};
+use crate::{DecisionSettings, EventRejection};
 
 const RECEIVED: &str = "2024-06-15T12:00:00Z";
 
-fn placed(timestamp: &str, sent_at: &str) -> Result<Placed, Rejection> {
+/// Computes the time of an event that arrives at [`RECEIVED`]. An empty string omits the field.
+fn timing_for(timestamp: &str, sent_at: &str) -> Result<EventTiming, EventRejection> {
     let event = Event {
         message_id: MessageId::new("m").unwrap(),
         former_message_id: None,
@@ -24,17 +26,19 @@ fn placed(timestamp: &str, sent_at: &str) -> Result<Placed, Rejection> {
         context: baton_model::value::EncodedFields::default(),
         traits: baton_model::value::Fields::new(),
     };
-    place(&event, RECEIVED.parse().unwrap(), &Settings::default())
+    resolve_timing(&event, RECEIVED.parse().unwrap(), &DecisionSettings::default())
 }
 
+/// Asserts the event's corrected time, whether it was ahead of the node's clock, and whether it is historical (too old
+/// to trigger journeys).
 #[track_caller]
 fn check(timestamp: &str, sent_at: &str, occurred_at: &str, from_the_future: bool, historical: bool) {
     let occurred_at: Timestamp = occurred_at.parse().unwrap();
-    assert_eq!(placed(timestamp, sent_at), Ok(Placed { occurred_at, from_the_future, historical }));
+    assert_eq!(timing_for(timestamp, sent_at), Ok(EventTiming { occurred_at, from_the_future, historical }));
 }
 
 #[test]
-fn without_a_timestamp_it_happened_when_it_was_received() {
+fn an_event_without_a_timestamp_gets_the_time_of_receipt() {
     check("", "", RECEIVED, false, false);
     check("", "2020-01-01T00:00:00Z", RECEIVED, false, false);
 }
@@ -46,7 +50,7 @@ fn sent_at_corrects_the_clock_of_the_client() {
 }
 
 #[test]
-fn what_is_ahead_however_little_happened_now() {
+fn future_timestamps_are_clamped_to_the_time_of_receipt() {
     check("2024-06-15T12:00:00Z", "", RECEIVED, false, false);
     check("2024-06-15T12:00:00.001Z", "", RECEIVED, true, false);
     check("2024-06-15T12:05:00Z", "", RECEIVED, true, false);
@@ -54,20 +58,21 @@ fn what_is_ahead_however_little_happened_now() {
 }
 
 #[test]
-fn the_way_here_is_no_fault_of_a_clock() {
-    // Both left at once, and the first took longer.
+fn network_latency_is_not_corrected_as_clock_skew() {
+    // A difference of up to a second counts as network latency, not as clock skew. Correcting for it would swap the
+    // first two events.
     check("2024-06-15T11:59:59.100Z", "2024-06-15T11:59:59.200Z", "2024-06-15T11:59:59.100Z", false, false);
     check("2024-06-15T11:59:59.110Z", "2024-06-15T11:59:59.950Z", "2024-06-15T11:59:59.110Z", false, false);
     check("2024-06-15T11:59:59.100Z", "2024-06-15T12:00:01.001Z", "2024-06-15T11:59:58.099Z", false, false);
 }
 
 #[test]
-fn older_than_a_day_triggers_nothing_and_older_than_history_is_rejected() {
+fn events_are_historical_after_a_day_and_rejected_beyond_retention() {
     check("2024-06-14T12:00:00Z", "", "2024-06-14T12:00:00Z", false, false);
     check("2024-06-14T11:59:59.999Z", "", "2024-06-14T11:59:59.999Z", false, true);
     check("2023-05-12T12:00:00Z", "", "2023-05-12T12:00:00Z", false, true);
-    let rejection = placed("2023-05-12T11:59:59.999Z", "").unwrap_err();
+    let rejection = timing_for("2023-05-12T11:59:59.999Z", "").unwrap_err();
     assert_eq!((rejection.reason, rejection.field.as_str()), (ReasonCode::TooOld, "timestamp"));
-    let corrected_to_now = placed("1970-01-01T00:00:00Z", "1970-01-01T00:00:01Z").unwrap_err();
+    let corrected_to_now = timing_for("1970-01-01T00:00:00Z", "1970-01-01T00:00:01Z").unwrap_err();
     assert_eq!(corrected_to_now.reason, ReasonCode::TooOld);
 }

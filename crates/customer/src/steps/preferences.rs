@@ -1,6 +1,7 @@
-//! A consent, subscription or list step: the profile says from now on what the customer wants, and where that comes from.
+//! The `consent`, `subscription` and `list` steps, which change the customer's preferences.
 //!
-//! A no counts from when the step was due. A yes counts from the recipient's act that led to it, so it reverses no later opt-out.
+//! An opt-out is dated to when the step was due. An opt-in is dated to the recipient's action that led to it, so it
+//! reverses no later opt-out.
 
 use baton_governance::{Provenance, Trust};
 use baton_journey::step::statement::{LISTS, ListChange, Statement};
@@ -9,35 +10,35 @@ use baton_model::profile::{Consent, Profile, StatedFact, Subscription};
 use baton_model::text_id::{PurposeId, TopicId};
 use baton_model::value::Value;
 
-use super::update_profile::keep;
-use super::{Outcome, Visiting};
-use crate::phases::depart::Transition;
+use super::update_profile::store_profile;
+use super::{StepOutcome, StepVisit};
+use crate::phases::transitions::Transition;
 use crate::turn::Turn;
 use crate::turn::record::check;
 use crate::{Enrolment, profile};
 
-/// States a consent.
-pub(super) fn consent(turn: &mut Turn<'_>, visiting: Visiting<'_>, step: &Statement<PurposeId>) -> Outcome {
+/// Grants or denies a consent.
+pub(super) fn consent(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, step: &Statement<PurposeId>) -> StepOutcome {
     let (value, by) = if step.yes { (Consent::Granted, "granted") } else { (Consent::Denied, "denied") };
-    state(turn, visiting, by, &Preference::Consent(step.about.clone(), value), &step.source)
+    set_preference(turn, step_visit, by, &Preference::Consent(step.about.clone(), value), &step.source)
 }
 
-/// States a subscription.
-pub(super) fn subscription(turn: &mut Turn<'_>, visiting: Visiting<'_>, step: &Statement<TopicId>) -> Outcome {
+/// Subscribes or unsubscribes the customer.
+pub(super) fn subscription(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, step: &Statement<TopicId>) -> StepOutcome {
     let (value, by) =
         if step.yes { (Subscription::Subscribed, "subscribed") } else { (Subscription::Unsubscribed, "unsubscribed") };
-    state(turn, visiting, by, &Preference::Subscription(step.about.clone(), value), &step.source)
+    set_preference(turn, step_visit, by, &Preference::Subscription(step.about.clone(), value), &step.source)
 }
 
-/// Puts the customer on a list, or takes them off: the trait `lists` names those they are on. Whoever is as they should be stays so.
-pub(super) fn list(turn: &mut Turn<'_>, visiting: Visiting<'_>, change: &ListChange) -> Outcome {
+/// Adds a list to the trait `lists`, or removes it. It is idempotent.
+pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &ListChange) -> StepOutcome {
     let name = Value::from(change.list.as_str());
     let mut lists = match turn.state.profile.traits.get(LISTS) {
         None => Vec::new(),
         Some(Value::List(lists)) => lists.clone(),
-        Some(_) => return Outcome::Error(format!("trait `{LISTS}` is not a list")),
+        Some(_) => return StepOutcome::Error(format!("trait `{LISTS}` is not a list")),
     };
-    let kept = if lists.contains(&name) == change.add {
+    let result = if lists.contains(&name) == change.add {
         Ok(())
     } else {
         lists.retain(|known| *known != name);
@@ -45,29 +46,30 @@ pub(super) fn list(turn: &mut Turn<'_>, visiting: Visiting<'_>, change: &ListCha
         let mut profile = Profile::clone(&turn.state.profile);
         profile.traits.insert(LISTS.to_owned(), Value::List(lists));
         profile.touch_traits([&LISTS.to_owned()], turn.due);
-        keep(turn, profile)
+        store_profile(turn, profile)
     };
-    match kept {
+    match result {
         Ok(()) => {
             let by = if change.add { "added" } else { "removed" };
-            Outcome::Go(Transition::to(visiting.step.next, by, visiting.position.base))
+            StepOutcome::Advance(Transition::to(step_visit.step.next, by, step_visit.position.base))
         }
-        Err(why) => Outcome::Error(why),
+        Err(why) => StepOutcome::Error(why),
     }
 }
 
-/// Records a statement on the authority of an enrolment.
+/// Records a consent or subscription. The authority of an opt-in depends on how far the enrolment's entry event is
+/// trusted.
 pub(super) fn record(
     turn: &mut Turn<'_>,
-    visiting: Visiting<'_>,
+    step_visit: StepVisit<'_>,
     value: Preference,
     source: String,
 ) -> Result<(), String> {
-    let acted_at = turn.enrolment(visiting.id).map_or(Provenance::NEVER, Enrolment::acted_at);
-    let own = StatementBasis::Step(visiting.id);
+    let acted_at = turn.enrolment(step_visit.id).map_or(Provenance::NEVER, Enrolment::acted_at);
+    let own = StatementBasis::Step(step_visit.id);
     let mut statement = StatedFact { value, at: turn.due, source, authority: own };
     if !statement.value.is_opt_out() {
-        match turn.provenance(visiting.id).trust {
+        match turn.provenance(step_visit.id).trust {
             Trust::Guest(_) => return Ok(()),
             Trust::Browser => statement.authority = StatementBasis::Visitor,
             Trust::Customer
@@ -86,17 +88,23 @@ pub(super) fn record(
     }
 }
 
-fn state(turn: &mut Turn<'_>, visiting: Visiting<'_>, by: &str, preference: &Preference, source: &str) -> Outcome {
-    if let Err(why) = record(turn, visiting, preference.clone(), source.to_owned()) {
-        return Outcome::Error(why);
+fn set_preference(
+    turn: &mut Turn<'_>,
+    step_visit: StepVisit<'_>,
+    by: &str,
+    preference: &Preference,
+    source: &str,
+) -> StepOutcome {
+    if let Err(why) = record(turn, step_visit, preference.clone(), source.to_owned()) {
+        return StepOutcome::Error(why);
     }
-    let transition = Transition::to(visiting.step.next, by, visiting.position.base);
+    let transition = Transition::to(step_visit.step.next, by, step_visit.position.base);
     if !preference.is_opt_out() && turn.state.profile.has_opted_out(preference) {
-        return Outcome::Go(transition.because(check(
+        return StepOutcome::Advance(transition.with_check(check(
             "opt_out",
             false,
             "the customer's opt-out stays, because they have not acted since",
         )));
     }
-    Outcome::Go(transition)
+    StepOutcome::Advance(transition)
 }

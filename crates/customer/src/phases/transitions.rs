@@ -1,4 +1,5 @@
-//! An enrolment leaves a step: for another one, or for its end. While a pause holds it, the transition is kept.
+//! Moves an enrolment from one step to the next, or to its end. While the enrolment is paused, the transition is stored
+//! for later.
 
 use std::sync::Arc;
 
@@ -11,78 +12,84 @@ use baton_model::reason::ReasonCode;
 use baton_model::text_id::StepId;
 use jiff::Timestamp;
 
-use super::exits::{Ending, complete, exit};
+use super::exits::{EnrolmentExit, complete, exit};
 use crate::turn::Turn;
-use crate::{Departure, Position, Waiting};
+use crate::{StepDeparture, StepPosition, WaitState};
 
-/// The most steps one enrolment takes in one decision; one more ends it, visibly: `step_budget`. Publishing refuses circles
-/// without a wait, so only `max_visits` circles come near it.
+/// The most steps that one enrolment takes in one decision. One more ends it with the reason `step_budget`. Publishing
+/// refuses loops without a wait, so only `max_visits` loops come near it.
 pub(crate) const STEPS_MAX: u32 = 256;
 
-/// Lets an enrolment go on to `target`, or keeps that for the end of the pause that holds it.
+/// Carries out a transition, or stores it if the enrolment is paused.
 pub(crate) fn depart(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, transition: Transition) {
     let to = match transition.target {
         Target::Step(index) => journey.step(index).map(|step| step.id.clone()),
         Target::End => None,
     };
-    let departure = Departure { to, by: transition.by, base: transition.base };
+    let departure = StepDeparture { to, edge: transition.edge, base: transition.base };
     let Some(enrolment) = turn.enrolment(id) else {
         return;
     };
-    if !turn.is_held(enrolment) {
-        go(turn, id, journey, departure, transition.checks);
-    } else if enrolment.held.is_none()
+    if !turn.is_paused(enrolment) {
+        leave_step(turn, id, journey, departure, transition.checks);
+    } else if enrolment.paused_departure.is_none()
         && let Some(enrolment) = turn.enrolment_mut(id)
     {
-        enrolment.held = Some(departure);
+        enrolment.paused_departure = Some(departure);
     }
 }
 
 /// A move to the next step, or to the end.
 #[derive(Debug, Clone)]
 pub(crate) struct Transition {
-    /// Where to.
+    /// The next step, or the end of the journey.
     pub target: Target,
-    /// Which edge was taken, for the record.
-    pub by: String,
-    /// From where the next step counts.
+    /// The label of the edge taken, for the decision record.
+    pub edge: String,
+    /// The instant from which the next step's deadlines count.
     pub base: Timestamp,
-    /// What led to it.
+    /// The checks that explain the transition.
     pub checks: Vec<CheckRecord>,
 }
 
 impl Transition {
-    /// Leads to `target`.
+    /// Creates a transition to `target` along the edge labelled `by`.
     pub fn to(target: Target, by: impl Into<String>, base: Timestamp) -> Self {
-        Self { target, by: by.into(), base, checks: Vec::new() }
+        Self { target, edge: by.into(), base, checks: Vec::new() }
     }
 
-    /// With what led to it.
-    pub fn because(mut self, check: CheckRecord) -> Self {
+    /// Adds a check that explains the transition.
+    pub fn with_check(mut self, check: CheckRecord) -> Self {
         self.checks.push(check);
         self
     }
 }
 
-/// Goes the ways that a pause had held, the earliest first.
-pub(crate) fn release_held(turn: &mut Turn<'_>) {
+/// Carries out the stored transitions of enrolments that are no longer paused, earliest first.
+pub(crate) fn resume_paused(turn: &mut Turn<'_>) {
     let live = turn.state.enrolments.live.values();
     let mut held: Vec<(Timestamp, EnrolmentId)> = live
-        .filter(|enrolment| !turn.is_held(enrolment))
-        .filter_map(|enrolment| enrolment.held.as_ref().map(|departure| (departure.base, enrolment.id)))
+        .filter(|enrolment| !turn.is_paused(enrolment))
+        .filter_map(|enrolment| enrolment.paused_departure.as_ref().map(|departure| (departure.base, enrolment.id)))
         .collect();
     held.sort_unstable();
     for (_, id) in held {
-        let departure = turn.enrolment_mut(id).and_then(|enrolment| enrolment.held.take());
+        let departure = turn.enrolment_mut(id).and_then(|enrolment| enrolment.paused_departure.take());
         let journey = turn.enrolment(id).and_then(|enrolment| turn.journey_of(enrolment));
         if let (Some(departure), Some(journey)) = (departure, journey) {
-            go(turn, id, &journey, departure, Vec::new());
+            leave_step(turn, id, &journey, departure, Vec::new());
         }
     }
 }
 
-/// Leaves the step.
-fn go(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, departure: Departure, checks: Vec<CheckRecord>) {
+/// Records the departure, then enters the next step or completes the journey.
+fn leave_step(
+    turn: &mut Turn<'_>,
+    id: EnrolmentId,
+    journey: &Journey,
+    departure: StepDeparture,
+    checks: Vec<CheckRecord>,
+) {
     let Some(enrolment) = turn.enrolment(id) else {
         return;
     };
@@ -91,21 +98,25 @@ fn go(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, departure: Depart
         step: enrolment.position.step.clone(),
         visit: enrolment.position.visit,
         to: departure.to.clone(),
-        by: departure.by,
+        by: departure.edge,
     };
     turn.record(verdict, checks, None);
     match departure.to {
         Some(step) => arrive(turn, id, journey, step, departure.base),
-        None => complete(turn, id, Ending::natural("completed", false)),
+        None => complete(turn, id, EnrolmentExit::natural("completed", false)),
     }
 }
 
-/// Comes to a step, unless that would be once too often.
+/// Moves the enrolment to a step, or ends it if that would exceed `STEPS_MAX` or `max_visits`.
 pub(crate) fn arrive(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, step: StepId, base: Timestamp) {
     let taken = turn.steps_taken.entry(id).or_default();
     *taken += 1;
     if *taken > STEPS_MAX {
-        exit(turn, id, Ending::of(ReasonCode::StepBudget, format!("more than {STEPS_MAX} steps in one decision")));
+        exit(
+            turn,
+            id,
+            EnrolmentExit::from_code(ReasonCode::StepBudget, format!("more than {STEPS_MAX} steps in one decision")),
+        );
         return;
     }
     let at = turn.at;
@@ -117,8 +128,8 @@ pub(crate) fn arrive(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, st
     let visit = *visits;
     if journey.limits.max_visits.is_some_and(|max| visit.0 > max) {
         let detail = format!("step {step} was visited more than {}", counted(visit.0 - 1, "time"));
-        exit(turn, id, Ending::of(ReasonCode::MaxVisits, detail));
+        exit(turn, id, EnrolmentExit::from_code(ReasonCode::MaxVisits, detail));
         return;
     }
-    enrolment.position = Position { step, visit, entered_at: at, base, tries: 0, waiting: Waiting::Arriving };
+    enrolment.position = StepPosition { step, visit, entered_at: at, base, tries: 0, waiting: WaitState::Arriving };
 }

@@ -1,4 +1,6 @@
-//! What the one who sent a command is told once its decision is committed.
+//! Responses to a customer's commands. The caller receives one once the decision is committed.
+//!
+//! A *send* is one message on one channel, and a *permit* allows one attempt to deliver it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,75 +22,77 @@ use baton_model::tracking::Tracking;
 use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
 
-/// The answer to a command.
+/// The response to a command.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Answer {
-    /// To an event.
-    Ingest(IngestAnswer),
-    /// To a sender's request to attempt.
-    Permit(PermitAnswer),
+pub enum CommandResponse {
+    /// The response to an event.
+    Ingest(IngestVerdict),
+    /// The response to a request for a permit.
+    Permit(PermitResponse),
     /// The command was carried out.
     Done,
     /// These enrolments were ended.
     Ended(Vec<EnrolmentId>),
-    /// The customer has no state any more: store this tombstone. An event that gets this answer is rejected, and only its opt-out is kept.
+    /// The customer's state was erased, and the shard must store this tombstone. An event that gets this response is
+    /// rejected, and only its opt-out is kept.
     Erased(Box<Tombstone>),
-    /// The customer was merged into this one, so the command must go there. An event is instead rejected as `merged`, with the id as
-    /// the detail.
+    /// The customer was merged into this one, so the command must go there. An event is instead rejected as `merged`,
+    /// with the id as the detail.
     Moved(baton_model::text_id::CustomerId),
     /// The customer refuses to be merged into another.
     NotMerged(ReasonCode),
-    /// The command must wait for a merge, or the merge for a send. Nothing was written.
+    /// Retry later: the command must wait for a merge, or the merge for a send.
     Later,
-    /// The command makes no sense as things stand, for reading; nothing was written.
+    /// The command is invalid in the current state, for this human-readable reason. Nothing was written.
     Refused(String),
-    /// A command that failed was set aside.
+    /// A failed command was recorded as a dead letter.
     SetAside {
-        /// It was one too many: the customer is parked.
+        /// Whether repeated failures have parked the customer, which suspends their decisions.
         parked: bool,
     },
-    /// The customer is parked: nothing was decided, nothing was written. See [`Customer::parked`](crate::Customer::parked).
+    /// The customer's decisions are suspended, and nothing was written. See
+    /// [`Customer::parked`](crate::Customer::parked).
     Parked,
-    /// The command was about something the customer does not know (any more); nothing was written.
+    /// The command refers to something that the customer does not have, such as an expired send.
     Unknown,
-    /// New rules need more than one slice of work to read the history. Nothing was changed, but that work is kept: let other customers
-    /// have their turn, and ask again.
+    /// New rules need more than one slice of work to read the history. Nothing was changed, but the progress is kept:
+    /// yield to other customers, then repeat the command.
     Unfinished,
-    /// The decision looks at events that are only on disk. Nothing was changed: hand those over with
-    /// [`Customer::take_events`](crate::Customer::take_events), and ask again.
+    /// The decision needs events that are only on disk. Nothing was changed: load them with
+    /// [`Customer::load_events`](crate::Customer::load_events), then repeat the command.
     EventsNeeded,
 }
 
-/// The answer to an event.
+/// Whether an event was accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum IngestAnswer {
-    /// It was taken.
+pub enum IngestVerdict {
+    /// The event was accepted.
     Accepted,
     /// It was accepted, but did not have the effect that its sender probably expects.
     Warned(baton_model::event::EventWarning),
-    /// It had been taken before; nothing was written.
+    /// The event was accepted earlier. Nothing was written.
     Duplicate,
-    /// It was refused; nothing was written.
-    Rejected(Rejection),
+    /// The event was rejected. Nothing was written.
+    Rejected(EventRejection),
 }
 
-/// Why an event was refused.
+/// Why an event was rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Rejection {
-    /// The stable word.
+pub struct EventRejection {
+    /// The machine-readable reason.
     pub reason: ReasonCode,
     /// The field at fault, as the API names it; empty if none.
     pub field: String,
-    /// What to do about it, for reading.
+    /// A human-readable explanation of how to fix the event.
     pub detail: String,
 }
 
-/// The answer to a sender that wants to make an attempt.
+/// The response to a request for a permit.
 #[derive(Debug, Clone, PartialEq)]
-pub enum PermitAnswer {
-    /// It may make one attempt.
-    Given(Box<Permitted>),
-    /// Not now, or never. If it may go out later, its outbox row comes back by itself.
+pub enum PermitResponse {
+    /// The sender may make one attempt.
+    Given(Box<DeliveryPermit>),
+    /// The send may not go out now. If it is only deferred, a later decision puts it back in the outbox.
     Refused(Reason),
     /// There is no such send, or it has ended.
     Gone,
@@ -96,41 +100,41 @@ pub enum PermitAnswer {
 
 /// What a sender must know about a send before it asks for a permit.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Plan {
-    /// Who can deliver it.
+pub struct DeliveryPlan {
+    /// The channel and the providers that can deliver the send.
     pub route: DeliveryRoute,
-    /// After this instant it gets no permit.
+    /// The last instant at which the send can get a permit.
     pub deadline: Timestamp,
-    /// Its catalog items or attachments must be read first.
+    /// Whether catalog items or attachments must be fetched first.
     pub lacks_items: bool,
 }
 
 /// A permit for one attempt, with all that is needed to render and deliver.
 #[derive(Clone, PartialEq)]
-pub struct Permitted {
+pub struct DeliveryPermit {
     /// The send; the provider's idempotency key.
     pub send: SendId,
     /// Which attempt this is.
     pub attempt: Attempt,
-    /// The channel is at most once: the attempt begins only when this decision is durable.
+    /// Whether the attempt must wait until this decision is durable, because the channel delivers at most once.
     pub record_first: bool,
     /// The journey that sends.
     pub journey: JourneyId,
     /// The step that sends.
     pub step: StepId,
-    /// Which visit to it.
+    /// The number of the enrolment's visit to the step.
     pub visit: Visit,
-    /// Where it goes.
+    /// The channel to send on.
     pub channel: ChannelId,
-    /// The customer's address there; empty where the receiver knows the customer by id.
+    /// The recipient's address. Empty if the channel identifies customers by id.
     pub address: String,
-    /// Whose token the address is, for a push message.
+    /// For a push message, the device whose token is `address`.
     pub device: Option<Device>,
-    /// The set of documents whose template counts.
+    /// The version of the documents from which the template is taken.
     pub version: DefinitionsVersion,
     /// The template.
     pub template: TemplateId,
-    /// Which checks applied.
+    /// The message's category, which determines the checks that it must pass.
     pub category: Category,
     /// The message's role.
     pub role: Option<String>,
@@ -138,7 +142,7 @@ pub struct Permitted {
     pub topic: Option<TopicId>,
     /// The profile, if the last check of permission needs it.
     pub profile: Option<Arc<Profile>>,
-    /// What completes the address, if it is a national phone number.
+    /// The traits that give the country of a national phone number.
     pub country_traits: Fields,
     /// The providers to try, in order; empty means the channel's.
     pub providers: Vec<String>,
@@ -148,37 +152,38 @@ pub struct Permitted {
     pub language: Option<Language>,
     /// The event that started the enrolment: `name`, `timestamp`, `properties`, `context`.
     pub event: Fields,
-    /// The enrolment's context: the starting event's properties and what was captured on the way.
+    /// The enrolment's context: the entry event's properties, and the values that steps have captured.
     pub context: Fields,
-    /// What `event` and `context` were taken from.
+    /// The enrolment data from which `event` and `context` were derived.
     pub carried: Option<Carried>,
     /// The `vars` of the step.
     pub vars: Fields,
-    /// The catalog items that they name, or the attachments, have not been read yet.
+    /// Whether the catalog items that `vars` name, or the attachments, are still to be fetched.
     pub lacks_items: bool,
-    /// What the template asks to be tracked, if the customer has consented.
+    /// The template's tracking options, if the customer has consented to tracking.
     pub tracking: Option<Tracking>,
-    /// What to ask a service, instead of a message.
+    /// For a `call` step, the HTTP request to make instead of sending a message.
     pub call: Option<HttpCall>,
     /// What the attempt must take from its journey's budget.
     pub charge: Option<baton_model::budget::BudgetCharge>,
-    /// What only the message itself may be rendered from. All other fields have placeholders.
-    pub revealed: Option<Box<Revealed>>,
+    /// The sensitive values, for rendering only. All other fields have placeholders instead.
+    pub revealed: Option<Box<RevealedFields>>,
     /// Customer time of the permit.
     pub at: Timestamp,
 }
 
 /// The fields of a permit, with sensitive values in place of their placeholders.
 #[derive(Clone, PartialEq)]
-pub struct Revealed {
+pub struct RevealedFields {
     pub(crate) values: SensitiveValues,
     pub(crate) event: Fields,
     pub(crate) context: Fields,
     pub(crate) vars: Fields,
 }
 
-impl Permitted {
-    /// Fills in the sensitive values for rendering, and returns them. Tracking is turned off, because a click records its URL.
+impl DeliveryPermit {
+    /// Fills in the sensitive values for rendering, and returns them. Tracking is turned off, because a click records
+    /// its URL.
     pub fn reveal(&mut self) -> SensitiveValues {
         let Some(revealed) = self.revealed.take() else { return SensitiveValues::default() };
         self.event = revealed.event;
@@ -194,7 +199,7 @@ impl Permitted {
     }
 }
 
-impl fmt::Debug for Permitted {
+impl fmt::Debug for DeliveryPermit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Permitted")
             .field("send", &self.send)
@@ -215,16 +220,16 @@ impl fmt::Debug for Permitted {
     }
 }
 
-/// What a journey asks a service.
+/// The HTTP request of a `call` step.
 #[derive(Clone, PartialEq)]
 pub struct HttpCall {
     /// Such as `POST`.
     pub method: String,
-    /// Where.
+    /// The URL, with its parameters filled in.
     pub url: String,
-    /// Headers of its own.
+    /// The headers that the step sets.
     pub headers: BTreeMap<String, String>,
-    /// Fields of the JSON that it gets.
+    /// The fields of the JSON body.
     pub body: Fields,
 }
 
@@ -241,9 +246,10 @@ impl fmt::Debug for HttpCall {
 /// The event that records the rejection of another, which had been acknowledged and stored for later.
 const EVENT_REJECTED: &str = "Event Rejected";
 
-impl Rejection {
-    /// What takes the place of such an event in the customer's history. An erased customer has none.
-    pub fn notice(&self, rejected: &Event) -> Option<Event> {
+impl EventRejection {
+    /// Returns the `Event Rejected` event that replaces `rejected` in the customer's history. Returns `None` if the
+    /// customer is erased, or `rejected` is itself such an event.
+    pub fn to_history_event(&self, rejected: &Event) -> Option<Event> {
         let properties = [
             ("message_id", rejected.message_id.as_str()),
             ("name", rejected.name.as_str()),

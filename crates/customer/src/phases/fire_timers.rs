@@ -1,7 +1,7 @@
-//! Timers that are due fire before the command, oldest first, each as an input of its own, all at one instant.
+//! Fires due timers before a command, oldest first. Each is a separate input of the same decision.
 //!
-//! Whoever is late finds that what an early timer led to is due as well, before a later one: the second of two delays, or a rule that
-//! held for an hour. It fires in its turn, so lateness changes no way that anybody takes.
+//! A late timer can create another that is due too, such as the second of two delays. That one also fires in due order,
+//! so lateness does not change an enrolment's path.
 
 use std::collections::BTreeSet;
 
@@ -9,19 +9,19 @@ use baton_model::decision::{DecisionCause, DecisionOutcome};
 use baton_model::profile::{Profile, SendingPause};
 use jiff::Timestamp;
 
-use super::{arm, pass};
+use super::{arm_timers, pass};
 use crate::stimulus::Stimulus;
 use crate::turn::Turn;
-use crate::{Input, TimerKey, Waiting};
+use crate::{HistoryInput, TimerKey, WaitState};
 
 /// The most timers that fire in one decision. The rest stay armed and fire in the next one.
 const FIRED_MAX: usize = 1_000;
 
-/// Fires what is due; whether anything was. Time has come to the instant of the decision after it.
-pub(crate) fn due(turn: &mut Turn<'_>) -> bool {
+/// Fires the due timers, and returns whether there were any. Afterwards `turn.due` is the time of the decision.
+pub(crate) fn fire_due(turn: &mut Turn<'_>) -> bool {
     let armed = turn.state.timers.armed.iter().map(|(timer, due)| (*due, *timer));
     let mut waiting: BTreeSet<(Timestamp, TimerKey)> = armed.filter(|(due, _)| *due <= turn.at).collect();
-    // A failure was noted since it was due, and fired nothing.
+    // A timer can be older than the last decision, if that only recorded a failure.
     turn.due = waiting.first().map_or(turn.due, |(first, _)| turn.due.min(*first));
     let mut fired = 0;
     while let Some((due, timer)) = waiting.pop_first() {
@@ -33,26 +33,27 @@ pub(crate) fn due(turn: &mut Turn<'_>) -> bool {
         }
         if turn.due < due {
             turn.due = due;
-            // In time each instant would have had a decision of its own.
+            // On time, each instant would have had its own decision, and so its own step limit.
             turn.steps_taken.clear();
         }
-        turn.open_input(DecisionCause::Timer(timer.instant(due)), |_| Input::Timer { timer, due });
+        turn.open_input(DecisionCause::Timer(timer.instant(due)), |_| HistoryInput::Timer { timer, due });
         fire(turn, timer);
         fired += 1;
         if turn.due < turn.at {
-            waiting.extend(arm::armed_since(turn));
+            waiting.extend(arm_timers::due_journey_timers(turn));
         }
     }
     turn.due = turn.at;
     fired > 0
 }
 
-/// Whether no timer before it has changed what this one is for.
+/// Whether the timer is still needed after the earlier ones have fired.
 fn still_armed(turn: &Turn<'_>, timer: TimerKey, due: Timestamp) -> bool {
     let (TimerKey::Step(id) | TimerKey::WaitFlip(id) | TimerKey::ExitFlip(id) | TimerKey::MaxAge(id)) = timer else {
         return true;
     };
-    turn.enrolment(id).is_some_and(|enrolment| arm::of_enrolment(enrolment).any(|armed| armed == (timer, due)))
+    turn.enrolment(id)
+        .is_some_and(|enrolment| arm_timers::enrolment_timers(enrolment).any(|armed| armed == (timer, due)))
 }
 
 fn fire(turn: &mut Turn<'_>, timer: TimerKey) {
@@ -64,7 +65,7 @@ fn fire(turn: &mut Turn<'_>, timer: TimerKey) {
             }
         }
         TimerKey::WaitFlip(id) => {
-            if let Some(Waiting::Conditions { flip, .. }) =
+            if let Some(WaitState::Conditions { flip, .. }) =
                 turn.enrolment_mut(id).map(|enrolment| &mut enrolment.position.waiting)
             {
                 *flip = None;
@@ -77,13 +78,14 @@ fn fire(turn: &mut Turn<'_>, timer: TimerKey) {
         | TimerKey::Retention
         | TimerKey::Invitations => {}
     }
-    // An alias only has rows that expire.
+    // A customer who was merged into another has no journeys, only rows that expire.
     if turn.state.identity.seal.is_none() {
         pass::react(turn, Stimulus::Timer(timer));
     }
 }
 
-/// The end of a pause has come: of the customer's own, or of one of a journey. What it held goes on in the rounds.
+/// Removes the customer's pause if it has expired. The timer may instead be for a journey's kill switch. Either way,
+/// the pass that follows resumes the enrolments.
 fn end_pause(turn: &mut Turn<'_>) {
     let ended = |pause: &SendingPause| pause.until.is_some_and(|until| until <= turn.due);
     if let Some(pause) = turn.state.profile.pause.as_ref().filter(|pause| ended(pause)) {

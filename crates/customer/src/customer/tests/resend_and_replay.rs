@@ -1,0 +1,265 @@
+//! Tests resending a message after its enrolment has ended, replaying a customer's stored inputs, and counting late
+//! delivery reports.
+//!
+//! An ended enrolment keeps no data, so a resend recovers the enrolment's event and context by replay. A *send* is one
+//! message to one customer on one channel.
+
+use baton_governance::Carried;
+use baton_model::decision::SendStatusChange;
+use baton_model::format::DataFormat;
+use baton_model::reason::{Reason, ReasonCode};
+use baton_model::send::MessageStatus;
+use baton_stats::Measure;
+
+use super::*;
+use crate::replay::{RecordedHistory, ReplayDocuments, recover_enrolment_data, replay};
+use crate::{DeliveryPermit, HistoryInput, HistoryRow, PermitResponse};
+
+const DOCUMENTS: &str = "kind: Channel
+id: app
+type: webhook
+---
+kind: Template
+id: bill
+text: \"{{ total }} in {{ context.parcel }}\"
+vars: {total: {}}
+---
+kind: Purpose
+id: ads
+legal_basis: consent
+---
+kind: Journey
+id: receipt
+category: transactional
+entry: {event: Order Completed, where: customer.traits.plan == 'pro'}
+steps:
+  - {id: packed, wait_for: {event: Packed, capture: {parcel: event.properties.parcel}}}
+  - {id: bill, message: {channel: app, template: bill, vars: {total: context.total}}}
+---
+{kind: Topic, id: sales, default: subscribed}
+---
+kind: Journey
+id: offer
+category: marketing
+purpose: ads
+topic: sales
+entry: {event: Sale}
+steps:
+  - {id: letter, message: {channel: app, template: bill, vars: {total: 1}}}
+";
+
+/// An in-memory customer under [`DOCUMENTS`], with a record of all their inputs for replay. Each command advances the
+/// clock by a second.
+struct RecordingFixture {
+    inner: Fixture,
+    inputs: Vec<HistoryRow>,
+}
+
+impl RecordingFixture {
+    fn new() -> Self {
+        let mut inner = Fixture::new();
+        inner.library.insert(Arc::new(publish(DOCUMENTS, 2)));
+        let mut recording = Self { inner, inputs: Vec::new() };
+        let traits = Fields::from_iter([("plan".to_owned(), "pro".into())]);
+        recording
+            .apply(CustomerCommand::Ingest(Box::new(Event { traits, ..event("m0", EventKind::Identify, "identify") })));
+        recording
+    }
+
+    fn apply(&mut self, command: CustomerCommand) -> Decision {
+        self.inner.now += SignedDuration::from_secs(1);
+        let decision = self.inner.apply(command);
+        self.inputs.extend(decision.history.iter().cloned());
+        decision
+    }
+
+    /// Ingests an event with the properties `fields`, and returns the sends that it queues for delivery.
+    fn track<const COUNT: usize>(&mut self, id: &str, name: &str, fields: [(&str, Value); COUNT]) -> Vec<SendId> {
+        let event = Event { properties: properties(fields), ..event(id, EventKind::Track, name) };
+        let decision = self.apply(CustomerCommand::Ingest(Box::new(event)));
+        let released =
+            |change: &OutboxChange| if let OutboxChange::Release(send) = change { Some(*send) } else { None };
+        decision.outbox.iter().filter_map(released).collect()
+    }
+
+    /// Runs the `receipt` journey to its end for one order, and returns the id of the delivered bill.
+    fn complete_order(&mut self, total: i64) -> SendId {
+        self.track(&format!("o{total}"), "Order Completed", [("total", total.into())]);
+        let parcel = format!("parcel {total}");
+        let [bill] = self.track(&format!("p{total}"), "Packed", [("parcel", parcel.as_str().into())])[..] else {
+            panic!("one bill");
+        };
+        self.deliver(bill);
+        assert!(self.inner.customer.sections().enrolments.live.is_empty());
+        bill
+    }
+
+    /// Obtains a permit for the send and reports it as accepted. Returns the permit, which has the values for
+    /// rendering.
+    fn deliver(&mut self, send: SendId) -> DeliveryPermit {
+        let permit = self.apply(CustomerCommand::Permit { send, epoch: Epoch(1) }).response;
+        let CommandResponse::Permit(PermitResponse::Given(permitted)) = permit else { panic!("{permit:?}") };
+        self.apply(CustomerCommand::Settle {
+            send,
+            attempt: None,
+            outcome: AttemptOutcome::Accepted,
+            asked: Asked::default(),
+        });
+        *permitted
+    }
+
+    /// Recovers the event and context that the send was rendered from. Returns `None` if the recorded inputs no longer
+    /// have them.
+    fn recover_enrolment_data(&self, send: SendId) -> Option<Carried> {
+        let Fixture { customer, library, settings, .. } = &self.inner;
+        let recorded = RecordedHistory { customer: customer.id().clone(), inputs: self.inputs.clone() };
+        let send = customer.sections().ledger.get(send).unwrap();
+        recover_enrolment_data(customer, &send, recorded, Arc::new(library.clone()), ClusterId(1), settings).unwrap()
+    }
+
+    /// Requests a resend, whose id is derived from `request`. Returns that id and the customer's response.
+    fn resend(&mut self, send: SendId, request: &str) -> (SendId, CommandResponse) {
+        let by = Owner::new("eve").unwrap();
+        let reason = "it never came".to_owned();
+        let again = send.for_resend(request);
+        let carried = self.recover_enrolment_data(send);
+        (again, self.apply(CustomerCommand::Resend { send, again, carried, by, reason }).response)
+    }
+}
+
+#[test]
+fn a_resend_is_rendered_from_the_data_of_its_enrolment() {
+    let mut recording = RecordingFixture::new();
+    let bills = [20, 30, 40].map(|total| recording.complete_order(total));
+    let render_inputs = |permitted: &DeliveryPermit| {
+        let field = |fields: &Fields, name: &str| fields.get(name).cloned();
+        (
+            field(&permitted.vars, "total"),
+            field(&permitted.context, "parcel"),
+            permitted.event.get("message_id").cloned(),
+        )
+    };
+    let second = (Some(Value::from(30)), Some(Value::from("parcel 30")), Some(Value::from("o30")));
+    let (again, answer) = recording.resend(bills[1], "1");
+    assert_eq!(answer, CommandResponse::Done);
+    assert_eq!(render_inputs(&recording.deliver(again)), second);
+    // A resend can itself be resent, even after all earlier inputs have expired.
+    let resent = recording.inputs.iter().position(|row| matches!(row.input, HistoryInput::Resent { .. })).unwrap();
+    recording.inputs.drain(..resent);
+    let (third, answer) = recording.resend(again, "1");
+    assert_eq!(answer, CommandResponse::Done);
+    assert_eq!(render_inputs(&recording.deliver(third)), second);
+    let origin_of = |send: SendId| recording.inner.customer.sections().ledger.resends()[&send].of;
+    assert_eq!([again, third].map(origin_of), [bills[1]; 2], "both repeat the message that the journey sent");
+}
+
+#[test]
+fn enrolment_data_is_recovered_from_a_truncated_history() {
+    let mut recording = RecordingFixture::new();
+    let bills = [20, 30, 40].map(|total| recording.complete_order(total));
+    // Simulate retention: drop the trait that the entry rule requires, and the first enrolment's inputs.
+    let has_id = |row: &HistoryRow, id: &str| matches!(&row.input, HistoryInput::Event { event, .. } if event.message_id.as_str() == id);
+    let second = recording.inputs.iter().position(|row| has_id(row, "o30")).unwrap();
+    recording.inputs.drain(..second);
+    let total = |carried: Option<Carried>| carried.and_then(|carried| carried.event.properties.get("total"));
+    assert_eq!(
+        bills.map(|bill| total(recording.recover_enrolment_data(bill))),
+        [None, Some(30.into()), Some(40.into())]
+    );
+    let CommandResponse::Refused(why) = recording.resend(bills[0], "1").1 else { panic!("nobody knows what to write") };
+    assert!(why.contains("no longer stored"), "{why}");
+}
+
+#[test]
+fn a_report_accepted_by_an_earlier_release_is_replayed_as_accepted() {
+    let mut recording = RecordingFixture::new();
+    assert_eq!(recording.track("s1", "Sale", []), []);
+    let send = recording.inner.customer.sections().ledger.sends().iter().next().unwrap();
+    assert_eq!(send.state.name(), "dropped");
+    let status = MessageStatus::Delivered;
+    let at = recording.inner.now;
+    let report = CustomerCommand::Report { send: send.id, status, at, detail: String::new(), attempted: false };
+    let refused = recording.apply(report);
+    assert!(
+        matches!(&refused.response, CommandResponse::Refused(why) if why.contains("consent")),
+        "{:?}",
+        refused.response
+    );
+    assert_nothing_written(&refused);
+
+    let number = recording.inner.customer.sections().head.next_input;
+    let input = HistoryInput::Report { send: send.id, status, reported_at: at, detail: String::new() };
+    recording.inputs.push(HistoryRow { number, at, version: DefinitionsVersion(2), input });
+    let Fixture { customer, library, settings, .. } = &recording.inner;
+    let accepted = |documents: ReplayDocuments| {
+        let recorded = RecordedHistory { customer: customer.id().clone(), inputs: recording.inputs.clone() };
+        let records = replay(recorded, documents, ClusterId(1), settings, at).unwrap();
+        let is_accepted = |verdict: &DecisionOutcome| {
+            matches!(verdict, DecisionOutcome::Send { fate: SendStatusChange::AcceptedAfterExit, .. })
+        };
+        records.iter().any(|record| is_accepted(&record.verdict))
+    };
+    assert!(accepted(ReplayDocuments::Original(Arc::new(library.clone()))), "it was decided so then");
+    assert!(!accepted(ReplayDocuments::Replacement(Arc::clone(library.current()))), "nobody would take it today");
+}
+
+#[test]
+fn a_simulation_ignores_the_recorded_delivery_of_a_message_that_it_blocks() {
+    let mut recording = RecordingFixture::new();
+    recording.complete_order(20);
+    let Fixture { customer, settings, now, .. } = &recording.inner;
+    let is_sent = |text: &str| {
+        let recorded = RecordedHistory { customer: customer.id().clone(), inputs: recording.inputs.clone() };
+        let documents = ReplayDocuments::Replacement(Arc::new(publish(text, 2)));
+        let records = replay(recorded, documents, ClusterId(1), settings, *now).unwrap();
+        records.iter().any(|record| {
+            matches!(
+                record.verdict,
+                DecisionOutcome::Send { fate: SendStatusChange::Accepted | SendStatusChange::AcceptedAfterExit, .. }
+            )
+        })
+    };
+    assert!(is_sent(DOCUMENTS));
+    let needing_consent =
+        DOCUMENTS.replace("category: transactional", "category: marketing\npurpose: ads\ntopic: sales");
+    assert!(!is_sent(&needing_consent), "she never consented");
+}
+
+#[test]
+fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_first() {
+    for (format, at_first) in [(DataFormat::STATISTICS, [1, 0]), (DataFormat::UNKNOWN_COUNTED, [0, 1])] {
+        let mut recording = RecordingFixture::new();
+        recording
+            .inner
+            .library
+            .insert(Arc::new(publish(&DOCUMENTS.replace("webhook", "webhook\nat_most_once: true"), 3)));
+        recording.inner.settings.format = format;
+        recording.track("o", "Order Completed", [("total", 1.into())]);
+        let send = recording.track("p", "Packed", [("parcel", "a".into())])[0];
+        recording.apply(CustomerCommand::Permit { send, epoch: Epoch(1) });
+        let mut facts = Vec::new();
+        let mut sent_and_unknown = |command| {
+            let before = recording.inner.customer.stats_baseline();
+            let decision = recording.apply(command);
+            facts.extend(recording.inner.customer.facts(&before, &decision, &recording.inner.library));
+            recording.inner.settings.format = DataFormat::UNKNOWN_COUNTED;
+            [Measure::Message(MessageStatus::Accepted), Measure::Unknown].map(|measure| {
+                facts.iter().filter(|fact| fact.figure.measure == measure).map(|fact| fact.amount.count).sum::<i64>()
+            })
+        };
+        let outcome = AttemptOutcome::InDoubt(Reason::new(ReasonCode::Provider, "no answer"));
+        assert_eq!(
+            sent_and_unknown(CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() }),
+            at_first
+        );
+        let report = |status| CustomerCommand::Report {
+            send,
+            status,
+            at: Timestamp::UNIX_EPOCH,
+            detail: String::new(),
+            attempted: true,
+        };
+        assert_eq!(sent_and_unknown(report(MessageStatus::Bounced)), at_first, "a bounce does not prove acceptance");
+        assert_eq!(sent_and_unknown(report(MessageStatus::Delivered)), [1, 0]);
+    }
+}
