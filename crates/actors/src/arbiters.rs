@@ -1,5 +1,6 @@
-//! The threads that actors run on: one actix system with a fixed number of arbiters, beside the tokio runtime that serves
-//! the network and Raft. The two meet only through addresses and bounded channels.
+//! The threads that actors run on: one actix system with a fixed number of arbiters (single-threaded event loops). They
+//! are separate from the tokio runtime that serves the network and Raft, and communicate with it only through actor
+//! addresses and bounded channels.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -32,7 +33,7 @@ impl Arbiters {
             let runner = System::new();
             let handles: Vec<ArbiterHandle> =
                 (0..count).map(|_| runner.block_on(async { actix_rt::Arbiter::new().handle() })).collect();
-            // Nobody waits any more only if the starting thread died.
+            // This fails only if the starting thread has died.
             let _ = started.send((System::current(), handles));
             if let Err(error) = runner.run() {
                 tracing::error!(%error, "the actor system exited with an error");
@@ -45,13 +46,13 @@ impl Arbiters {
         Ok(Self { system, handles, next: AtomicUsize::new(0), thread: Mutex::new(Some(thread)) })
     }
 
-    /// The arbiter for the next shard, in turn.
+    /// Returns the arbiter for the next shard, round-robin.
     pub fn next(&self) -> ArbiterHandle {
         let turn = self.next.fetch_add(1, Ordering::Relaxed);
         self.handles[turn % self.handles.len()].clone()
     }
 
-    /// Ends every actor and waits for the threads. Call it off the async workers.
+    /// Stops every actor and waits for the threads. It blocks, so do not call it on an async worker.
     pub fn stop(&self) {
         self.system.stop();
         let thread = self.thread.lock().unwrap_or_else(PoisonError::into_inner).take();

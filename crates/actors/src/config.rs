@@ -1,49 +1,54 @@
-//! The bounds of the actors, each with why it is there and what happens when it is full.
+//! Limits and timeouts of the shard and customer actors.
 
 use std::time::Duration;
 
-/// How much a node's actors may hold at once.
+/// The limits and timeouts of a node's actors. A *call* is one request with events for a shard, and a *send* is one
+/// outbound message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ActorsConfig {
-    /// Commands that may wait for one customer, so that a hot customer delays nobody else. Beyond: `retry: customer_busy`.
+    /// The most commands that may wait for one customer, so that a busy customer delays no others. Further ones get
+    /// `retry: customer_busy`.
     pub customer_queue_max: usize,
-    /// Commands that may wait or be in flight in one shard, so that memory stays bounded under overload. Beyond:
-    /// `retry: shard_busy`.
+    /// The most commands that may be queued or in flight in one shard, so that memory stays bounded under overload.
+    /// Further ones get `retry: shard_busy`.
     pub shard_queue_max: usize,
-    /// So many of them are in flight at once. Events beyond it wait for their turn, whole calls in order.
+    /// While a shard has this many commands in flight, further calls are queued in order of arrival.
     pub commands_in_flight_max: usize,
-    /// So many small calls are in flight beside them, which have not waited.
-    pub passing_calls_max: usize,
-    /// How long a call may wait for its turn; then `retry: shard_busy`, and it comes back behind newer ones. It must be answered before
-    /// clients give up and ask again, or an overload would feed itself.
-    pub turn_wait_max: Duration,
-    /// Customers in memory per shard. Beyond it the longest idle ones are evicted; none is refused.
+    /// The most small calls that may be in flight after overtaking that queue.
+    pub overtaking_calls_max: usize,
+    /// How long a call may be queued before it gets `retry: shard_busy`. The response must come before clients time out
+    /// and retry, or an overload would sustain itself.
+    pub call_wait_max: Duration,
+    /// The most customers in memory per shard. Above it, those idle for longest are evicted; no command is rejected.
     pub active_customers_max: usize,
     /// A customer that was idle for this long is evicted.
     pub idle_max: Duration,
-    /// Proposals of one shard in flight at once: enough to hide a disk's latency, few enough to batch well.
+    /// The most Raft proposals of one shard in flight: enough to hide disk latency, few enough to batch well.
     pub proposals_in_flight_max: usize,
-    /// Decisions in one proposal. More wait for the next one.
+    /// The most decisions in one proposal. Further ones wait for the next.
     pub batch_decisions_max: usize,
-    /// Bytes of rows in one proposal. More wait for the next one; a single decision may exceed it.
+    /// The most bytes of rows in one proposal. A single decision may exceed it.
     pub batch_bytes_max: usize,
-    /// A proposal not applied within this time ends the epoch: its leader may be cut off.
+    /// If a proposal is not applied within this time, the leader stops deciding and activates the shard again, because
+    /// it may be partitioned.
     pub proposal_timeout: Duration,
-    /// Timers of one shard that are held in memory. Later ones stay on disk until their time comes near.
+    /// The most timers of one shard in memory. Later ones stay on disk until they are nearly due.
     pub near_timers_max: usize,
-    /// How far ahead of customer time timers are read into memory.
+    /// How long before their due time timers are read into memory.
     pub near_window: Duration,
-    /// Customers of one shard that are woken at once, so that a backlog after an outage does not starve events.
+    /// The most customers of one shard whose timers fire at once, so that a backlog after an outage does not starve
+    /// events.
     pub wakes_in_flight_max: usize,
-    /// Attempts in flight at once for one queue of a shard's outbox. More sends of that queue wait.
+    /// The most delivery attempts in flight per outbox queue. A shard has one queue for each channel and category.
     pub attempts_in_flight_max: usize,
-    /// Sends of one such queue that are held in memory, about 4 MB. The rest stays on disk until half of them are gone.
+    /// The most sends of one outbox queue in memory (about 4 MB by default). The rest stay on disk until half of these
+    /// are gone.
     pub queued_sends_max: usize,
     /// The wait before the second attempt of a send; each further one doubles it.
     pub retry_wait: Duration,
     /// The longest wait between two attempts.
     pub retry_wait_max: Duration,
-    /// Attempts of a send, after which it is `dead` and waits for an operator.
+    /// The number of attempts after which a send is `dead` and waits for an operator.
     pub attempts_max: u32,
 }
 
@@ -53,8 +58,8 @@ impl Default for ActorsConfig {
             customer_queue_max: 64,
             shard_queue_max: 8_192,
             commands_in_flight_max: 256,
-            passing_calls_max: 8,
-            turn_wait_max: Duration::from_secs(7),
+            overtaking_calls_max: 8,
+            call_wait_max: Duration::from_secs(7),
             active_customers_max: 20_000,
             idle_max: Duration::from_mins(5),
             proposals_in_flight_max: 4,

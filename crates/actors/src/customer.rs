@@ -1,7 +1,10 @@
-//! One active customer: receives a command, asks the core, and hands the decision to its shard's writer.
+//! A customer in memory: receives commands, calls the pure core (`baton-customer`), and passes each decision to the
+//! shard for replication. A decision may release *sends* (outbound messages). Each delivery attempt needs an
+//! *admission* (capacity at a provider) and then a *permit* (a further decision that allows it).
 //!
-//! Invariant: commands are decided one at a time, in the order in which they were sent. Most are decided in place. A command that must
-//! wait starts the customer's [actor](CustomerActor), and later commands go through its mailbox until that is empty again.
+//! Invariant: commands are decided one at a time, in the order in which they were sent. Most are decided inline. A
+//! command that must wait starts the customer's [actor](CustomerActor), and later commands go through its mailbox until
+//! that is empty again.
 
 mod actor;
 
@@ -32,13 +35,13 @@ use jiff::Timestamp;
 use tokio::sync::oneshot;
 
 use self::actor::CustomerActor;
-use crate::memory::Footprint;
+use crate::memory::CustomerFootprint;
 use crate::merges;
-use crate::ports::Bound;
+use crate::ports::ShardLimit;
 use crate::shard::context::ShardContext;
-use crate::shard::counts::changes;
-use crate::shard::dead_letter::{Failure, Undecided};
-use crate::shard::decided::{CommandNumber, Decided, QueueChange, Written};
+use crate::shard::counts::count_changes;
+use crate::shard::dead_letter::{UndecidedCause, UndecidedCommand};
+use crate::shard::in_flight::{CommandNumber, DecisionRows, PendingDecision, QueueChange};
 use crate::shard::provider_ids;
 use crate::standby::WarmStandby;
 
@@ -46,11 +49,11 @@ use crate::standby::WarmStandby;
 pub(crate) struct ActiveCustomer {
     pub(crate) id: CustomerId,
     pub(crate) context: Rc<ShardContext>,
-    /// What the customer takes, for its shard to see.
-    pub(crate) memory: Footprint,
-    /// The commands that were sent and are not answered yet.
+    /// The customer's estimated memory use, which counts towards the shard's total.
+    pub(crate) memory: CustomerFootprint,
+    /// The number of commands that were admitted and have no response yet.
     in_flight: Cell<usize>,
-    /// Those of them that are not decided yet.
+    /// How many of the commands in flight are not decided yet.
     undecided: Cell<usize>,
     /// The running actor, and the number of commands that it has yet to decide.
     mailbox: RefCell<Option<(Addr<CustomerActor>, usize)>>,
@@ -60,35 +63,34 @@ pub(crate) struct ActiveCustomer {
 /// Counts one command as in flight until it is dropped.
 pub(crate) struct BusyGuard(Rc<ActiveCustomer>);
 
-/// Whether the customer's records are here.
+/// Whether the customer's state has been loaded.
 #[expect(clippy::large_enum_variant, reason = "nearly all are ready, and a box would cost each command a cache miss")]
 enum State {
-    /// They are being read.
-    Loading(Option<oneshot::Receiver<Loaded>>),
-    /// They are here.
+    /// The records are being read. The first command takes the receiver and waits for them.
+    Loading(Option<oneshot::Receiver<LoadResult>>),
+    /// The customer can decide.
     Ready(Customer),
-    /// They could not be read, or a decision failed. Nothing is decided until the shard loads the customer again.
+    /// The records could not be read, or a decision failed. Nothing is decided until the shard reloads the customer.
     Faulted,
 }
 
 /// Resolves to a command when it can be tried again.
-type Wait = LocalBoxFuture<'static, Decide>;
+type DelayedCommand = LocalBoxFuture<'static, DecideCommand>;
 
-/// What was read of a customer: `None` if there is nothing.
-pub(crate) type Loaded = Result<Option<Box<Customer>>, String>;
+/// The result of reading a customer from storage. `Ok(None)` means that the customer does not exist yet.
+pub(crate) type LoadResult = Result<Option<Box<Customer>>, String>;
 
-/// Asks the customer to decide about a command.
+/// A command for the customer to decide.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Decide {
-    /// What the shard knows it by.
+pub(crate) struct DecideCommand {
+    /// Identifies the command within the shard.
     pub(crate) number: CommandNumber,
-    /// The command.
     pub(crate) command: CustomerCommand,
-    /// The instant to decide at, if the customer is behind; else now.
+    /// The time as of which to decide, if the customer is working through stored events. `None` means now.
     pub(crate) at: Option<Timestamp>,
-    /// Nothing else of the customer is in flight: what was decided before is on disk.
-    pub(crate) alone: bool,
+    /// Whether the customer has no other command in flight, so that all their earlier decisions are in storage.
+    pub(crate) is_only_in_flight: bool,
     pub(crate) trace: Trace,
 }
 
@@ -99,19 +101,19 @@ impl Drop for BusyGuard {
 }
 
 impl ActiveCustomer {
-    /// A customer who decides as soon as the records have come over `loaded`.
+    /// Creates a customer who starts to decide once their records arrive on `loaded`.
     pub(crate) fn new(
         id: CustomerId,
         context: Rc<ShardContext>,
-        loaded: oneshot::Receiver<Loaded>,
-        memory: Footprint,
+        loaded: oneshot::Receiver<LoadResult>,
+        memory: CustomerFootprint,
     ) -> Rc<Self> {
         let (in_flight, undecided, mailbox) = Default::default();
         let state = RefCell::new(State::Loading(Some(loaded)));
         Rc::new(Self { id, context, memory, in_flight, undecided, mailbox, state })
     }
 
-    /// Admits a command, unless `queue_max` are undecided. The caller must then have it [run](Self::run).
+    /// Admits a command, unless `queue_max` are undecided. The caller must then [run](Self::run) it.
     pub(crate) fn admit(self: &Rc<Self>, queue_max: usize) -> Option<BusyGuard> {
         (self.undecided.get() < queue_max).then(|| {
             self.undecided.update(|count| count + 1);
@@ -120,12 +122,13 @@ impl ActiveCustomer {
         })
     }
 
-    /// The number of commands that are not answered yet.
+    /// Returns the number of commands that have no response yet.
     pub(crate) fn in_flight(&self) -> usize {
         self.in_flight.get()
     }
 
-    /// Gives the customer's rows to the warm standby. It runs in the shard's actor, which a panic must not stop.
+    /// Gives the customer's rows to the warm standby, the cache that this node keeps as a follower. It catches panics,
+    /// because it runs in the shard's actor.
     pub(crate) fn hand_off(&self, standby: &WarmStandby) {
         let rows = match &*self.state.borrow() {
             State::Ready(customer) if !customer.is_erased() => {
@@ -133,61 +136,65 @@ impl ActiveCustomer {
             }
             _ => None,
         };
-        standby.take_hand_off(&self.id, self.context.epoch, rows);
+        standby.accept_hand_off(&self.id, self.context.epoch, rows);
     }
 
-    /// Decides a command or gives it back, unless it must wait. A panic affects only this customer.
-    fn step(self: &Rc<Self>, decide: Decide) -> Option<Wait> {
+    /// Decides a command, or returns it to the shard undecided. Returns a future if the command must wait. A panic
+    /// affects only this customer.
+    fn step(self: &Rc<Self>, decide: DecideCommand) -> Option<DelayedCommand> {
         let number = decide.number;
         let state = &mut *self.state.borrow_mut();
         let wait = catch_unwind(AssertUnwindSafe(|| self.try_step(state, decide))).unwrap_or_else(|panic| {
-            *state = self.fault("a command failed", &panic_text(panic.as_ref()));
-            self.give_back(number, Failure::NotDecided);
+            *state = self.fault("a command failed", &panic_message(panic.as_ref()));
+            self.return_undecided(number, UndecidedCause::NotDecided);
             None
         });
         self.undecided.update(|count| count - usize::from(wait.is_none()));
         wait
     }
 
-    fn try_step(self: &Rc<Self>, state: &mut State, decide: Decide) -> Option<Wait> {
+    fn try_step(self: &Rc<Self>, state: &mut State, decide: DecideCommand) -> Option<DelayedCommand> {
         if let State::Loading(loaded) = state
             && let Some(loaded) = loaded.take()
         {
-            return Some(Rc::clone(self).take_records(loaded).map(|()| decide).boxed_local());
+            return Some(Rc::clone(self).finish_loading(loaded).map(|()| decide).boxed_local());
         }
-        let Decide { number, command, at, alone, trace } = decide;
+        let DecideCommand { number, command, at, is_only_in_flight, trace } = decide;
         let State::Ready(customer) = state else {
-            // The state is not to be trusted: the shard loads the customer again once nothing is in flight.
-            self.give_back(number, Failure::NotDecided);
+            // The customer has faulted. The shard reloads them once they have no command in flight.
+            self.return_undecided(number, UndecidedCause::NotDecided);
             return None;
         };
-        if alone {
+        if is_only_in_flight {
             customer.evict_older_events();
         }
         if let CustomerCommand::Permit { send, .. } = command
-            && let Some(answer) = before_permit(&self.context, customer, send)
+            && let Some(answer) = precheck_permit(&self.context, customer, send)
         {
-            self.context.enqueue(Decided::unwritten(number, self.id.clone(), answer));
+            self.context.enqueue(PendingDecision::without_writes(number, self.id.clone(), answer));
             return None;
         }
         let mut span = trace.child(span_name(&command));
         span.set("baton.shard", self.context.shard);
-        let again = move |command| move |()| Decide { number, command, at, alone: false, trace };
+        let resume_with =
+            move |command| move |()| DecideCommand { number, command, at, is_only_in_flight: false, trace };
         match Self::decide(&self.context, customer, command.clone(), at) {
             Ok((decision, _)) if decision.response == CommandResponse::EventsNeeded => {
-                return Some(Rc::clone(self).read_events(customer.events_on_disk()).map(again(command)).boxed_local());
+                return Some(
+                    Rc::clone(self).read_events(customer.events_on_disk()).map(resume_with(command)).boxed_local(),
+                );
             }
-            // Other customers of this thread get their turn.
+            // The decision needs another time slice. Let the other customers on this thread run first.
             Ok((decision, _)) if decision.response == CommandResponse::Unfinished => {
-                return Some(tokio::task::yield_now().map(again(command)).boxed_local());
+                return Some(tokio::task::yield_now().map(resume_with(command)).boxed_local());
             }
-            Ok((decision, mut written)) => {
+            Ok((decision, mut rows)) => {
                 if !customer.is_erased() {
-                    written.writes.extend(provider_ids::row(&self.context, &self.id, &command));
+                    rows.writes.extend(provider_ids::row_for_command(&self.context, &self.id, &command));
                 }
-                merges::follow_up(&self.context, &self.id, &command, &decision, &mut written.writes);
+                merges::follow_up(&self.context, &self.id, &command, &decision, &mut rows.writes);
                 let settles = if let CustomerCommand::Settle { send, .. } = command { Some(send) } else { None };
-                let mut decided = self.decided(number, decision, written, settles);
+                let mut decided = self.pending_decision(number, decision, rows, settles);
                 if at.is_none() {
                     self.permit_ahead(state, &mut decided);
                 }
@@ -197,19 +204,19 @@ impl ActiveCustomer {
             Err(reason) => {
                 span.fail("panic");
                 *state = self.fault("a decision failed", &reason);
-                self.give_back(number, Failure::Failed { command: Box::new(command), reason });
+                self.return_undecided(number, UndecidedCause::Failed { command: Box::new(command), reason });
             }
         }
         None
     }
 
-    /// Logs a failure, and returns the state that follows it.
+    /// Logs a failure and returns [`State::Faulted`].
     fn fault(&self, message: &str, reason: &str) -> State {
         tracing::error!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "{message}");
         State::Faulted
     }
 
-    async fn take_records(self: Rc<Self>, loaded: oneshot::Receiver<Loaded>) {
+    async fn finish_loading(self: Rc<Self>, loaded: oneshot::Receiver<LoadResult>) {
         let state = match loaded.await {
             Ok(Ok(stored)) => {
                 let customer = self.context.empty_sections.share(&self.id, stored.map(|customer| *customer));
@@ -223,69 +230,70 @@ impl ActiveCustomer {
         self.state.replace(state);
     }
 
-    /// Reads the events that are only on disk.
+    /// Loads the customer's older events, which are only on disk. `inputs` is their range in the customer's history.
     async fn read_events(self: Rc<Self>, inputs: Range<u64>) {
-        self.context.ports.observer.read(1);
+        self.context.ports.observer.customers_read(1);
         let id = self.id.clone();
         let replica = Arc::clone(&self.context.ports.replica);
         let events = read_rows(replica, move |rows| records::load_events(rows, &id, inputs)).await;
         let state = &mut *self.state.borrow_mut();
         let State::Ready(customer) = state else { return };
-        let taken = match events {
+        let result = match events {
             Ok(Ok(events)) => customer.load_events(events).map_err(|error| error.to_string()),
             Ok(Err(error)) => Err(error.to_string()),
             Err(error) => Err(error.to_string()),
         };
-        if let Err(reason) = taken {
+        if let Err(reason) = result {
             *state = self.fault("the events of a customer could not be read", &reason);
         }
     }
 
-    /// Decides, and turns the decision into rows. A panic of the core is caught: the state it left is not used again.
+    /// Decides a command and encodes the decision as rows. If the core panics, it returns the panic message, and
+    /// `customer` must not be used again.
     fn decide(
         context: &ShardContext,
         customer: &mut Customer,
         command: CustomerCommand,
         at: Option<Timestamp>,
-    ) -> Result<(Decision, Written), String> {
+    ) -> Result<(Decision, DecisionRows), String> {
         let started = context.machine_now();
         let decide = || {
-            context.decide(at, |environment| {
-                let before = context.counts.get().then(|| customer.stats_baseline());
+            context.with_environment(at, |environment| {
+                let before = context.writes_stats.get().then(|| customer.stats_baseline());
                 let baseline = context.writes_feed.get().then(|| customer.feed_baseline());
                 let decision = customer.apply_in_slices(command, environment);
                 let format = context.conversion.get().format(environment.settings.format);
-                let mut written = Written::of(customer, &decision, format);
-                written.writes.extend(render_inputs(context, customer.id(), &decision, environment));
-                if context.keeps_index.get() {
-                    written.writes.extend(records::address_writes(customer.id(), &decision.addresses));
+                let mut rows = DecisionRows::new(customer, &decision, format);
+                rows.writes.extend(render_input_writes(context, customer.id(), &decision, environment));
+                if context.writes_address_index.get() {
+                    rows.writes.extend(records::address_writes(customer.id(), &decision.addresses));
                 }
                 if let Some(items) = baseline.and_then(|baseline| customer.feed_items(&baseline, &decision)) {
-                    written.feed = vec![CustomerEntry {
+                    rows.feed = vec![CustomerEntry {
                         subject: FeedSubject::Customer(customer.id().clone()),
                         at: decision.at,
                         items,
                     }];
                 }
                 if let Some(before) = before {
-                    written.count(&before, customer, &decision, environment);
+                    rows.add_stats(&before, customer, &decision, environment);
                 }
-                (decision, written)
+                (decision, rows)
             })
         };
         let outcome = catch_unwind(AssertUnwindSafe(decide));
         context.ports.observer.decided(customer.id(), context.machine_now().since(started));
-        let (decision, written) = outcome.map_err(|panic| panic_text(panic.as_ref()))?;
+        let (decision, rows) = outcome.map_err(|panic| panic_message(panic.as_ref()))?;
         for document in &decision.too_expensive {
-            context.ports.observer.refused(Bound::DecisionBudget);
+            context.ports.observer.limit_exceeded(ShardLimit::DecisionBudget);
             context.ports.observer.rule_failed(document, customer.id());
         }
-        Ok((decision, written))
+        Ok((decision, rows))
     }
 
-    /// Permits the sends that were just released, as far as providers admit them at once: release and permit are then one batch
-    /// instead of two.
-    fn permit_ahead(&self, state: &mut State, decided: &mut Decided) {
+    /// Decides the permits of the sends that were just released, if a provider admits them immediately. Release and
+    /// permit then share one batch.
+    fn permit_ahead(&self, state: &mut State, decided: &mut PendingDecision) {
         let State::Ready(customer) = state else { return };
         let released = |change: &QueueChange| match change {
             QueueChange::Release(send, queue) => Some((*send, queue.clone())),
@@ -294,14 +302,16 @@ impl ActiveCustomer {
         let released: Vec<_> = decided.outbox.iter().filter_map(released).collect();
         for (send, queue) in released {
             let context = &self.context;
-            let Some(plan) = context.decide(None, |environment| customer.plan(send, environment)) else { continue };
-            if plan.lacks_items || !context.begin_attempt(send, queue) {
-                context.admissions.wait(send, plan);
+            let Some(plan) = context.with_environment(None, |environment| customer.plan(send, environment)) else {
+                continue;
+            };
+            if plan.lacks_items || !context.begin_early_attempt(send, queue) {
+                context.admissions.keep_plan(send, plan);
                 continue;
             }
             if !context.admissions.admit(send, plan.clone(), &*context.ports.courier, context.machine_now()) {
-                context.give_up_attempt(send);
-                context.admissions.wait(send, plan);
+                context.cancel_early_attempt(send);
+                context.admissions.keep_plan(send, plan);
                 continue;
             }
             match Self::decide(
@@ -310,17 +320,18 @@ impl ActiveCustomer {
                 CustomerCommand::Permit { send, epoch: self.context.epoch },
                 None,
             ) {
-                // The shard asks again, and then they are read.
+                // The shard requests this permit again with an ordinary command, which can wait.
                 Ok((decision, _))
                     if matches!(decision.response, CommandResponse::EventsNeeded | CommandResponse::Unfinished) =>
                 {
-                    self.context.give_up_attempt(send);
+                    self.context.cancel_early_attempt(send);
                 }
-                Ok((decision, written)) => decided.permit(send, decision, written),
+                Ok((decision, rows)) => decided.add_permit(send, decision, rows),
                 Err(reason) => {
-                    // The send stays released: the shard asks again, and sets that command aside if it fails again.
+                    // The send stays released. The shard requests the permit again, and makes that command a dead
+                    // letter if it also fails.
                     tracing::warn!(customer = %self.id.pseudonym(), shard = %self.context.shard, reason, "the final check before a delivery attempt failed");
-                    self.context.give_up_attempt(send);
+                    self.context.cancel_early_attempt(send);
                     *state = State::Faulted;
                     return;
                 }
@@ -329,29 +340,29 @@ impl ActiveCustomer {
         self.memory.set(customer.memory());
     }
 
-    fn give_back(&self, number: CommandNumber, failure: Failure) {
-        self.context.give_back(Undecided { number, customer: self.id.clone(), failure });
+    fn return_undecided(&self, number: CommandNumber, failure: UndecidedCause) {
+        self.context.return_undecided(UndecidedCommand { number, customer: self.id.clone(), failure });
     }
 
-    fn decided(
+    fn pending_decision(
         &self,
         command: CommandNumber,
         decision: Decision,
-        written: Written,
+        rows: DecisionRows,
         settles: Option<SendId>,
-    ) -> Decided {
+    ) -> PendingDecision {
         for violation in &decision.wake_violations {
             self.context.ports.observer.wake_violation();
             tracing::error!(customer = %self.id.pseudonym(), enrolment = %violation.enrolment, detail = violation.detail, "the enrolment is stuck: no timer or event will resume it");
         }
-        for bound in full(&decision) {
-            self.context.ports.observer.refused(bound);
+        for limit in exceeded_limits(&decision) {
+            self.context.ports.observer.limit_exceeded(limit);
         }
-        let changes = changes(&decision).collect();
+        let changes = count_changes(&decision).collect();
         let Decision { response: answer, timers, requests, .. } = decision;
-        let Written { writes, outbox, facts, feed } = written;
-        let unwritten = Decided::unwritten(command, self.id.clone(), answer);
-        Decided { writes, changes, facts, feed, timers, outbox, requests, settles, ..unwritten }
+        let DecisionRows { writes, outbox, facts, feed } = rows;
+        let unwritten = PendingDecision::without_writes(command, self.id.clone(), answer);
+        PendingDecision { writes, changes, facts, feed, timers, outbox, requests, settles, ..unwritten }
     }
 }
 
@@ -363,8 +374,9 @@ fn span_name(command: &CustomerCommand) -> &'static str {
     }
 }
 
-/// The rows of what messages are rendered from: that of a permit, and those that a bounce stopped.
-fn render_inputs(
+/// Returns the rows that store the template inputs of the decision's messages: the one that it permits, and those that
+/// a bounce suppressed.
+fn render_input_writes(
     context: &ShardContext,
     customer: &CustomerId,
     decision: &Decision,
@@ -386,25 +398,27 @@ fn render_inputs(
     given.into_iter().chain(&decision.suppressed).map(write).collect()
 }
 
-/// The answer in place of a permit, for which nothing is written: the send is to wait for admission, or its items are to be read first.
-fn before_permit(context: &ShardContext, customer: &mut Customer, send: SendId) -> Option<CommandResponse> {
-    let plan = context.decide(None, |environment| customer.plan(send, environment))?;
+/// Returns an answer that replaces the permit decision and writes nothing, if the send must wait for admission or its
+/// catalog items must be read first. `None` means that the customer can decide.
+fn precheck_permit(context: &ShardContext, customer: &mut Customer, send: SendId) -> Option<CommandResponse> {
+    let plan = context.with_environment(None, |environment| customer.plan(send, environment))?;
     let lacks_items = plan.lacks_items;
-    if context.admits_first.get()
+    if context.requires_admission.get()
         && !context.admissions.admit(send, plan, &*context.ports.courier, context.machine_now())
     {
         return Some(CommandResponse::Done);
     }
-    // Items are read only when it is the send's turn, so that prices are current; but no slot is held meanwhile. Should this fail, the
-    // permit fails alike, and is set aside.
-    let request = AssertUnwindSafe(|| context.decide(None, |environment| customer.item_request(send, environment)));
+    // Items are read only after admission, so that prices are current, but the provider's slot is freed meanwhile. If
+    // this panics, the permit decision panics too and becomes a dead letter.
+    let request =
+        AssertUnwindSafe(|| context.with_environment(None, |environment| customer.item_request(send, environment)));
     let request = lacks_items.then(|| catch_unwind(request).ok()).flatten().flatten()?;
     context.admissions.forget(send);
     Some(CommandResponse::Permit(PermitResponse::Given(Box::new(request))))
 }
 
-/// The bounds of the customer that refused something in a decision.
-fn full(decision: &Decision) -> impl Iterator<Item = Bound> {
+/// Returns the per-customer limits that caused a rejection in this decision.
+fn exceeded_limits(decision: &Decision) -> impl Iterator<Item = ShardLimit> {
     let rejected = match &decision.response {
         CommandResponse::Ingest(IngestVerdict::Rejected(rejection)) => Some(rejection.reason),
         _ => None,
@@ -413,11 +427,11 @@ fn full(decision: &Decision) -> impl Iterator<Item = Bound> {
         DecisionOutcome::EntryRefused { reason, .. } | DecisionOutcome::NoSend { reason, .. } => Some(reason.code),
         _ => None,
     });
-    rejected.into_iter().chain(refused).filter_map(Bound::of)
+    rejected.into_iter().chain(refused).filter_map(ShardLimit::from_reason)
 }
 
-/// What a panic said, without the values that it quotes.
-fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
+/// Returns the message of a panic, without the values that it quotes.
+fn panic_message(panic: &(dyn std::any::Any + Send)) -> String {
     let text = panic.downcast_ref::<&str>().map(ToString::to_string);
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str).map(without_values));
     format!("the decision panicked: {}", text.unwrap_or_else(|| "no message".to_owned()))

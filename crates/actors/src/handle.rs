@@ -1,4 +1,8 @@
-//! How the rest of the node talks to a shard's actor: bounded, and every call has an end.
+//! The handle through which the rest of the node calls a shard's actor. The actor's mailbox is bounded, and every call
+//! completes.
+//!
+//! An *epoch* is one activation of the shard by a leader. A delivery attempt is *settled* once its outcome is
+//! committed.
 
 use std::time::Duration;
 
@@ -18,17 +22,17 @@ use tokio::time::timeout;
 
 use crate::config::ActorsConfig;
 use crate::ports::ShardPorts;
-use crate::shard::decided::Fate;
+use crate::shard::in_flight::CommandOutcome;
 use crate::shard::leadership_transfer::PrepareTransfer;
 use crate::shard::{
-    Adopt, AdvanceClock, Ask, BeginRest, Erase, FollowLeadership, ForgetExamples, Ingest, ShardActor, Stop,
-    TellAttempts, Write, retry,
+    AdoptDocuments, EraseCustomer, FollowLeadership, ForgetExamples, IngestCall, ListUnsettledAttempts, PauseDelivery,
+    RunCommand, ShardActor, StepShardClock, StopShard, WriteRows, retry,
 };
 
-/// How long a busy shard may take to listen to what must not be refused.
-const LISTENS_WITHIN: Duration = Duration::from_secs(1);
+/// How long a message that must not be rejected waits for a busy shard to handle it.
+const MAILBOX_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// A shard of this node.
+/// A handle to the actor of one shard on this node.
 #[derive(Clone)]
 pub struct ShardHandle {
     shard: ShardId,
@@ -36,43 +40,44 @@ pub struct ShardHandle {
     status: watch::Receiver<ShardStatus>,
 }
 
-/// Where a shard stands on this node, as of its last housekeeping tick.
+/// The state of a shard on this node, as of its last housekeeping tick.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent of each other")]
 pub struct ShardStatus {
-    /// It decides here.
+    /// Whether this node leads the shard and has activated it.
     pub leading: bool,
-    /// Its activation; 0 if it does not decide here.
+    /// The current epoch; 0 unless `leading`.
     pub epoch: Epoch,
-    /// The last batch applied in it.
+    /// The last batch applied in that epoch.
     pub seq: Seq,
-    /// The documents it decides under.
+    /// The version of the published documents that decisions use.
     pub definitions_version: DefinitionsVersion,
-    /// Customers in memory.
+    /// The number of customers in memory.
     pub active_customers: usize,
-    /// Some of them were evicted because the node has no memory for all.
-    pub crowded: bool,
-    /// Customers whom the warm standby is still to read, because this replica is the preferred successor.
+    /// Whether customers are being evicted because the node is above its memory limit.
+    pub memory_pressure: bool,
+    /// The number of customers that the warm standby has yet to read. The standby is the cache of a follower that is
+    /// next in line to lead.
     pub customers_to_read: usize,
-    /// Those whom it has cached.
+    /// The number of customers that the warm standby has cached.
     pub standby_customers: usize,
-    /// Sends that wait for delivery.
+    /// The number of messages in memory that wait for delivery.
     pub outbox: usize,
     /// Since when the oldest merge, or erasure of an alias, has been waiting.
     pub oldest_request: Option<Timestamp>,
-    /// Not every customer has looked at its documents yet, and these concern everybody.
+    /// Whether the shard is still applying newly published documents to its idle customers.
     pub adopting: bool,
-    /// It stores events after a restore, or applies them.
+    /// Whether the shard is catching up after a restore: storing events, or applying the stored ones.
     pub catching_up: bool,
 }
 
 /// Why a command was not carried out.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum CommandError {
-    /// Certainly nothing of it was.
+    /// The command was certainly not applied.
     #[error("temporarily unavailable: {}", .0.as_str())]
     Retry(RetryReason),
-    /// It may have been.
+    /// The command may or may not have been applied.
     #[error("the outcome is unknown")]
     Unknown,
     /// The decision failed.
@@ -80,16 +85,16 @@ pub enum CommandError {
     Failed(String),
 }
 
-/// While it lives, a shard begins no attempt at a message.
+/// A guard that keeps a shard from starting delivery attempts until it is dropped.
 #[derive(Debug)]
-pub struct Rest {
-    /// Those that were in flight have ended, and whoever decides next knows what became of them.
-    pub all_ended: bool,
-    _until: oneshot::Sender<()>,
+pub struct DeliveryPause {
+    /// Whether the attempts in flight were settled in time, so that the next leader knows their outcomes.
+    pub all_settled: bool,
+    _resume_on_drop: oneshot::Sender<()>,
 }
 
 impl ShardHandle {
-    /// Starts the actor of a shard on an arbiter. It decides when its replica leads.
+    /// Starts the actor of a shard on an arbiter thread. The actor makes decisions while its replica leads.
     pub fn start(shard: ShardId, arbiter: &ArbiterHandle, config: ActorsConfig, ports: ShardPorts) -> Self {
         let (sender, status) = watch::channel(ShardStatus::default());
         let address = ShardActor::start_in_arbiter(arbiter, move |_| ShardActor::new(shard, config, ports, sender));
@@ -99,44 +104,44 @@ impl ShardHandle {
         Self { shard, address, status }
     }
 
-    /// Which shard.
+    /// Returns the shard's id.
     pub fn shard(&self) -> ShardId {
         self.shard
     }
 
-    /// Where it stands.
+    /// Returns the most recently published status.
     pub fn status(&self) -> ShardStatus {
         self.status.borrow().clone()
     }
 
-    /// Takes events of this shard's customers, and answers each when it is applied.
+    /// Ingests events of this shard's customers. Returns one result per event, once all are applied or rejected.
     pub async fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> Vec<EventAnswer> {
         let count = events.len();
         let (done, answers) = oneshot::channel();
-        match self.submit(Ingest { events, parked, trace: Trace::current(), done }) {
+        match self.submit(IngestCall { events, parked, trace: Trace::current(), done }) {
             Ok(()) => answers.await.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]),
             Err(reason) => vec![retry(reason); count],
         }
     }
 
-    /// Asks one customer to do something, and answers when that is applied.
+    /// Sends a command to one customer, and returns the result once the decision is applied.
     pub async fn command(
         &self,
         customer: CustomerId,
         command: CustomerCommand,
     ) -> Result<(CommandResponse, Position), CommandError> {
-        let (done, fate) = oneshot::channel();
-        self.submit(Ask { customer, command, trace: Trace::current(), done }).map_err(CommandError::Retry)?;
-        match fate.await {
-            Ok(Fate::Applied(answer, position)) => Ok((answer, position)),
-            Ok(Fate::Retry(reason)) => Err(CommandError::Retry(reason)),
-            Ok(Fate::Failed(detail)) => Err(CommandError::Failed(detail)),
-            Ok(Fate::Unknown(_)) | Err(_) => Err(CommandError::Unknown),
+        let (done, outcome) = oneshot::channel();
+        self.submit(RunCommand { customer, command, trace: Trace::current(), done }).map_err(CommandError::Retry)?;
+        match outcome.await {
+            Ok(CommandOutcome::Applied(answer, position)) => Ok((answer, position)),
+            Ok(CommandOutcome::Retry(reason)) => Err(CommandError::Retry(reason)),
+            Ok(CommandOutcome::Failed(detail)) => Err(CommandError::Failed(detail)),
+            Ok(CommandOutcome::Unknown(_)) | Err(_) => Err(CommandError::Unknown),
         }
     }
 
-    /// Erases a customer, and answers when all their rows are deleted. If an erasure of theirs is in progress, it waits for that one.
-    /// It is refused if the id is an alias of another customer than `alias_of`.
+    /// Erases a customer, and returns once all their rows are deleted. If their erasure is already in progress, it
+    /// waits for that one. Fails if the id is an alias of a customer other than `alias_of`.
     pub async fn erase(
         &self,
         customer: CustomerId,
@@ -144,7 +149,7 @@ impl ShardHandle {
         tombstone: Tombstone,
     ) -> Result<(), CommandError> {
         let (done, erased) = oneshot::channel();
-        self.submit(Erase { customer, alias_of, tombstone, done }).map_err(CommandError::Retry)?;
+        self.submit(EraseCustomer { customer, alias_of, tombstone, done }).map_err(CommandError::Retry)?;
         erased.await.map_err(|_| CommandError::Unknown)?.map_err(CommandError::Retry)
     }
 
@@ -156,70 +161,72 @@ impl ShardHandle {
         forgotten.await.unwrap_or(Ok(false))
     }
 
-    /// Writes rows that are no customer's; answers whether they are applied. In another epoch than that they certainly are not.
+    /// Writes rows that belong to no customer, and returns whether they are known to be applied. Nothing is written
+    /// unless `epoch` is current.
     pub async fn write(&self, epoch: Epoch, rows: Vec<RowWrite>) -> bool {
         let (done, applied) = oneshot::channel();
-        self.submit(Write { epoch, rows, done }).is_ok() && applied.await.unwrap_or(false)
+        self.submit(WriteRows { epoch, rows, done }).is_ok() && applied.await.unwrap_or(false)
     }
 
-    /// Takes over the newest documents; answers whether the shard decides under at least `version` now.
+    /// Switches the shard to the newest documents, and returns whether it now uses at least `version`.
     pub async fn adopt(&self, version: DefinitionsVersion) -> bool {
         let (done, adopted) = oneshot::channel();
-        self.submit(Adopt { version, done }).is_ok() && adopted.await.unwrap_or(false)
+        self.submit(AdoptDocuments { version, done }).is_ok() && adopted.await.unwrap_or(false)
     }
 
-    /// Steps the test clock; answers whether the shard came to `to`.
+    /// Steps the test clock, and returns whether the shard reached `to`.
     pub async fn advance_clock(&self, to: Timestamp) -> bool {
         let (done, arrived) = oneshot::channel();
-        self.submit(AdvanceClock { to, done }).is_ok() && arrived.await.unwrap_or(false)
+        self.submit(StepShardClock { to, done }).is_ok() && arrived.await.unwrap_or(false)
     }
 
-    /// Lets no attempt at a message begin until the rest is dropped, and waits until those in flight have ended and are settled, `longest` at
-    /// most. `None` if the shard has too much to do to listen.
-    pub async fn rest(&self, longest: Duration) -> Option<Rest> {
-        let (ended, have_ended) = oneshot::channel();
-        let (until, over) = oneshot::channel();
-        self.say(BeginRest { ended, over }).await?;
-        // Without an actor there are no attempts.
-        let all_ended = timeout(longest, have_ended).await.is_ok();
-        Some(Rest { all_ended, _until: until })
+    /// Stops new delivery attempts until the guard is dropped, and waits up to `wait_max` for those in flight to be
+    /// settled. Returns `None` if the shard is too busy to handle the request.
+    pub async fn pause_delivery(&self, wait_max: Duration) -> Option<DeliveryPause> {
+        let (settled, are_settled) = oneshot::channel();
+        let (resume_on_drop, resume) = oneshot::channel();
+        self.submit_or_wait(PauseDelivery { settled, resume }).await?;
+        // A dropped sender also counts as settled: a stopped actor has no attempts.
+        let all_settled = timeout(wait_max, are_settled).await.is_ok();
+        Some(DeliveryPause { all_settled, _resume_on_drop: resume_on_drop })
     }
 
-    /// The attempts at messages that this node has begun and could not settle. If it decides in an epoch before this one, it stops. `None` if
-    /// the shard has too much to do to listen.
-    pub async fn held_attempts(&self, epoch: Epoch) -> Option<Vec<HeldAttempt>> {
-        let (done, held) = oneshot::channel();
-        self.say(TellAttempts { epoch, done }).await?;
-        held.await.ok()
+    /// Returns this node's unsettled delivery attempts to the leader of `epoch`. If the shard still decides here in an
+    /// earlier epoch, it stops. Returns `None` if the shard is too busy to handle the request.
+    pub async fn unsettled_attempts(&self, epoch: Epoch) -> Option<Vec<HeldAttempt>> {
+        let (done, attempts) = oneshot::channel();
+        self.submit_or_wait(ListUnsettledAttempts { epoch, done }).await?;
+        attempts.await.ok()
     }
 
-    /// Stops deciding, waits until nothing is in flight, and runs `transfer`; afterwards decides again if it still leads.
-    /// `None` if the shard does not lead, or what is in flight takes too long: then nothing was begun.
-    pub async fn transfer_leadership<T>(&self, _rest: Rest, transfer: impl Future<Output = T>) -> Option<T> {
-        let (quiet, is_quiet) = oneshot::channel();
-        let (ended, over) = oneshot::channel();
-        self.submit(PrepareTransfer { quiet, over }).ok()?;
-        is_quiet.await.ok()?;
+    /// Stops deciding, waits until nothing is in flight, runs `transfer`, and resumes if this node still leads. Returns
+    /// `None` without running `transfer` if the node does not lead, or the work in flight takes too long.
+    pub async fn transfer_leadership<T>(&self, _pause: DeliveryPause, transfer: impl Future<Output = T>) -> Option<T> {
+        let (drained, is_drained) = oneshot::channel();
+        let (ended, resume) = oneshot::channel();
+        self.submit(PrepareTransfer { drained, resume }).ok()?;
+        is_drained.await.ok()?;
         let result = transfer.await;
-        // Should the actor be gone, nobody decides again.
+        // If the actor has stopped, there is nothing to resume.
         let _ = ended.send(());
         Some(result)
     }
 
-    /// Ends the actor: what was not proposed is answered `retry`.
+    /// Stops the actor. Commands whose decisions were not proposed yet get `retry`.
     pub async fn stop(&self) {
-        // An actor that is gone already has stopped.
-        let _ = self.address.send(Stop).await;
+        // An error means that the actor has already stopped.
+        let _ = self.address.send(StopShard).await;
     }
 
-    /// Has the shard listen also when its mailbox is full; `None` if it does not within a moment.
-    async fn say<M>(&self, message: M) -> Option<()>
+    /// Sends a message, waiting if the mailbox is full. Returns `None` unless the actor handles it within
+    /// [`MAILBOX_WAIT_MAX`].
+    async fn submit_or_wait<M>(&self, message: M) -> Option<()>
     where
         M: Message<Result = ()> + Send + 'static,
         ShardActor: actix::Handler<M>,
         <ShardActor as Actor>::Context: actix::dev::ToEnvelope<ShardActor, M>,
     {
-        timeout(LISTENS_WITHIN, self.address.send(message)).await.ok()?.ok()
+        timeout(MAILBOX_WAIT_MAX, self.address.send(message)).await.ok()?.ok()
     }
 
     fn submit<M>(&self, message: M) -> Result<(), RetryReason>

@@ -34,11 +34,11 @@ mod waiting_sends;
 
 pub use arbiters::{Arbiters, StartArbitersError};
 pub use config::ActorsConfig;
-pub use handle::{CommandError, Rest, ShardHandle, ShardStatus};
+pub use handle::{CommandError, DeliveryPause, ShardHandle, ShardStatus};
 pub use memory::CustomerMemory;
-pub use ports::{Bound, MergeWork, Observer, ShardPorts, Waiting};
-pub use shard::rendering;
-pub use traffic::Traffic;
+pub use ports::{ActorObserver, MergeWork, ShardLimit, ShardPorts, WaitingSendGroup};
+pub use shard::render_request;
+pub use traffic::IngestTraffic;
 pub use waiting_sends::WaitingSends;
 
 #[cfg(test)]

@@ -1,15 +1,15 @@
-//! What the customers of a node take in memory, all shards together, and how much they may.
+//! Accounts for the memory of a node's customers, across all shards.
 //!
-//! Nobody counts bytes exactly: each customer says what it takes, roughly, and each shard tells the sum of its own now and then. When
-//! it is too much, every shard evicts its share, the customers without a command for longest first. Warm standbys have what the active
-//! customers do not take.
+//! The numbers are estimates: each customer estimates their size, and each shard periodically reports its total. Above
+//! the limit, every shard evicts the same fraction, starting with the customers that have been idle longest. Warm
+//! standbys (the caches of followers) get only the memory that active customers leave.
 
 use std::cell::Cell;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// The bound of a node.
+/// A node's memory limit for customers, and the bytes that active and standby customers use.
 #[derive(Debug)]
 pub struct CustomerMemory {
     bytes_max: usize,
@@ -18,82 +18,82 @@ pub struct CustomerMemory {
 }
 
 impl CustomerMemory {
-    /// Room for so many bytes of customers.
+    /// Creates an account with a limit of `bytes_max`.
     pub fn new(bytes_max: usize) -> Self {
         Self { bytes_max, active: AtomicUsize::new(0), standby: AtomicUsize::new(0) }
     }
 }
 
-/// What one shard has of it; given back when this is dropped.
+/// One shard's part of the [`CustomerMemory`]. Dropping it releases that part.
 #[derive(Debug)]
-pub(crate) struct Share {
+pub(crate) struct MemoryShare {
     memory: Arc<CustomerMemory>,
     bytes: usize,
-    of_standby: bool,
+    for_standby: bool,
 }
 
-impl Share {
-    /// Nothing yet, for active customers.
+impl MemoryShare {
+    /// Creates an empty share for a shard's active customers.
     pub(crate) fn new(memory: Arc<CustomerMemory>) -> Self {
-        Self { memory, bytes: 0, of_standby: false }
+        Self { memory, bytes: 0, for_standby: false }
     }
 
-    /// The same for the customers of a warm standby.
-    pub(crate) fn of_standby(memory: Arc<CustomerMemory>) -> Self {
-        Self { memory, bytes: 0, of_standby: true }
+    /// Creates an empty share for a shard's warm standby.
+    pub(crate) fn for_standby(memory: Arc<CustomerMemory>) -> Self {
+        Self { memory, bytes: 0, for_standby: true }
     }
 
-    /// Notes what the shard's customers take now. Returns how much of it must go.
-    pub(crate) fn note(&mut self, bytes: usize) -> usize {
+    /// Records the shard's current usage, and returns how many bytes it must evict.
+    pub(crate) fn report_usage(&mut self, bytes: usize) -> usize {
         let CustomerMemory { bytes_max, active, standby } = &*self.memory;
-        let (used, before) = if self.of_standby { (standby, active.load(Ordering::Relaxed)) } else { (active, 0) };
+        let (used, before) = if self.for_standby { (standby, active.load(Ordering::Relaxed)) } else { (active, 0) };
         used.fetch_sub(self.bytes, Ordering::Relaxed);
         let used = used.fetch_add(bytes, Ordering::Relaxed) + bytes;
         self.bytes = bytes;
-        let above = (before + used).saturating_sub(*bytes_max).min(used);
-        // Each shard gives the same part of what it has. Products of bytes would not fit.
-        if above == 0 { 0 } else { bytes.div_ceil(used.div_ceil(above)) }
+        let excess = (before + used).saturating_sub(*bytes_max).min(used);
+        // Each shard evicts the same fraction. Dividing twice avoids multiplying byte counts, which could overflow.
+        if excess == 0 { 0 } else { bytes.div_ceil(used.div_ceil(excess)) }
     }
 
-    /// Whether a warm standby may admit somebody: not as soon as there is room for one, or somebody else would be evicted for each who
-    /// comes.
+    /// Returns whether a warm standby may cache more customers. An eighth of the limit must be free, because otherwise
+    /// each new customer would evict another.
     pub(crate) fn has_room(&self) -> bool {
         let CustomerMemory { bytes_max, active, standby } = &*self.memory;
         active.load(Ordering::Relaxed) + standby.load(Ordering::Relaxed) < bytes_max - bytes_max / 8
     }
 }
 
-impl Drop for Share {
+impl Drop for MemoryShare {
     fn drop(&mut self) {
-        self.note(0);
+        self.report_usage(0);
     }
 }
 
-/// What one customer takes of what its shard takes; nothing any more when this is dropped.
+/// One customer's part of their shard's memory total. Dropping it subtracts that part.
 #[derive(Debug)]
-pub(crate) struct Footprint {
+pub(crate) struct CustomerFootprint {
     bytes: Cell<usize>,
-    shard: Rc<Cell<usize>>,
+    shard_total: Rc<Cell<usize>>,
 }
 
-impl Footprint {
-    /// Nothing yet, of a shard that takes so much.
+impl CustomerFootprint {
+    /// Creates an empty footprint that counts towards the total in `shard`.
     pub(crate) fn new(shard: Rc<Cell<usize>>) -> Self {
-        Self { bytes: Cell::new(0), shard }
+        Self { bytes: Cell::new(0), shard_total: shard }
     }
 
-    /// What it is now.
+    /// Returns the customer's estimated size.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.get()
     }
 
-    /// Notes what it is from now on.
+    /// Sets the customer's size, and adjusts the shard's total.
     pub(crate) fn set(&self, bytes: usize) {
-        self.shard.set(self.shard.get() - self.bytes.replace(bytes) + bytes);
+        self.shard_total.set(self.shard_total.get() - self.bytes.replace(bytes) + bytes);
     }
 }
 
-impl Drop for Footprint {
+impl Drop for CustomerFootprint {
     fn drop(&mut self) {
         self.set(0);
     }
@@ -104,46 +104,46 @@ mod tests {
     use super::*;
 
     #[test]
-    fn nothing_must_go_while_there_is_room() {
+    fn nothing_is_evicted_within_the_limit() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let mut one = Share::new(Arc::clone(&memory));
-        let mut other = Share::new(memory);
-        assert_eq!((one.note(600), other.note(400)), (0, 0));
+        let mut one = MemoryShare::new(Arc::clone(&memory));
+        let mut other = MemoryShare::new(memory);
+        assert_eq!((one.report_usage(600), other.report_usage(400)), (0, 0));
     }
 
     #[test]
-    fn standbys_evict_before_active_customers_are() {
+    fn standby_customers_are_evicted_before_active_ones() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let mut active = Share::new(Arc::clone(&memory));
-        let mut standby = Share::of_standby(memory);
-        assert_eq!((active.note(600), standby.note(400)), (0, 0));
-        assert_eq!((active.note(900), standby.note(400)), (0, 200), "the rest goes next time");
-        assert_eq!((active.note(1_500), standby.note(400)), (500, 400));
-        assert_eq!((active.note(1_000), standby.note(0)), (0, 0));
+        let mut active = MemoryShare::new(Arc::clone(&memory));
+        let mut standby = MemoryShare::for_standby(memory);
+        assert_eq!((active.report_usage(600), standby.report_usage(400)), (0, 0));
+        assert_eq!((active.report_usage(900), standby.report_usage(400)), (0, 200), "the rest goes next time");
+        assert_eq!((active.report_usage(1_500), standby.report_usage(400)), (500, 400));
+        assert_eq!((active.report_usage(1_000), standby.report_usage(0)), (0, 0));
     }
 
     #[test]
-    fn a_standby_admits_nobody_until_there_is_room_for_many() {
+    fn a_standby_has_no_room_near_the_limit() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let mut active = Share::new(Arc::clone(&memory));
-        let mut standby = Share::of_standby(memory);
-        active.note(800);
+        let mut active = MemoryShare::new(Arc::clone(&memory));
+        let mut standby = MemoryShare::for_standby(memory);
+        active.report_usage(800);
         assert!(standby.has_room());
-        standby.note(100);
+        standby.report_usage(100);
         assert!(!standby.has_room());
-        active.note(1_000);
-        assert_eq!((standby.note(100), standby.note(0), standby.has_room()), (100, 0, false));
+        active.report_usage(1_000);
+        assert_eq!((standby.report_usage(100), standby.report_usage(0), standby.has_room()), (100, 0, false));
     }
 
     #[test]
-    fn each_shard_gives_its_part_and_what_is_given_back_is_room() {
+    fn shards_evict_proportionally_and_a_dropped_share_frees_memory() {
         let memory = Arc::new(CustomerMemory::new(1_000));
-        let mut one = Share::new(Arc::clone(&memory));
-        let mut other = Share::new(memory);
-        one.note(1_500);
-        assert_eq!(other.note(500), 250);
-        assert_eq!(one.note(1_500), 750);
+        let mut one = MemoryShare::new(Arc::clone(&memory));
+        let mut other = MemoryShare::new(memory);
+        one.report_usage(1_500);
+        assert_eq!(other.report_usage(500), 250);
+        assert_eq!(one.report_usage(1_500), 750);
         drop(other);
-        assert_eq!(one.note(1_000), 0);
+        assert_eq!(one.report_usage(1_000), 0);
     }
 }

@@ -1,4 +1,4 @@
-//! What a customer's actor does about a merge, in addition to deciding.
+//! Side effects of merge decisions, in which a primary customer absorbs another customer's data piece by piece.
 
 use baton_customer::{CustomerCommand, Decision, HistoryInput, MergeStep, SectionSet};
 use baton_model::text_id::CustomerId;
@@ -8,7 +8,8 @@ use baton_storage::records::render_inputs_write;
 use crate::ports::MergeWork;
 use crate::shard::context::ShardContext;
 
-/// Adds the render inputs of an absorbed piece to the rows of its decision, and reports the merges that the decision ends.
+/// Adds the stored template inputs of an absorbed piece to `writes`, and notifies the node of merges that the decision
+/// completes or refuses.
 pub(crate) fn follow_up(
     context: &ShardContext,
     customer: &CustomerId,

@@ -1,4 +1,4 @@
-//! What a shard's actors need from their node.
+//! The dependencies that a node provides to a shard's actors. A *send* is one outbound message.
 
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
@@ -21,79 +21,79 @@ use baton_ports::preferences::UnsubscribeLinks;
 use baton_ports::replica::Replica;
 use tokio::sync::{mpsc, oneshot};
 
-use crate::Traffic;
+use crate::IngestTraffic;
 use crate::memory::CustomerMemory;
 
-/// The world of one shard.
+/// The services and shared state that one shard uses.
 #[derive(Clone)]
 pub struct ShardPorts {
     /// This node.
     pub node: NodeId,
     /// The cluster; part of every send id.
     pub cluster: ClusterId,
-    /// The shard's replica here.
+    /// The shard's replica on this node.
     pub replica: Arc<dyn Replica>,
     /// The shard's replicas on other nodes.
-    pub others: Arc<dyn OtherReplicas>,
-    /// Both times.
+    pub other_replicas: Arc<dyn OtherReplicas>,
+    /// Provides customer time (for rules and timers) and machine time (for deadlines and retries).
     pub clock: Arc<dyn Clock>,
-    /// Writes messages.
+    /// Renders message templates.
     pub renderer: Arc<dyn Renderer>,
-    /// Looks up what they show of catalogs.
+    /// Loads the catalog items and attachments of messages.
     pub items: Arc<dyn Items>,
     /// Makes the links by which customers unsubscribe.
     pub links: Arc<dyn UnsubscribeLinks>,
     /// Finds the tombstones of erased customers.
     pub erasure_ids: Arc<dyn ErasureIds>,
-    /// Carries out requests, and reports how merges have ended.
+    /// The channel to the node's task that carries out merges.
     pub merges: mpsc::Sender<MergeWork>,
-    /// Pays for the attempts of journeys that have a budget.
+    /// Charges delivery attempts to the budgets of their journeys.
     pub budgets: Arc<dyn Budgets>,
-    /// Makes attempts.
+    /// Delivers messages through providers.
     pub courier: Arc<dyn Courier>,
     /// The documents this node knows; replaced as a whole at each publish.
     pub library: Arc<RwLock<Arc<Library>>>,
-    /// What is set alike on all nodes; replaced as a whole.
+    /// The cluster-wide settings; replaced as a whole when they change.
     pub settings: Arc<RwLock<Arc<DecisionSettings>>>,
     /// The runtime on which deliveries run.
     pub runtime: tokio::runtime::Handle,
-    /// Told what happens.
-    pub observer: Arc<dyn Observer>,
-    /// What the customers of all shards may take.
+    /// Receives metrics.
+    pub observer: Arc<dyn ActorObserver>,
+    /// The memory limit that the customers of all shards share.
     pub memory: Arc<CustomerMemory>,
-    /// The calls to all shards of the node.
-    pub traffic: Arc<Traffic>,
+    /// Tracks when any shard of the node last received events.
+    pub traffic: Arc<IngestTraffic>,
 }
 
-/// What a shard needs from its node to merge customers.
+/// A message from a shard to the node's task that merges customers.
 #[derive(Debug)]
 pub enum MergeWork {
-    /// Carry out the request, and answer if it is done. Dropping the sender has it tried again later.
+    /// Carry out the request, and signal the sender when it is done. If the sender is dropped, the shard retries later.
     Run(CrossCustomerRequest, oneshot::Sender<()>),
-    /// A merge into that customer is complete, or was refused for that reason.
+    /// A merge into this customer has completed (`None`), or was refused for the given reason.
     Ended(CustomerId, Option<ReasonCode>),
 }
 
-/// What can be full or used up in a shard.
+/// A limit that can make a shard reject work.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Bound {
+pub enum ShardLimit {
     /// Commands that wait for one customer.
     CustomerQueue,
     /// Commands in flight in the shard.
     ShardQueue,
-    /// Bytes that are kept of one customer.
+    /// The stored size of one customer.
     CustomerSize,
     /// Live enrolments of one customer.
     Enrolments,
     /// Pending sends of one customer.
     PendingSends,
-    /// Steps of one rule.
+    /// Evaluation steps of one rule.
     DecisionBudget,
 }
 
-impl Bound {
-    /// The bound that a refusal of this name speaks of.
-    pub(crate) fn of(reason: ReasonCode) -> Option<Self> {
+impl ShardLimit {
+    /// Returns the limit that a rejection with this reason has hit, if any.
+    pub(crate) fn from_reason(reason: ReasonCode) -> Option<Self> {
         Some(match reason {
             ReasonCode::CustomerTooLarge => Self::CustomerSize,
             ReasonCode::LiveEnrolments => Self::Enrolments,
@@ -105,47 +105,48 @@ impl Bound {
 
 /// Sends of one shard that wait for the same reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waiting {
-    /// For whom, and why. The reason is empty if each waits for its own next attempt.
+pub struct WaitingSendGroup {
+    /// The provider that the sends wait for, and why. The reason is empty for sends that wait for a retry.
     pub obstacle: Obstacle,
-    /// Their channel, if they wait for admission.
+    /// The channel, if the sends wait for capacity at a provider; `None` if they wait for a retry.
     pub channel: Option<ChannelId>,
-    /// Their category.
+    /// The category of the sends.
     pub category: Category,
-    /// How many of them are in memory.
+    /// The number of such sends in memory.
     pub sends: usize,
-    /// For how long the first has waited on this node.
-    pub oldest: Duration,
+    /// How long the oldest send has waited on this node.
+    pub longest_wait: Duration,
 }
 
-/// Told what happens in a shard, for metrics. Every call must return at once.
-pub trait Observer: Send + Sync {
-    /// One decision was made.
+/// Receives a shard's measurements, for metrics. No method may block.
+pub trait ActorObserver: Send + Sync {
+    /// Records one decision and its duration.
     fn decided(&self, customer: &CustomerId, took: Duration);
-    /// Records of so many customers are read, each before a decision.
-    fn read(&self, customers: usize);
-    /// How many customers have an actor, and the bytes of memory that they take, roughly.
+    /// Records that this many customers had to be read from storage before a decision.
+    fn customers_read(&self, customers: usize);
+    /// Reports the number of customers in memory and their estimated size.
     fn active(&self, customers: usize, bytes: usize);
-    /// The same of customers whom the warm standby caches because this node is the preferred successor of their shard.
+    /// Reports the number and estimated size of the customers that this follower caches because it is next in line to
+    /// lead.
     fn standby(&self, customers: usize, bytes: usize);
-    /// A batch of that many decisions was proposed.
+    /// Records a proposed batch and its number of decisions.
     fn proposed(&self, decisions: usize);
-    /// A customer was woken that long after the instant it asked for, in customer time.
-    fn fired(&self, lateness: Duration);
-    /// How many timers are due and not fired yet.
+    /// Records how long after its due time a timer fired, in customer time.
+    fn timer_fired(&self, lateness: Duration);
+    /// Reports how many timers are due and have not fired yet.
     fn timers_due(&self, due: usize);
-    /// How many sends wait, and since when the oldest does.
+    /// Reports the number of waiting sends and the age of the oldest.
     fn outbox(&self, depth: usize, oldest: Duration);
-    /// What waits for providers, in place of what was told before.
-    fn waiting(&self, waiting: Vec<Waiting>);
-    /// A bound refused something.
-    fn refused(&self, bound: Bound);
-    /// An attempt on a channel ended so, after that long.
+    /// Reports the sends that wait for providers, replacing the previous report.
+    fn waiting_sends(&self, waiting: Vec<WaitingSendGroup>);
+    /// Records that a limit caused a rejection.
+    fn limit_exceeded(&self, limit: ShardLimit);
+    /// Records the outcome and duration of a delivery attempt.
     fn attempted(&self, channel: &ChannelId, outcome: &'static str, took: Duration);
-    /// A rule of a document, such as `segment buyers`, was too expensive in a decision about that customer.
+    /// Records that a rule of `document`, such as `segment buyers`, was too expensive to evaluate for `customer`.
     fn rule_failed(&self, document: &str, customer: &CustomerId);
-    /// An erasure is complete. It is an expiry if retention caused it.
+    /// Records a completed erasure. `is_expiry` means that retention caused it.
     fn erased(&self, is_expiry: bool);
-    /// An enrolment without a wake source was found.
+    /// Records a stuck enrolment, which no timer or event will resume.
     fn wake_violation(&self);
 }

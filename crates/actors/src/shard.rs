@@ -1,8 +1,9 @@
-//! The actor of one shard this node leads: it sends commands to customers, writes what they decide, and acts once that
-//! is applied.
+//! The actor of one shard. While this node leads the shard, the actor sends commands to customers, replicates their
+//! decisions, and performs the effects once those are applied.
 //!
-//! Whether it decides is for its course to say ([`activation`]), and what goes to the log for its chain ([`writer`]); both are pure, in
-//! the crate `shard`. Here is what they need of the world: proposing, waiting, answering. What is done when is in [`housekeeping`].
+//! The actor decides only within an *epoch*, which is one activation of the shard by a leader. [`activation`] opens and
+//! ends epochs, and [`writer`] batches decisions. Both do the I/O for pure state machines in `baton-shard-protocol`.
+//! [`housekeeping`] schedules the work.
 
 mod activation;
 mod active_customers;
@@ -10,16 +11,17 @@ mod address_index;
 mod adoption;
 mod backlog;
 mod catch_up;
+mod clock_step;
 pub(crate) mod context;
 mod conversion;
 pub(crate) mod counts;
 pub(crate) mod dead_letter;
-pub(crate) mod decided;
 mod delivery;
 mod erasures;
-mod figures;
 mod housekeeping;
+pub(crate) mod in_flight;
 mod ingest;
+mod kill_switches;
 pub(crate) mod leadership_transfer;
 mod near_timers;
 mod old_rows;
@@ -27,20 +29,19 @@ mod parked;
 pub(crate) mod provider_ids;
 mod requests;
 mod run_queue;
+mod stats;
 mod timers;
-mod unheld;
-mod walk;
 pub(crate) mod writer;
 
 pub(crate) use activation::FollowLeadership;
-pub use delivery::rendering;
-pub(crate) use delivery::{BeginRest, TellAttempts};
-pub(crate) use erasures::Erase;
-pub(crate) use figures::ForgetExamples;
+pub(crate) use clock_step::StepShardClock;
+pub use delivery::render_request;
+pub(crate) use delivery::{ListUnsettledAttempts, PauseDelivery};
+pub(crate) use erasures::EraseCustomer;
 #[cfg(test)]
 pub(crate) use ingest::RETRY_DURING_TRANSFER;
-pub(crate) use ingest::{Ingest, retry};
-pub(crate) use walk::AdvanceClock;
+pub(crate) use ingest::{IngestCall, retry};
+pub(crate) use stats::ForgetExamples;
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -59,86 +60,86 @@ use tokio::sync::{oneshot, watch};
 
 use crate::config::ActorsConfig;
 use crate::handle::ShardStatus;
-use crate::ports::{Bound, ShardPorts};
+use crate::ports::{ShardLimit, ShardPorts};
 use crate::standby::WarmStandby;
 use activation::Activation;
 use active_customers::ActiveCustomers;
-use adoption::Adoption;
+use adoption::AdoptionScan;
 use backlog::Backlogs;
-use catch_up::CatchingUp;
+use catch_up::CatchUpProgress;
+use clock_step::ClockStep;
 use context::ShardContext;
-use decided::{CommandNumber, CommandsInFlight, Fate, Reply};
-use delivery::Deliveries;
-use erasures::Erasures;
+use delivery::DeliveryState;
+use erasures::PendingErasures;
 use housekeeping::HOUSEKEEPING_EVERY;
-use ingest::Turns;
-use leadership_transfer::Transfers;
-use timers::Timers;
-use unheld::Unheld;
-use walk::Walk;
-use writer::Writer;
+use in_flight::{CommandNumber, CommandOutcome, CommandsInFlight, ReplyFn};
+use ingest::CallQueue;
+use kill_switches::LiftedSwitchScan;
+use leadership_transfer::LeadershipTransfers;
+use timers::ShardTimers;
+use writer::ShardWriter;
 
-/// One shard on the node that leads it, or may come to. Each part has a file of its name.
+/// The actor of a shard that has a replica on this node. Each submodule manages one part of its state.
 pub struct ShardActor {
     shard: ShardId,
     config: Rc<ActorsConfig>,
     ports: ShardPorts,
     status: watch::Sender<ShardStatus>,
-    /// Whether it decides here, and in which epoch.
+    /// Whether the shard decides on this node, and in which epoch.
     activation: Activation,
-    /// While leadership is about to be transferred nothing new is decided.
-    transfers: Transfers,
-    /// Calls that wait until less is in flight.
-    turns: Turns,
+    /// No new command is accepted while a leadership transfer is in progress.
+    transfers: LeadershipTransfers,
+    /// Ingest calls that wait until fewer commands are in flight.
+    call_queue: CallQueue,
     in_flight: CommandsInFlight,
     customers: ActiveCustomers,
-    writer: Writer,
-    journal: figures::Journal,
-    timers: Timers,
-    deliveries: Deliveries,
-    adoption: Adoption,
+    writer: ShardWriter,
+    journal: stats::StatsJournal,
+    timers: ShardTimers,
+    deliveries: DeliveryState,
+    adoption: AdoptionScan,
     backlogs: Backlogs,
-    erasures: Erasures,
-    requests: requests::Requests,
-    catching_up: CatchingUp,
-    unheld: Unheld,
-    walk: Option<Walk>,
+    erasures: PendingErasures,
+    requests: requests::PendingRequests,
+    catch_up_progress: CatchUpProgress,
+    lifted_switches: LiftedSwitchScan,
+    clock_step: Option<ClockStep>,
 }
 
-/// Asks one customer something and waits for the committed answer.
+/// Sends a command to one customer. `done` receives the outcome once the decision is applied or has failed.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Ask {
+pub(crate) struct RunCommand {
     pub(crate) customer: CustomerId,
     pub(crate) command: CustomerCommand,
     pub(crate) trace: Trace,
-    pub(crate) done: oneshot::Sender<Fate>,
+    pub(crate) done: oneshot::Sender<CommandOutcome>,
 }
 
-/// Takes over the newest documents, and answers when the shard decides under at least `version`.
+/// Switches to the newest published documents. `done` receives whether the shard now uses at least `version`.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Adopt {
+pub(crate) struct AdoptDocuments {
     pub(crate) version: DefinitionsVersion,
     pub(crate) done: oneshot::Sender<bool>,
 }
 
-/// Writes rows that are no customer's, if the shard decides in that epoch, and answers whether they are applied.
+/// Writes rows that belong to no customer, if `epoch` is current. `done` receives whether they were applied.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Write {
+pub(crate) struct WriteRows {
     pub(crate) epoch: Epoch,
     pub(crate) rows: Vec<RowWrite>,
     pub(crate) done: oneshot::Sender<bool>,
 }
 
-/// Ends the shard's actor on this node.
+/// Stops the shard's actor on this node.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Stop;
+pub(crate) struct StopShard;
 
 impl ShardActor {
-    /// A shard that waits to be told who leads.
+    /// Creates an actor that follows until its replica reports leadership.
     pub(crate) fn new(
         shard: ShardId,
         config: ActorsConfig,
@@ -148,126 +149,132 @@ impl ShardActor {
         let standby = Arc::new(WarmStandby::new(Arc::clone(&ports.memory)));
         ports.replica.set_apply_listener(Arc::clone(&standby) as Arc<dyn ApplyListener>);
         let customers = ActiveCustomers::new(Arc::clone(&ports.memory), standby);
-        let deliveries = Deliveries::new(&config);
+        let deliveries = DeliveryState::new(&config);
         Self {
             shard,
             config: Rc::new(config),
             ports,
             status,
             activation: Activation::default(),
-            transfers: Transfers::default(),
-            turns: Turns::default(),
+            transfers: LeadershipTransfers::default(),
+            call_queue: CallQueue::default(),
             in_flight: CommandsInFlight::default(),
             customers,
-            writer: Writer::default(),
-            journal: figures::Journal::default(),
-            timers: Timers::default(),
+            writer: ShardWriter::default(),
+            journal: stats::StatsJournal::default(),
+            timers: ShardTimers::default(),
             deliveries,
-            adoption: Adoption::default(),
+            adoption: AdoptionScan::default(),
             backlogs: Backlogs::default(),
-            erasures: Erasures::default(),
-            requests: requests::Requests::default(),
-            catching_up: CatchingUp::default(),
-            unheld: Unheld::default(),
-            walk: None,
+            erasures: PendingErasures::default(),
+            requests: requests::PendingRequests::default(),
+            catch_up_progress: CatchUpProgress::default(),
+            lifted_switches: LiftedSwitchScan::default(),
+            clock_step: None,
         }
     }
 
-    /// The context of the current epoch, if the shard may decide.
-    fn leading(&self) -> Option<Rc<ShardContext>> {
-        self.activation.course.leading().cloned()
+    /// Returns the context of the current epoch, if one is open on this node.
+    fn leading_context(&self) -> Option<Rc<ShardContext>> {
+        self.activation.leadership.leading().cloned()
     }
 
-    /// The context of the current epoch, if something new may be decided in it.
-    fn deciding(&self) -> Option<Rc<ShardContext>> {
-        self.leading().filter(|_| !self.transfers.is_in_progress())
+    /// Returns the context of the current epoch, unless a leadership transfer blocks new commands.
+    fn deciding_context(&self) -> Option<Rc<ShardContext>> {
+        self.leading_context().filter(|_| !self.transfers.is_in_progress())
     }
 
-    /// Sends a command to a customer. `reply` is always called, once. The decision belongs to the current trace.
+    /// Sends a command to a customer, within the current trace. `reply` is called exactly once.
     ///
-    /// While stored events wait for a customer, their time stands still: no timer fires and no message goes out before those events. So
-    /// does everybody's while the shard catches up.
-    fn send(
+    /// While a customer has a backlog of stored events, their time does not advance: no timer fires and no message is
+    /// sent before those events are decided. The same applies to all customers while the shard catches up after a
+    /// restore.
+    fn send_command(
         &mut self,
         context: &Rc<ShardContext>,
         id: &CustomerId,
         command: CustomerCommand,
-        reply: Reply,
+        reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
         let is_seal = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { .. }));
         let is_repair = matches!(&command, CustomerCommand::Merge(step) if matches!(**step, MergeStep::Seal { is_forced: true, .. }));
-        if is_seal && ((self.is_catching_up() && !is_repair) || self.backlogs.in_the_way(id).is_some()) {
-            // An alias could not apply the events that are stored for it.
-            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+        if is_seal && ((self.is_catching_up() && !is_repair) || self.backlogs.retry_reason(id).is_some()) {
+            // Sealing turns the customer into an alias of another, and an alias could not apply its stored events.
+            return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));
         }
         let reply = if is_seal { self.while_sealing(id, reply) } else { reply };
         if let Some(at) = self.catch_up_time() {
             return match command {
                 CustomerCommand::Wake | CustomerCommand::Permit { .. } => {
-                    reply(self, ctx, Fate::Retry(RetryReason::ShardBusy))
+                    reply(self, ctx, CommandOutcome::Retry(RetryReason::ShardBusy))
                 }
-                // These would take effect before the stored events, and a message that they cause could be dropped as already sent.
+                // These would take effect before the stored events, and a message that they cause could be dropped as
+                // already sent.
                 CustomerCommand::Approve { .. }
                 | CustomerCommand::Pause(_)
                 | CustomerCommand::Resume { .. }
                 | CustomerCommand::EndJourney { .. }
                 | CustomerCommand::Resend { .. }
-                | CustomerCommand::Redeliver { .. } => reply(self, ctx, Fate::Retry(RetryReason::Predecessor)),
-                CustomerCommand::Ingest(event) if AgentAction::from_event(&event.name, &event.context).is_some() => {
-                    reply(self, ctx, Fate::Retry(RetryReason::Predecessor));
+                | CustomerCommand::Redeliver { .. } => {
+                    reply(self, ctx, CommandOutcome::Retry(RetryReason::Predecessor))
                 }
-                _ => self.send_at(context, id, (command, Some(at)), reply, ctx),
+                CustomerCommand::Ingest(event) if AgentAction::from_event(&event.name, &event.context).is_some() => {
+                    reply(self, ctx, CommandOutcome::Retry(RetryReason::Predecessor));
+                }
+                _ => self.send_command_at(context, id, (command, Some(at)), reply, ctx),
             };
         }
-        match (self.backlogs.in_the_way(id), &command) {
+        match (self.backlogs.retry_reason(id), &command) {
             (Some(reason), CustomerCommand::Wake | CustomerCommand::Permit { .. }) => {
-                reply(self, ctx, Fate::Retry(reason))
+                reply(self, ctx, CommandOutcome::Retry(reason))
             }
-            // A decision is never earlier than the one before it.
-            (behind, _) => self.send_at(context, id, (command, behind.map(|_| Timestamp::UNIX_EPOCH)), reply, ctx),
+            // A decision is never earlier than the previous one, so `UNIX_EPOCH` keeps the customer's time where it is.
+            (retry_reason, _) => {
+                self.send_command_at(context, id, (command, retry_reason.map(|_| Timestamp::UNIX_EPOCH)), reply, ctx)
+            }
         }
     }
 
-    /// Has a customer decide as of that instant, or now.
-    fn send_at(
+    /// Sends a command to be decided as of `at`, or now if that is `None`. It ignores backlogs.
+    fn send_command_at(
         &mut self,
         context: &Rc<ShardContext>,
         id: &CustomerId,
         (command, at): (CustomerCommand, Option<Timestamp>),
-        reply: Reply,
+        reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
         if self.erasures.is_pending(id) && !matches!(command, CustomerCommand::Erase(_)) {
-            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+            return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));
         }
         let customer = self.customers.get_or_load(id, context);
         let busy = customer.as_ref().and_then(|customer| customer.admit(self.config.customer_queue_max));
         let Some((customer, busy)) = customer.zip(busy) else {
-            self.ports.observer.refused(Bound::CustomerQueue);
-            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+            self.ports.observer.limit_exceeded(ShardLimit::CustomerQueue);
+            return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));
         };
         let number = self.in_flight.begin(reply, Some(busy));
         self.customers.run(customer, number, command, at);
     }
 
-    /// Tells whoever asked. Every command that was sent comes by here once.
-    fn answer(&mut self, number: CommandNumber, fate: Fate, ctx: &mut Context<Self>) {
+    /// Calls the reply of a command in flight. Every such command ends here, once.
+    fn finish_command(&mut self, number: CommandNumber, outcome: CommandOutcome, ctx: &mut Context<Self>) {
         if let Some(reply) = self.in_flight.end(number) {
-            reply(self, ctx, fate);
+            reply(self, ctx, outcome);
         }
     }
 
-    /// Whether a call must be refused, because too many wait or are in flight.
+    /// Returns whether the shard's queue is full, and counts a rejection if so.
     fn is_full(&self) -> bool {
-        let full = self.in_flight.len() + self.turns.events() >= self.config.shard_queue_max;
+        let full = self.in_flight.len() + self.call_queue.events() >= self.config.shard_queue_max;
         if full {
-            self.ports.observer.refused(Bound::ShardQueue);
+            self.ports.observer.limit_exceeded(ShardLimit::ShardQueue);
         }
         full
     }
 
-    /// Where the last applied batch stands.
+    /// Returns the position of batch `seq` in the epoch of `context`.
     fn position(&self, context: &ShardContext, seq: Seq) -> Position {
         Position { shard: self.shard, epoch: context.epoch, seq }
     }
@@ -282,44 +289,44 @@ impl Actor for ShardActor {
     }
 }
 
-impl Handler<Ask> for ShardActor {
+impl Handler<RunCommand> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, ask: Ask, ctx: &mut Context<Self>) {
-        let Ask { customer, command, trace, done } = ask;
-        let Some(context) = self.deciding() else {
-            // Whoever asked may be gone: the answer is then of no use to anybody. So also below.
-            let _ = done.send(Fate::Retry(RetryReason::NoLeader));
+    fn handle(&mut self, request: RunCommand, ctx: &mut Context<Self>) {
+        let RunCommand { customer, command, trace, done } = request;
+        let Some(context) = self.deciding_context() else {
+            // Send errors are ignored, here and below, because the caller may have given up.
+            let _ = done.send(CommandOutcome::Retry(RetryReason::NoLeader));
             return;
         };
         if done.is_closed() {
             return;
         }
         if self.is_full() {
-            let _ = done.send(Fate::Retry(RetryReason::ShardBusy));
+            let _ = done.send(CommandOutcome::Retry(RetryReason::ShardBusy));
             return;
         }
         let resumed =
             matches!(command, CustomerCommand::Resume { .. }).then(|| (Rc::clone(&context), customer.clone()));
-        let reply: Reply = Box::new(move |actor, ctx, fate| {
-            if let (Some((context, customer)), Fate::Applied(..)) = (&resumed, &fate) {
-                actor.backlogs.lift(customer);
-                actor.lift(context, customer, ctx);
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            if let (Some((context, customer)), CommandOutcome::Applied(..)) = (&resumed, &outcome) {
+                actor.backlogs.unpark(customer);
+                actor.unpark(context, customer, ctx);
             }
-            let _ = done.send(fate);
+            let _ = done.send(outcome);
         });
-        trace.sync_scope(|| self.send(&context, &customer, command, reply, ctx));
-        self.take_given_back(&context, ctx);
+        trace.sync_scope(|| self.send_command(&context, &customer, command, reply, ctx));
+        self.handle_undecided(&context, ctx);
         self.propose_batches(&context, ctx);
     }
 }
 
-impl Handler<Adopt> for ShardActor {
+impl Handler<AdoptDocuments> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, adopt: Adopt, ctx: &mut Context<Self>) {
-        let Adopt { version, done } = adopt;
-        let Some(context) = self.deciding() else {
+    fn handle(&mut self, adopt: AdoptDocuments, ctx: &mut Context<Self>) {
+        let AdoptDocuments { version, done } = adopt;
+        let Some(context) = self.deciding_context() else {
             let _ = done.send(false);
             return;
         };
@@ -328,9 +335,9 @@ impl Handler<Adopt> for ShardActor {
             let before = context.version();
             context.library.replace(newest);
             if context.version() != before {
-                self.backlogs.lift_all();
+                self.backlogs.unpark_all();
                 self.deliveries.outbox.leave_lanes();
-                self.lift_all(&context, ctx);
+                self.unpark_all(&context, ctx);
             }
         }
         if context.version() < version {
@@ -338,46 +345,46 @@ impl Handler<Adopt> for ShardActor {
             return;
         }
         let adopted_in = Rc::clone(&context);
-        let reply: Reply = Box::new(move |actor, ctx, fate| {
-            // By now the rows of everybody who was decided about under the documents before are there.
-            let applied = matches!(fate, Fate::Applied(..));
-            if applied && actor.leads_with(&adopted_in) {
-                actor.let_everybody_look(&adopted_in, ctx);
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            // All decisions under the previous documents are applied by now, so a scan sees their rows.
+            let applied = matches!(outcome, CommandOutcome::Applied(..));
+            if applied && actor.is_current_epoch(&adopted_in) {
+                actor.begin_adoption(&adopted_in, ctx);
                 actor.begin_conversion(&adopted_in, ctx);
                 actor.publish_status();
             }
             let _ = done.send(applied);
         });
         let number = self.in_flight.begin(reply, None);
-        self.write_alone(&context, number, ctx);
+        self.write_barrier(&context, number, ctx);
     }
 }
 
-impl Handler<Write> for ShardActor {
+impl Handler<WriteRows> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, Write { epoch, rows, done }: Write, ctx: &mut Context<Self>) {
-        let Some(context) = self.deciding().filter(|context| context.epoch == epoch) else {
+    fn handle(&mut self, WriteRows { epoch, rows, done }: WriteRows, ctx: &mut Context<Self>) {
+        let Some(context) = self.deciding_context().filter(|context| context.epoch == epoch) else {
             let _ = done.send(false);
             return;
         };
-        let reply: Reply = Box::new(move |_, _, fate| {
-            let _ = done.send(matches!(fate, Fate::Applied(..)));
+        let reply: ReplyFn = Box::new(move |_, _, outcome| {
+            let _ = done.send(matches!(outcome, CommandOutcome::Applied(..)));
         });
         if let Some(feed) = baton_storage::records::feed::state_in(&rows) {
-            // Decisions without entries must come before the row that turns the feed on.
+            // Decisions without change feed entries must come before the row that turns the feed on.
             context.writes_feed.set(feed.is_on);
-            self.take_decided(&context, ctx);
+            self.collect_decisions(&context, ctx);
         }
         self.push_rows(rows, reply);
         self.propose_batches(&context, ctx);
     }
 }
 
-impl Handler<Stop> for ShardActor {
+impl Handler<StopShard> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, _: Stop, ctx: &mut Context<Self>) {
+    fn handle(&mut self, _: StopShard, ctx: &mut Context<Self>) {
         self.leave_epoch("the node is shutting down", ctx);
         ctx.stop();
     }

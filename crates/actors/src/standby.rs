@@ -1,14 +1,10 @@
-//! A warm standby: while another node leads a shard, the preferred successor caches the rows of its customers as they are applied. So
-//! whoever takes leadership over need not read thousands of customers while their events wait.
+//! A warm standby. While another node leads a shard, the *preferred successor* (the replica next in line to lead)
+//! caches the rows of its active customers. After a takeover it then need not read thousands of customers while their
+//! events wait.
 //!
-//! ```text
-//!  rows as they are applied ──────┐
-//!  older rows, from the store ────┼──▶ cache ──take──▶ customers' actors, once this node leads
-//!  or by hand-off from an actor ──┘
-//! ```
-//!
-//! A customer is admitted with the first row that is applied while this replica is the preferred successor. The older rows are read from
-//! the store, on a thread that gives way to everybody else; or the actor who decided here until leadership was transferred hands them off.
+//! A customer is admitted to the cache when one of their rows is applied, and their older rows are read from the store
+//! on a low-priority thread. If this node has just transferred leadership away, its customers in memory *hand off*
+//! their rows instead.
 
 mod cache;
 mod read_queue;
@@ -29,45 +25,46 @@ use baton_storage::records::{self, CustomerRows, ReadError};
 use crate::config::ActorsConfig;
 use crate::memory::CustomerMemory;
 use crate::ports::ShardPorts;
-use cache::{Cache, Source};
+use cache::{RowsSource, StandbyCache};
 use read_queue::ReadQueue;
 
-/// Customers that are read in one go. Other shards wait for the same thread, and those whose preferred leader reads get most of it.
+/// The number of customers read in one job. All shards share the reading thread.
 const READ_AT_ONCE: usize = 64;
-const READ_AT_ONCE_AWAITED: usize = 8 * READ_AT_ONCE;
+/// A replica that is the shard's preferred leader gets more of that thread.
+const PREFERRED_LEADER_READ_AT_ONCE: usize = 8 * READ_AT_ONCE;
 
-/// For so long the cache outlives the replica's role: during an election there is no preferred successor.
+/// How long the cache is kept while the replica is neither leader nor preferred successor, as during an election.
 const KEPT_WITHOUT_ROLE: Duration = Duration::from_secs(10);
 
 /// The warm standby of one shard on this node.
 pub(crate) struct WarmStandby(Mutex<State>);
 
 struct State {
-    cache: Cache,
+    cache: StandbyCache,
     to_read: ReadQueue,
-    /// Customers that are read in one go.
+    /// The number of customers read in one job.
     read_at_once: usize,
-    /// A task reads them.
+    /// Whether a task is working through `to_read`.
     reading: bool,
     /// When this replica last led or was the preferred successor.
     needed_at: MachineTime,
 }
 
-/// How many customers there are.
+/// The number and size of the customers in a warm standby.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Size {
+pub(crate) struct StandbySize {
     pub(crate) cached: usize,
-    /// Their rows are not here yet.
+    /// The number of admitted customers whose rows have not arrived yet.
     pub(crate) to_read: usize,
-    /// What the cached ones take in memory, roughly.
+    /// The estimated size of the cached customers.
     pub(crate) bytes: usize,
 }
 
 impl WarmStandby {
-    /// One that has cached nobody.
+    /// Creates an empty standby.
     pub(crate) fn new(memory: Arc<CustomerMemory>) -> Self {
         Self(Mutex::new(State {
-            cache: Cache::new(memory),
+            cache: StandbyCache::new(memory),
             to_read: ReadQueue::default(),
             read_at_once: READ_AT_ONCE,
             reading: false,
@@ -79,26 +76,26 @@ impl WarmStandby {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// How many there are.
-    pub(crate) fn size(&self) -> Size {
+    pub(crate) fn size(&self) -> StandbySize {
         self.state().cache.size()
     }
 
-    /// Takes a customer out for whoever decides about them from now on. `None` if they must be read.
+    /// Removes a customer from the cache, for this node to use as leader. Returns `None` if they must be read from the
+    /// store.
     pub(crate) fn take(&self, id: &CustomerId) -> Option<Customer> {
-        // A statement of its own, so that the lock is free while the customer is made: rows are applied meanwhile.
+        // A separate statement frees the lock before decoding, so that rows can be applied meanwhile.
         let rows = self.state().cache.remove(id.as_str())?;
-        // Whoever reads them from the store says what is wrong.
+        // If decoding fails, the caller reads the store and reports the error.
         rows.into_customer(id.clone()).ok()
     }
 
-    /// Forgets a customer: somebody decides about them again.
+    /// Removes a customer, and cancels their hand-off.
     pub(crate) fn invalidate(&self, id: &CustomerId) {
         self.state().cache.remove(id.as_str());
     }
 
-    /// Awaits the rows of customers whose actors decided in that epoch. All that these decided is applied, and they
-    /// [hand off](Self::take_hand_off) once leadership has gone.
+    /// Expects these customers, each with the time of their last command, to be [handed off](Self::accept_hand_off)
+    /// once leadership has moved. All their decisions in `epoch`, this leader's activation, must be applied.
     pub(crate) fn await_hand_off<'a>(
         &self,
         customers: impl Iterator<Item = (&'a CustomerId, MachineTime)>,
@@ -110,31 +107,32 @@ impl WarmStandby {
         }
     }
 
-    /// Takes the rows of a customer from the actor who decided in that epoch; `None` if it does not know them. Nothing happens unless the
-    /// hand-off is awaited.
-    pub(crate) fn take_hand_off(&self, id: &CustomerId, epoch: Epoch, rows: Option<CustomerRows>) {
-        self.state().cache.fill(id.as_str(), Source::HandOff(epoch), rows);
+    /// Accepts a customer's rows as of the end of `epoch`, if that hand-off is expected. `rows` is `None` if the
+    /// customer has no usable state.
+    pub(crate) fn accept_hand_off(&self, id: &CustomerId, epoch: Epoch, rows: Option<CustomerRows>) {
+        self.state().cache.fill(id.as_str(), RowsSource::HandOff(epoch), rows);
     }
 
-    /// Awaits no hand-off any more: leadership does not come back, or rows may have been applied unheard.
+    /// Cancels all expected hand-offs, because leadership will not return or the cache may have missed rows.
     pub(crate) fn cancel_hand_off(&self) {
         self.state().cache.cancel_hand_off();
     }
 
-    /// The part of the shard's housekeeping tick that is for the standby: evicts customers, admits others if this replica is the preferred
-    /// successor, and has them read.
+    /// Evicts customers, admits new ones if this replica is the preferred successor, and starts to read them. The shard
+    /// calls it periodically.
     pub(crate) fn housekeeping_tick(self: &Arc<Self>, ports: &ShardPorts, leads: bool, config: &ActorsConfig) {
         let now = ports.clock.machine_now();
         let is_successor = !leads && ports.replica.is_in_succession();
         let mut state = self.state();
-        state.read_at_once = if ports.replica.is_preferred_leader() { READ_AT_ONCE_AWAITED } else { READ_AT_ONCE };
+        state.read_at_once =
+            if ports.replica.is_preferred_leader() { PREFERRED_LEADER_READ_AT_ONCE } else { READ_AT_ONCE };
         if is_successor || leads {
             state.needed_at = now;
         } else if now.since(state.needed_at) > KEPT_WITHOUT_ROLE {
             state.clear();
         }
         state.cache.evict(now, config.idle_max);
-        // Without room somebody would be read only to be evicted.
+        // Without room, a customer would be read only to be evicted.
         let has_room = state.cache.has_room();
         state.cache.admit_up_to(if is_successor && has_room { config.active_customers_max } else { 0 });
         if leads || !has_room {
@@ -149,7 +147,7 @@ impl WarmStandby {
         }
     }
 
-    /// Reads customers from the store until none is to be read.
+    /// Reads customers from the store until the queue is empty.
     async fn read(self: Arc<Self>, ports: ShardPorts) {
         while let Some(ids) = self.next_to_read() {
             let read = |rows: &dyn Records| {
@@ -159,7 +157,7 @@ impl WarmStandby {
             let read = read_rows_ahead(Arc::clone(&ports.replica), read).await;
             let mut state = self.state();
             match read {
-                Ok(read) => state.take_read(read),
+                Ok(read) => state.finish_read(read),
                 Err(error) => {
                     tracing::debug!(%error, "the warm standby could not read customers");
                     state.clear();
@@ -189,7 +187,8 @@ impl ApplyListener for WarmStandby {
         if state.cache.is_closed() {
             return;
         }
-        // A restore or a split copies rows in the order of their keys, so a customer may be incomplete until a later batch.
+        // A restore or a split copies rows in the order of their keys, so a customer may be incomplete until a later
+        // batch.
         if rows.iter().any(|row| matches!(Kind::of(&row.key), Some(Kind::Restored | Kind::CopyProgress))) {
             return state.clear();
         }
@@ -208,14 +207,14 @@ impl ApplyListener for WarmStandby {
 }
 
 impl State {
-    fn take_read(&mut self, read: Vec<(Result<CustomerRows, ReadError>, CustomerId)>) {
+    fn finish_read(&mut self, read: Vec<(Result<CustomerRows, ReadError>, CustomerId)>) {
         for (rows, id) in read {
-            // Whoever reads them again says what is wrong.
-            self.cache.fill(id.as_str(), Source::Store, rows.ok());
+            // A read error is reported when the leader loads this customer.
+            self.cache.fill(id.as_str(), RowsSource::Store, rows.ok());
         }
     }
 
-    /// Whoever is still to be read is so when events come for them.
+    /// Drops the pending reads. Those customers are loaded on demand instead.
     fn cancel_reads(&mut self) {
         if !self.to_read.is_empty() {
             self.to_read.clear();

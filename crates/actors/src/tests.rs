@@ -1,20 +1,21 @@
-//! Whole shards: real actors, core, gate and rows, over a replica, a clock and a courier that do what a test says.
+//! Tests of whole shards. The actors, decision logic, fencing and row encoding are real. The replica, clock and
+//! providers are fakes that each test controls.
 
 mod address_index;
 mod admission;
 mod adoption;
 mod attempts;
 mod backlog;
-mod bounds;
+mod clock_step;
 mod commit;
 mod conversion;
 mod dead_letters;
 mod epochs;
 mod erasure;
-mod figures;
+mod fixture;
+mod limits;
 mod parking;
 mod queues;
 mod replica;
 mod standby;
-mod walk;
-mod world;
+mod stats;

@@ -165,7 +165,7 @@ impl pb::peer_service_server::PeerService for PeerService {
             let Some(served) = self.leadership.shards.get(ShardId(shard)) else {
                 return Ok(pb::HeldAttemptsResponse::default());
             };
-            let held = deadline.bound(served.handle.held_attempts(Epoch(epoch))).await?;
+            let held = deadline.bound(served.handle.unsettled_attempts(Epoch(epoch))).await?;
             let held =
                 held.ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is too busy to respond")))?;
             Ok(pb::HeldAttemptsResponse { attempts: held.into_iter().map(attempts::to_pb).collect() })

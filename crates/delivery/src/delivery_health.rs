@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use baton_actors::Waiting;
+use baton_actors::WaitingSendGroup;
 use baton_control::suppression::SuppressionList;
 use baton_model::plural::counted;
 use baton_model::send::Category;
@@ -67,7 +67,7 @@ impl ProviderHealth {
                 let theirs = waiting
                     .iter()
                     .filter(|it| it.obstacle.provider.as_deref() == Some(provider) && is_counted(it.category));
-                theirs.map(|it| it.oldest).max().unwrap_or_default().as_secs_f64()
+                theirs.map(|it| it.longest_wait).max().unwrap_or_default().as_secs_f64()
             };
             let ages = (oldest(|category| category == Category::Transactional), oldest(|_| true));
             self.metrics.delays.set_provider(provider, ages, refusing.get(provider).map_or(0, |(_, count)| *count));
@@ -84,15 +84,15 @@ impl ProviderHealth {
 }
 
 /// The queues that are falling behind, each provider once.
-fn late(waiting: &[Waiting]) -> Vec<String> {
+fn late(waiting: &[WaitingSendGroup]) -> Vec<String> {
     let limit =
         |category| if category == Category::Transactional { TRANSACTIONAL_LATE_AFTER } else { OTHERS_LATE_AFTER };
-    let mut oldest = BTreeMap::<Option<&str>, &Waiting>::new();
-    for late in waiting.iter().filter(|it| !it.obstacle.reason.is_empty() && it.oldest > limit(it.category)) {
+    let mut oldest = BTreeMap::<Option<&str>, &WaitingSendGroup>::new();
+    for late in waiting.iter().filter(|it| !it.obstacle.reason.is_empty() && it.longest_wait > limit(it.category)) {
         let known = oldest.entry(late.obstacle.provider.as_deref()).or_insert(late);
-        *known = std::cmp::max_by_key(*known, late, |it| it.oldest);
+        *known = std::cmp::max_by_key(*known, late, |it| it.longest_wait);
     }
-    let line = |(provider, oldest): (Option<&str>, &Waiting)| {
+    let line = |(provider, oldest): (Option<&str>, &WaitingSendGroup)| {
         let sends: usize =
             waiting.iter().filter(|it| it.obstacle.provider.as_deref() == provider).map(|it| it.sends).sum();
         let whose =
@@ -100,7 +100,7 @@ fn late(waiting: &[Waiting]) -> Vec<String> {
         format!(
             "{whose} is falling behind: {} waiting, the oldest for {}; {}",
             counted(sends, "message"),
-            words(oldest.oldest),
+            words(oldest.longest_wait),
             oldest.obstacle.reason
         )
     };
@@ -121,7 +121,7 @@ mod tests {
     fn a_queue_is_late_after_a_minute_for_receipts_and_after_an_hour_for_campaigns() {
         let waiting = |category, sends, seconds| {
             let obstacle = Obstacle { provider: Some("relay".to_owned()), reason: "every slot is taken".to_owned() };
-            Waiting { obstacle, channel: None, category, sends, oldest: Duration::from_secs(seconds) }
+            WaitingSendGroup { obstacle, channel: None, category, sends, longest_wait: Duration::from_secs(seconds) }
         };
         assert_eq!(late(&[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)]), [""; 0]);
         assert_eq!(

@@ -84,7 +84,7 @@ impl ProviderHealth {
             since: at(failing.since),
             answered_at: at(failing.last),
             answer: if failing.is_our_fault { format!("{}{PAUSED}", failing.answer) } else { failing.answer },
-            waiting: self.waiting.of(&provider),
+            waiting: self.waiting.count_for_provider(&provider),
             provider,
         });
         failing.collect()

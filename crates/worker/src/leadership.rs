@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_actors::Rest;
+use baton_actors::DeliveryPause;
 use baton_consensus::group::Group;
 use baton_consensus::group::leadership::Leadership;
 use baton_control::peer_watch::PeerWatch;
@@ -144,10 +144,10 @@ impl ShardLeadership {
     }
 
     /// Transfers everything because the node stops. A shard that stays here begins no attempt at a message before the result is dropped.
-    pub async fn step_down_to_stop(&self) -> Vec<Rest> {
+    pub async fn step_down_to_stop(&self) -> Vec<DeliveryPause> {
         let began = Instant::now();
         let at_rest = self.rest(ATTEMPTS_END_WITHIN).await;
-        if at_rest.iter().any(|rest| !rest.all_ended) {
+        if at_rest.iter().any(|rest| !rest.all_settled) {
             tracing::warn!("a provider has not responded yet: messages in flight may be sent again");
         }
         be_heard(began).await;
@@ -156,9 +156,13 @@ impl ShardLeadership {
     }
 
     /// Lets the attempts at messages end that this node has begun, all at once, so that the next leaders know what became of each.
-    async fn rest(&self, longest: Duration) -> Vec<Rest> {
+    async fn rest(&self, longest: Duration) -> Vec<DeliveryPause> {
         let shards = self.shards.all();
-        join_all(shards.iter().map(|served| served.handle.rest(longest))).await.into_iter().flatten().collect()
+        join_all(shards.iter().map(|served| served.handle.pause_delivery(longest)))
+            .await
+            .into_iter()
+            .flatten()
+            .collect()
     }
 
     /// Transfers every shard that this node leads, the suppression list and the system group, as far as there are successors. One after the other: each
@@ -236,7 +240,7 @@ impl ShardLeadership {
 async fn standby(served: &ServedShard, successor: Follower, topology: &Topology, peers: &PeerChannels) -> WarmStandby {
     let status = served.handle.status();
     let active = status.active_customers as u64;
-    if status.crowded {
+    if status.memory_pressure {
         return WarmStandby { active, cached: 0, unread: None };
     }
     let there = async {

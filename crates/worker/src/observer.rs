@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_actors::{Observer, WaitingSends};
+use baton_actors::{ActorObserver, WaitingSends};
 use baton_consensus::group::Group;
 use baton_consensus::observer::{ApplyDone, Observer as GroupObserver};
 use baton_control::load::LoadMeter;
@@ -23,13 +23,13 @@ pub struct ShardObserver {
     pub(crate) load: Arc<LoadMeter>,
 }
 
-impl Observer for ShardObserver {
+impl ActorObserver for ShardObserver {
     fn decided(&self, customer: &CustomerId, took: Duration) {
         self.load.add(customer, took);
         self.metrics.decision.observe(took.as_secs_f64());
     }
 
-    fn read(&self, customers: usize) {
+    fn customers_read(&self, customers: usize) {
         self.metrics.customer_reads.inc_by(u64::try_from(customers).unwrap_or(u64::MAX));
     }
 
@@ -46,7 +46,7 @@ impl Observer for ShardObserver {
         self.metrics.batch_decisions.observe(decisions as f64);
     }
 
-    fn fired(&self, lateness: Duration) {
+    fn timer_fired(&self, lateness: Duration) {
         self.metrics.timer_fired(lateness.as_secs_f64());
     }
 
@@ -59,18 +59,18 @@ impl Observer for ShardObserver {
         self.metrics.set_apply_lag(self.shard, apply_lag(&self.group));
     }
 
-    fn waiting(&self, waiting: Vec<baton_actors::Waiting>) {
+    fn waiting_sends(&self, waiting: Vec<baton_actors::WaitingSendGroup>) {
         self.waiting.set(self.shard, waiting);
     }
 
-    fn refused(&self, bound: baton_actors::Bound) {
+    fn limit_exceeded(&self, bound: baton_actors::ShardLimit) {
         self.metrics.refusal(match bound {
-            baton_actors::Bound::CustomerQueue => Bound::CustomerQueue,
-            baton_actors::Bound::ShardQueue => Bound::ShardQueue,
-            baton_actors::Bound::CustomerSize => Bound::CustomerSize,
-            baton_actors::Bound::Enrolments => Bound::Enrolments,
-            baton_actors::Bound::PendingSends => Bound::PendingSends,
-            baton_actors::Bound::DecisionBudget => Bound::DecisionBudget,
+            baton_actors::ShardLimit::CustomerQueue => Bound::CustomerQueue,
+            baton_actors::ShardLimit::ShardQueue => Bound::ShardQueue,
+            baton_actors::ShardLimit::CustomerSize => Bound::CustomerSize,
+            baton_actors::ShardLimit::Enrolments => Bound::Enrolments,
+            baton_actors::ShardLimit::PendingSends => Bound::PendingSends,
+            baton_actors::ShardLimit::DecisionBudget => Bound::DecisionBudget,
         });
     }
 

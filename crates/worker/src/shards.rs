@@ -238,7 +238,7 @@ impl Shards {
         if let Some(served) = self.get(shard) {
             // The leader may ask about these attempts: so the shard is known here until they have ended.
             let began = Instant::now();
-            let _at_rest = served.handle.rest(ATTEMPTS_END_WITHIN).await;
+            let _at_rest = served.handle.pause_delivery(ATTEMPTS_END_WITHIN).await;
             be_heard(began).await;
             self.served.write().unwrap_or_else(PoisonError::into_inner).remove(&shard);
             served.handle.stop().await;

@@ -171,7 +171,7 @@ impl<'a> LocalSplit<'a> {
     async fn try_seal(&self, drain: Duration) -> Result<bool> {
         let ServedShard { shard, handle, group, .. } = &*self.parent;
         let drained_in = handle.status().epoch;
-        let Some(rest) = handle.rest(drain).await.filter(|rest| rest.all_ended) else { return Ok(false) };
+        let Some(rest) = handle.pause_delivery(drain).await.filter(|rest| rest.all_settled) else { return Ok(false) };
         if !self.catch_up(drain).await? {
             return Ok(false);
         }

@@ -1,6 +1,8 @@
-//! How a shard comes to decide, and how it stops: the world around its course (`baton_shard_protocol::course`).
+//! Opens and ends a shard's epochs. An epoch is one activation of the shard by a leader: it begins with an `Activate`
+//! log entry, which fences earlier leaders.
 //!
-//! The course says when an `Activate` is proposed, an epoch opened, or tried again; here that is done.
+//! The pure [`LeadershipState`] determines when to propose that entry, open the epoch or retry. This module does the
+//! I/O.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -19,73 +21,75 @@ use baton_storage::records::{self, Adoption, Indexed, ReadError};
 
 use crate::shard::ShardActor;
 use crate::shard::backlog::Backlogs;
-use crate::shard::catch_up::CatchingUp;
+use crate::shard::catch_up::CatchUpProgress;
 use crate::shard::context::ShardContext;
-use crate::shard::conversion::Conversion;
-use crate::shard::counts::Counts;
-use crate::shard::decided::Fate;
-use crate::shard::erasures::Erasures;
-use crate::shard::unheld::Unheld;
-use crate::shard::writer::outcome;
+use crate::shard::conversion::ConversionState;
+use crate::shard::counts::ShardCounts;
+use crate::shard::erasures::PendingErasures;
+use crate::shard::in_flight::CommandOutcome;
+use crate::shard::kill_switches::LiftedSwitchScan;
+use crate::shard::writer::proposal_outcome;
 
-/// The wait before an epoch is opened again after one could not be opened or has ended. A leader that was just elected takes
-/// entries only once its first one is committed, which is a matter of milliseconds.
+/// The first wait before activating again, after an activation failed or an epoch ended. A newly elected leader accepts
+/// proposals only once its first entry is committed, which takes milliseconds.
 const RETRY_AFTER_MIN: Duration = Duration::from_millis(1);
 
-/// The wait grows by half each time, up to this within a term, so that a shard which cannot write does not spin.
+/// Within a Raft term the wait grows by half each time up to this limit, so that a shard which cannot write does not
+/// spin.
 const RETRY_AFTER_MAX: Duration = Duration::from_millis(100);
 
-/// How often some of the actors of an epoch that is over end, so that the thread has time for other shards.
-const ACTORS_END_EVERY: Duration = Duration::from_millis(1);
+/// The customers of an ended epoch are dropped a few at a time, at this interval, so that other shards can use the
+/// thread.
+const DROP_CUSTOMERS_EVERY: Duration = Duration::from_millis(1);
 
-/// Whether a shard decides here, and when it is tried again to open an epoch.
+/// The shard's leadership state, and the back-off of its next activation.
 pub(super) struct Activation {
-    /// Has the context of the epoch.
-    pub(super) course: Course<Rc<ShardContext>>,
+    /// Contains the context of the epoch while one is open.
+    pub(super) leadership: Course<Rc<ShardContext>>,
     retry_after: Duration,
 }
 
 impl Default for Activation {
     fn default() -> Self {
-        Self { course: Course::default(), retry_after: RETRY_AFTER_MIN }
+        Self { leadership: Course::default(), retry_after: RETRY_AFTER_MIN }
     }
 }
 
-/// What a shard knows of itself when an epoch begins.
-struct Known {
-    counts: Counts,
+/// The shard-wide state that a leader reads from storage to open an epoch.
+struct ShardMetadata {
+    counts: ShardCounts,
     adoption: Adoption,
     backlogs: Backlogs,
-    erasures: Erasures,
+    erasures: PendingErasures,
     requests: Vec<baton_customer::CrossCustomerRequest>,
     caught_up_at: Option<jiff::Timestamp>,
     indexed: Option<Indexed>,
     is_converted: bool,
     writes_feed: bool,
-    figures: (Option<records::Counting>, records::JournalPlace),
+    stats: (Option<records::Counting>, records::JournalPlace),
 }
 
-impl Known {
+impl ShardMetadata {
     fn read(rows: &dyn Records) -> Result<Self, ReadError> {
-        let erasures = Erasures::of(records::erasures::pending(rows)?);
+        let erasures = PendingErasures::from_stored(records::erasures::pending(rows)?);
         let mut backlogs = records::backlogs(rows)?;
         backlogs.retain(|customer, _| !erasures.is_pending(customer));
         Ok(Self {
-            counts: Counts::read(rows)?,
+            counts: ShardCounts::read(rows)?,
             adoption: records::adoption(rows)?,
-            backlogs: Backlogs::of(backlogs),
+            backlogs: Backlogs::from_stored(backlogs),
             erasures,
             requests: records::merges::requests(rows)?,
             caught_up_at: records::caught_up_at(rows)?,
             is_converted: records::is_converted(rows)?,
             indexed: records::indexed(rows)?,
             writes_feed: records::feed::state(rows)?.is_on,
-            figures: (records::counting(rows)?, records::journal_place(rows)?),
+            stats: (records::counting(rows)?, records::journal_place(rows)?),
         })
     }
 }
 
-/// Tells the shard to listen to who leads.
+/// Subscribes the actor to the leadership changes of its replica.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub(crate) struct FollowLeadership;
@@ -110,7 +114,7 @@ impl StreamHandler<Leadership> for ShardActor {
             Leadership::Following { leader } => {
                 tracing::info!(shard = %self.shard, ?leader, "this node does not lead the shard");
                 self.leave_epoch("leadership was lost", ctx);
-                self.activation.course.follow();
+                self.activation.leadership.follow();
                 self.customers.standby().housekeeping_tick(&self.ports, false, &self.config);
             }
         }
@@ -118,91 +122,94 @@ impl StreamHandler<Leadership> for ShardActor {
     }
 
     fn finished(&mut self, ctx: &mut Self::Context) {
-        // The replica has stopped. Its node decides what becomes of this actor.
+        // The replica has stopped. Stopping this actor is left to the node.
         self.leave_epoch("the replica stopped", ctx);
-        self.activation.course.follow();
+        self.activation.leadership.follow();
     }
 }
 
 impl ShardActor {
-    /// Ends the epoch because something failed; a new one is opened after a moment.
-    pub(super) fn end_epoch(&mut self, reason: &str, ctx: &mut Context<Self>) {
-        let Some(context) = self.leading() else { return };
+    /// Ends the epoch after a failure, with a warning. A new one is opened shortly.
+    pub(super) fn abort_epoch(&mut self, reason: &str, ctx: &mut Context<Self>) {
+        let Some(context) = self.leading_context() else { return };
         tracing::warn!(shard = %self.shard, epoch = %context.epoch, reason, "the epoch ended");
         self.stop_deciding(ctx);
     }
 
-    /// Ends the epoch because somebody asked for it, or another one begins.
+    /// Ends the epoch for an expected reason, such as a shutdown or a change of leadership.
     pub(super) fn leave_epoch(&mut self, reason: &str, ctx: &mut Context<Self>) {
-        let Some(context) = self.leading() else { return };
+        let Some(context) = self.leading_context() else { return };
         tracing::info!(shard = %self.shard, epoch = %context.epoch, reason, "the epoch ended");
         self.stop_deciding(ctx);
     }
 
-    /// Stops deciding. What was not proposed is certainly not applied; what is in flight is answered when its fate is
-    /// known. Opens a new epoch after a moment, unless leadership is lost by then.
+    /// Discards the epoch's state. Commands that were not proposed get `retry`, and proposed ones get their response
+    /// once the outcome is known. Opens a new epoch shortly, unless leadership is lost by then.
     fn stop_deciding(&mut self, ctx: &mut Context<Self>) {
-        let Some(context) = self.activation.course.stop() else { return };
-        context.permit_none_ahead();
+        let Some(context) = self.activation.leadership.stop() else { return };
+        context.forbid_early_permits();
         context.admissions.close();
         for (send, _) in context.take_queue().into_iter().flat_map(|decided| decided.permits) {
-            context.give_up_attempt(send);
+            context.cancel_early_attempt(send);
         }
-        self.end_inheritance();
+        self.clear_inherited_attempts();
         self.end_chain(&context, ctx);
-        self.end_walk(false);
+        self.end_clock_step(false);
         if !self.ports.replica.is_in_succession() {
             self.customers.cancel_hand_off();
         }
         self.customers.clear();
-        self.end_customer_actors(ctx);
+        self.drop_retired_customers(ctx);
         self.timers.clear();
         self.deliveries.outbox.clear();
         self.adoption.stop();
-        self.unheld = Unheld::default();
+        self.lifted_switches = LiftedSwitchScan::default();
         self.backlogs = Backlogs::default();
-        self.erasures = Erasures::default();
-        self.requests = super::requests::Requests::default();
-        // Also those that wait in a customer's mailbox: whatever it still decides, nobody writes.
+        self.erasures = PendingErasures::default();
+        self.requests = super::requests::PendingRequests::default();
+        // This includes commands in a customer's mailbox: they may still be decided, but are never written.
         for number in self.in_flight.not_proposed() {
-            self.answer(number, Fate::Retry(RetryReason::NoLeader), ctx);
+            self.finish_command(number, CommandOutcome::Retry(RetryReason::NoLeader), ctx);
         }
         self.refuse_waiting_calls();
         self.activate_again_later(ctx);
         self.publish_status();
     }
 
-    fn end_customer_actors(&mut self, ctx: &mut Context<Self>) {
-        if self.customers.end_some() {
-            ctx.run_later(ACTORS_END_EVERY, Self::end_customer_actors);
+    fn drop_retired_customers(&mut self, ctx: &mut Context<Self>) {
+        if self.customers.drop_some_retired() {
+            ctx.run_later(DROP_CUSTOMERS_EVERY, Self::drop_retired_customers);
         }
     }
 
     fn activate_again_later(&mut self, ctx: &mut Context<Self>) {
-        let round = self.activation.course.round();
-        ctx.run_later(self.next_reactivation(), move |actor, ctx| {
-            if actor.activation.course.again(round) {
+        let generation = self.activation.leadership.round();
+        ctx.run_later(self.next_retry_wait(), move |actor, ctx| {
+            if actor.activation.leadership.again(generation) {
                 actor.activate(ctx);
             }
         });
     }
 
-    fn next_reactivation(&mut self) -> Duration {
+    fn next_retry_wait(&mut self) -> Duration {
         let next = (self.activation.retry_after * 3 / 2).min(RETRY_AFTER_MAX);
         std::mem::replace(&mut self.activation.retry_after, next)
     }
 
     fn activate(&mut self, ctx: &mut Context<Self>) {
-        let round = self.activation.course.activate();
+        let generation = self.activation.leadership.activate();
         let activate = Activate { node: self.ports.node, at: self.ports.clock.now(), above: Epoch(0) };
         let applied = self.ports.replica.propose(Entry::Activate(activate)).into_actor(self);
-        ctx.spawn(applied.map(move |result, actor, ctx| actor.activated(round, &outcome(result), ctx)));
+        ctx.spawn(
+            applied
+                .map(move |result, actor, ctx| actor.on_activate_outcome(generation, &proposal_outcome(result), ctx)),
+        );
     }
 
-    fn activated(&mut self, round: Round, outcome: &Outcome, ctx: &mut Context<Self>) {
-        match self.activation.course.activated(round, outcome) {
+    fn on_activate_outcome(&mut self, generation: Round, outcome: &Outcome, ctx: &mut Context<Self>) {
+        match self.activation.leadership.activated(generation, outcome) {
             Next::Nothing => {}
-            Next::Open(epoch) => self.open_when_documents_are_here(round, epoch, ctx),
+            Next::Open(epoch) => self.open_when_documents_are_current(generation, epoch, ctx),
             Next::Wait => {
                 tracing::debug!(shard = %self.shard, ?outcome, "the shard could not be activated yet");
                 self.activate_again_later(ctx);
@@ -210,31 +217,36 @@ impl ShardActor {
         }
     }
 
-    /// A leader whose documents are older than the shard's waits for its system replica.
-    fn open_when_documents_are_here(&mut self, round: Round, epoch: Epoch, ctx: &mut Context<Self>) {
+    /// Opens the epoch once this node has documents at least as new as those of the shard's last batch. They are
+    /// replicated separately, by the system group.
+    fn open_when_documents_are_current(&mut self, generation: Round, epoch: Epoch, ctx: &mut Context<Self>) {
         let gate = self.ports.replica.gate();
         let library = self.ports.library.read().map(|library| Arc::clone(&library)).ok();
-        let library = library.filter(|newest| self.activation.course.may_open(round, &gate, newest.current().version));
+        let library =
+            library.filter(|newest| self.activation.leadership.may_open(generation, &gate, newest.current().version));
         let Some(library) = library else {
-            ctx.run_later(self.next_reactivation(), move |actor, ctx| {
-                if actor.activation.course.again(round) {
-                    actor.open_when_documents_are_here(round, epoch, ctx);
+            ctx.run_later(self.next_retry_wait(), move |actor, ctx| {
+                if actor.activation.leadership.again(generation) {
+                    actor.open_when_documents_are_current(generation, epoch, ctx);
                 }
             });
             return;
         };
         if gate.epoch != epoch {
-            // Rows were restored meanwhile, under epochs of their own.
+            // A restore has opened a later epoch meanwhile.
             self.activate(ctx);
             return;
         }
-        let read = read_rows(Arc::clone(&self.ports.replica), |rows| Known::read(rows)).into_actor(self);
-        ctx.spawn(read.map(move |known, actor, ctx| {
-            if !actor.activation.course.again(round) {
+        let read = read_rows(Arc::clone(&self.ports.replica), |rows| ShardMetadata::read(rows)).into_actor(self);
+        ctx.spawn(read.map(move |metadata, actor, ctx| {
+            if !actor.activation.leadership.again(generation) {
                 return;
             }
-            match known.map_err(|error| error.to_string()).and_then(|known| known.map_err(|error| error.to_string())) {
-                Ok(known) => actor.open(epoch, library, known, ctx),
+            match metadata
+                .map_err(|error| error.to_string())
+                .and_then(|metadata| metadata.map_err(|error| error.to_string()))
+            {
+                Ok(metadata) => actor.open_epoch(epoch, library, metadata, ctx),
                 Err(error) => {
                     tracing::warn!(shard = %actor.shard, error, "the shard's metadata could not be read");
                     actor.activate_again_later(ctx);
@@ -243,8 +255,8 @@ impl ShardActor {
         }));
     }
 
-    fn open(&mut self, epoch: Epoch, library: Arc<Library>, known: Known, ctx: &mut Context<Self>) {
-        let Known {
+    fn open_epoch(&mut self, epoch: Epoch, library: Arc<Library>, metadata: ShardMetadata, ctx: &mut Context<Self>) {
+        let ShardMetadata {
             counts,
             adoption,
             backlogs,
@@ -254,32 +266,32 @@ impl ShardActor {
             indexed,
             is_converted,
             writes_feed,
-            figures,
-        } = known;
+            stats,
+        } = metadata;
         let at = self.ports.replica.gate().at;
         let ports = self.ports.clone();
         let attempts = Rc::clone(&self.deliveries.attempts);
         let context = ShardContext::new(self.shard, epoch, ports, library, at, attempts, ctx.address());
-        self.activation.course.open(Rc::clone(&context));
+        self.activation.leadership.open(Rc::clone(&context));
         self.writer.open(epoch, &self.config, counts);
         self.adoption.open(adoption);
         self.backlogs = backlogs;
         self.erasures = erasures;
-        self.catching_up = CatchingUp::new(caught_up_at);
+        self.catch_up_progress = CatchUpProgress::new(caught_up_at);
         tracing::info!(shard = %self.shard, %epoch, "the shard is active on this node");
-        // Before anything is decided.
+        // These flags must be set before the first decision.
         context.writes_feed.set(writes_feed);
         if is_converted {
-            context.conversion.set(Conversion::Done);
+            context.conversion.set(ConversionState::Done);
         }
-        self.open_figures(&context, figures, ctx);
+        self.open_stats(&context, stats, ctx);
         self.open_requests(&context, requests, ctx);
         self.refill_timers(&context, ctx);
-        // What was released before this epoch is on the disk.
+        // Messages that earlier epochs released are only on disk.
         self.deliveries.outbox.mark_unread();
         self.inherit_attempts(&context, ctx);
-        self.let_everybody_look(&context, ctx);
-        self.open_index(&context, indexed, ctx);
+        self.begin_adoption(&context, ctx);
+        self.open_address_index(&context, indexed, ctx);
         self.begin_conversion(&context, ctx);
         self.remove_old_rows(&context, ctx);
         self.start_erasures(&context, ctx);

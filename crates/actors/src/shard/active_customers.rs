@@ -1,7 +1,9 @@
-//! The customers of a shard that are in memory: loaded when a command comes, evicted when they are idle or take too much memory.
+//! The customers of a shard that are in memory. A customer is loaded when a command arrives, and evicted when idle or
+//! under memory pressure. All are dropped when the epoch (this leader's activation) ends. After a leadership transfer
+//! they are first *handed off* to the warm standby, the cache that this node keeps as a follower.
 //!
-//! Invariant: a customer with a command in flight is never evicted or read again, so that its state is never
-//! behind what it has decided.
+//! Invariant: a customer with a command in flight is never evicted or reloaded, so their state never lags behind their
+//! own decisions.
 
 use std::cell::Cell;
 use std::collections::{BTreeSet, HashMap};
@@ -18,72 +20,73 @@ use jiff::Timestamp;
 use tokio::sync::oneshot;
 
 use crate::config::ActorsConfig;
-use crate::customer::{ActiveCustomer, Decide};
-use crate::memory::{CustomerMemory, Footprint, Share};
+use crate::customer::{ActiveCustomer, DecideCommand};
+use crate::memory::{CustomerFootprint, CustomerMemory, MemoryShare};
 use crate::shard::context::ShardContext;
-use crate::shard::decided::CommandNumber;
+use crate::shard::in_flight::CommandNumber;
 use crate::shard::run_queue::RunQueue;
 use crate::standby::WarmStandby;
 
-/// Customers of an ended epoch that are dropped in one go. That takes some 10 µs each, and as much again if a customer with 100 events is
-/// handed off; other shards need the same thread.
-const END_AT_ONCE: usize = 8;
+/// How many customers of an ended epoch are dropped at a time. Each takes about 10 µs, or twice that with a hand-off of
+/// 100 events, and other shards need the same thread.
+const DROPPED_AT_ONCE: usize = 8;
 
 /// The active customers of one shard.
 pub(crate) struct ActiveCustomers {
     by_id: HashMap<CustomerId, Entry>,
-    /// The same by their last command, the longest idle first. A customer's place is brought up to date only when it comes to the front.
+    /// The eviction order, longest idle first. A customer's key is updated lazily, when it reaches the front.
     by_age: BTreeSet<(MachineTime, CustomerId)>,
-    /// What they take.
+    /// The estimated size of all these customers.
     bytes: Rc<Cell<usize>>,
-    /// What of the node's memory that was at the last housekeeping tick, and whether it was too much.
-    share: Share,
-    crowded: bool,
-    /// Has the customers that this replica cached as the preferred successor, and takes these when leadership is transferred.
+    /// The usage that was reported to the node at the last housekeeping tick.
+    share: MemoryShare,
+    memory_pressure: bool,
+    /// Provides the customers that this replica cached as a follower, and receives the active ones after a leadership
+    /// transfer.
     standby: Arc<WarmStandby>,
-    /// The standby awaits the hand-off of everybody.
-    hands_off: bool,
-    /// The customers of ended epochs, and whether the standby awaits them.
-    ending: Vec<(Rc<ActiveCustomer>, bool)>,
+    /// Whether the standby expects a hand-off of the active customers.
+    is_handing_off: bool,
+    /// Customers of ended epochs that are not dropped yet, each with whether to hand them off.
+    retired: Vec<(Rc<ActiveCustomer>, bool)>,
     queue: Rc<RunQueue>,
 }
 
-/// What the shard knows of an active customer.
+/// The shard's bookkeeping for one active customer.
 struct Entry {
     customer: Rc<ActiveCustomer>,
-    touched: MachineTime,
-    /// Its place in `by_age`.
-    placed: MachineTime,
+    last_command_at: MachineTime,
+    /// The customer's key in `by_age`.
+    indexed_at: MachineTime,
     faulted: bool,
 }
 
 impl ActiveCustomers {
-    /// Nobody is active.
+    /// Creates an empty set.
     pub(crate) fn new(memory: Arc<CustomerMemory>, standby: Arc<WarmStandby>) -> Self {
         let by_id = HashMap::new();
         let by_age = BTreeSet::new();
         let bytes = Rc::default();
-        let share = Share::new(memory);
-        let ending = Vec::new();
+        let share = MemoryShare::new(memory);
+        let retired = Vec::new();
         let queue = Rc::default();
-        Self { by_id, by_age, bytes, share, crowded: false, standby, hands_off: false, ending, queue }
+        Self { by_id, by_age, bytes, share, memory_pressure: false, standby, is_handing_off: false, retired, queue }
     }
 
-    /// What this replica caches while it is the preferred successor.
+    /// Returns the shard's warm standby.
     pub(crate) fn standby(&self) -> &Arc<WarmStandby> {
         &self.standby
     }
 
-    /// The customer, who is loaded if necessary. `None` while a faulted customer's decisions are in flight: a further command would delay
-    /// loading them again.
+    /// Returns the customer, and starts to load them if necessary. Returns `None` while a faulted customer has commands
+    /// in flight, because a further command would delay the reload.
     pub(crate) fn get_or_load(&mut self, id: &CustomerId, context: &Rc<ShardContext>) -> Option<Rc<ActiveCustomer>> {
         let now = context.machine_now();
         if let Some(active) = self.by_id.get_mut(id) {
-            if self.hands_off {
+            if self.is_handing_off {
                 self.standby.invalidate(id);
             }
             if !active.faulted || active.customer.in_flight() > 0 {
-                active.touched = now;
+                active.last_command_at = now;
                 return (!active.faulted).then(|| Rc::clone(&active.customer));
             }
             self.evict(id);
@@ -94,14 +97,16 @@ impl ActiveCustomers {
             None => self.queue.load(id.clone(), loaded),
         }
         let customer =
-            ActiveCustomer::new(id.clone(), Rc::clone(context), load, Footprint::new(Rc::clone(&self.bytes)));
+            ActiveCustomer::new(id.clone(), Rc::clone(context), load, CustomerFootprint::new(Rc::clone(&self.bytes)));
         self.by_age.insert((now, id.clone()));
-        self.by_id
-            .insert(id.clone(), Entry { customer: Rc::clone(&customer), touched: now, placed: now, faulted: false });
+        self.by_id.insert(
+            id.clone(),
+            Entry { customer: Rc::clone(&customer), last_command_at: now, indexed_at: now, faulted: false },
+        );
         Some(customer)
     }
 
-    /// Has a customer decide a command that they have admitted.
+    /// Queues a command that `customer` has admitted.
     pub(crate) fn run(
         &self,
         customer: Rc<ActiveCustomer>,
@@ -109,39 +114,40 @@ impl ActiveCustomers {
         command: CustomerCommand,
         at: Option<Timestamp>,
     ) {
-        let alone = customer.in_flight() == 1;
-        self.queue.push(customer, Decide { number, command, at, alone, trace: Trace::current() });
+        let is_only_in_flight = customer.in_flight() == 1;
+        self.queue.push(customer, DecideCommand { number, command, at, is_only_in_flight, trace: Trace::current() });
     }
 
-    /// Has the customer loaded again once nothing of theirs is in flight.
-    pub(crate) fn replace_when_quiet(&mut self, id: &CustomerId) {
+    /// Marks the customer's state as unusable. They are reloaded once they have no command in flight.
+    pub(crate) fn mark_faulted(&mut self, id: &CustomerId) {
         if let Some(active) = self.by_id.get_mut(id) {
             active.faulted = true;
         }
     }
 
-    /// Whether the customer's next command finds a state that is to be trusted.
+    /// Returns `false` while the customer has faulted and cannot be reloaded yet.
     pub(crate) fn can_decide(&self, id: &CustomerId) -> bool {
         self.by_id.get(id).is_none_or(|active| !active.faulted || active.customer.in_flight() == 0)
     }
 
-    /// Evicts customers who were idle for too long, and those idle for longest while there are too many or all take too much memory.
+    /// Evicts customers who have been idle for too long. Above the limit on customers or on memory, it also evicts
+    /// those idle for longest.
     pub(crate) fn evict_idle(&mut self, now: MachineTime, config: &ActorsConfig) {
-        let mut to_free = self.share.note(self.bytes.get());
-        self.crowded = to_free > 0;
+        let mut to_free = self.share.report_usage(self.bytes.get());
+        self.memory_pressure = to_free > 0;
         let mut busy = Vec::new();
-        while let Some((placed, id)) = self.by_age.pop_first() {
+        while let Some((indexed_at, id)) = self.by_age.pop_first() {
             let too_many = self.by_id.len() > config.active_customers_max;
             let Some(active) = self.by_id.get_mut(&id) else { continue };
-            if now.since(placed) < config.idle_max && !too_many && to_free == 0 {
-                self.by_age.insert((placed, id));
+            if now.since(indexed_at) < config.idle_max && !too_many && to_free == 0 {
+                self.by_age.insert((indexed_at, id));
                 break;
             }
-            if active.touched > placed {
-                active.placed = active.touched;
-                self.by_age.insert((active.touched, id));
+            if active.last_command_at > indexed_at {
+                active.indexed_at = active.last_command_at;
+                self.by_age.insert((active.last_command_at, id));
             } else if active.customer.in_flight() > 0 {
-                busy.push((placed, id));
+                busy.push((indexed_at, id));
             } else {
                 to_free = to_free.saturating_sub(active.customer.memory.bytes());
                 self.evict(&id);
@@ -150,60 +156,61 @@ impl ActiveCustomers {
         self.by_age.extend(busy);
     }
 
-    /// Leadership is about to be transferred, and nothing is in flight: the standby is to have everybody should it come back.
+    /// Makes the standby expect all active customers, in case leadership returns. Call it before a transfer, when
+    /// nothing is in flight.
     pub(crate) fn prepare_hand_off(&mut self, epoch: Epoch) {
-        self.standby.await_hand_off(self.by_id.iter().map(|(id, active)| (id, active.touched)), epoch);
-        self.hands_off = true;
+        self.standby.await_hand_off(self.by_id.iter().map(|(id, active)| (id, active.last_command_at)), epoch);
+        self.is_handing_off = true;
     }
 
-    /// Leadership does not come back, or somebody else has it already.
+    /// Cancels the hand-off, because leadership will not return or another leader is already active.
     pub(crate) fn cancel_hand_off(&mut self) {
-        if mem::take(&mut self.hands_off) {
+        if mem::take(&mut self.is_handing_off) {
             self.standby.cancel_hand_off();
         }
     }
 
-    /// Nobody is active any more: the epoch they decided in has ended. [`ActiveCustomers::end_some`] drops them.
+    /// Retires all customers at the end of an epoch. [`ActiveCustomers::drop_some_retired`] drops them.
     pub(crate) fn clear(&mut self) {
         self.queue.clear();
         self.by_age.clear();
-        let hands_off = mem::take(&mut self.hands_off);
-        let ending = mem::take(&mut self.by_id).into_values();
-        self.ending.extend(ending.map(|active| (active.customer, hands_off)));
+        let is_handing_off = mem::take(&mut self.is_handing_off);
+        let retired = mem::take(&mut self.by_id).into_values();
+        self.retired.extend(retired.map(|active| (active.customer, is_handing_off)));
     }
 
     /// Hands off and drops some customers of ended epochs. Returns whether there are more.
-    pub(crate) fn end_some(&mut self) -> bool {
-        let remaining = self.ending.len().saturating_sub(END_AT_ONCE);
-        for (customer, is_awaited) in self.ending.drain(remaining..) {
+    pub(crate) fn drop_some_retired(&mut self) -> bool {
+        let remaining = self.retired.len().saturating_sub(DROPPED_AT_ONCE);
+        for (customer, is_awaited) in self.retired.drain(remaining..) {
             if is_awaited {
                 customer.hand_off(&self.standby);
             }
         }
-        !self.ending.is_empty()
+        !self.retired.is_empty()
     }
 
-    /// How many there are.
+    /// Returns the number of active customers.
     pub(crate) fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// Whether some were evicted at the last housekeeping tick because all took too much memory.
-    pub(crate) fn are_crowded(&self) -> bool {
-        self.crowded
+    /// Returns whether the memory limit required evictions at the last housekeeping tick.
+    pub(crate) fn has_memory_pressure(&self) -> bool {
+        self.memory_pressure
     }
 
-    /// What they take in memory, roughly.
+    /// Returns the estimated size of the active customers.
     pub(crate) fn bytes(&self) -> usize {
         self.bytes.get()
     }
 
     fn evict(&mut self, id: &CustomerId) {
         if let Some(active) = self.by_id.remove(id) {
-            if self.hands_off {
+            if self.is_handing_off {
                 self.standby.invalidate(id);
             }
-            self.by_age.remove(&(active.placed, id.clone()));
+            self.by_age.remove(&(active.indexed_at, id.clone()));
         }
     }
 }

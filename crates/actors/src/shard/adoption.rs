@@ -1,8 +1,11 @@
-//! Customers to whom nothing happens look at newly published documents, too, when those let them in, move them, or put them into
-//! segments. If the documents only schedule journeys for segments, only the members of those segments are asked.
+//! Adoption: applying newly published documents to idle customers.
 //!
-//! They do in the order of their ids, some at a time, with a rest in between while the node gets calls. How far they are is a
-//! row, so the next leader goes on from there. Everybody else looks when something happens to them.
+//! A customer normally adopts new documents with their next event or timer. If the documents could enrol or move a
+//! customer, or change their segments, the shard also sends [`CustomerCommand::Adopt`] to every customer. If they only
+//! schedule journeys for segments, it visits only the members of those segments.
+//!
+//! The scan runs in id order, one page at a time, and pauses between pages while the node has traffic. Its progress is
+//! stored, so the next leader continues it.
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -24,90 +27,92 @@ use baton_storage::records::{self, Behind, ReadError};
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
-/// Customers that are looked up at a time, and so the most that are asked at once: half of what makes a shard late.
-const AT_ONCE: usize = 32;
+/// The number of customers read and visited at once. Twice as many would delay the other work of the shard.
+const PAGE_SIZE: usize = 32;
 
-/// The same on a node that has had no call for [`IDLE_AFTER`].
-const AT_ONCE_WHEN_IDLE: usize = 256;
+/// The page size on a node that has received no events for [`IDLE_AFTER`].
+const IDLE_PAGE_SIZE: usize = 256;
 const IDLE_AFTER: Duration = Duration::from_secs(10);
 
-/// How often those are asked who have no time, or cannot be read. Then they look when something happens to them.
+/// How often a page with busy or unreadable customers is retried. After that, they adopt the documents with their next
+/// event or timer.
 const TRIES_MAX: u32 = 50;
 
-/// The rest after some, in times of how long they took, if a call came meanwhile.
-const REST: u32 = 4;
+/// The pause after a page, as a multiple of its duration, if the node received events meanwhile.
+const PAUSE_FACTOR: u32 = 4;
 
-/// The wait before those are asked again who were too busy, or while leadership is transferred.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// The wait before retrying a page with busy customers, or during a leadership transfer.
+const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-/// After this many publishes that concern no customer, the newest is noted as adopted, so that the older ones need not be loaded again.
-const UNNOTED_VERSIONS_MAX: u64 = 8;
+/// After this many publishes that affect no idle customer, the newest is recorded as adopted, so that the older ones
+/// need not be loaded again.
+const UNRECORDED_VERSIONS_MAX: u64 = 8;
 
-/// How far everybody is.
+/// The state of a shard's adoption scan.
 #[derive(Default)]
-pub(super) struct Adoption {
-    known: records::Adoption,
-    /// The version that everybody is looking at.
+pub(super) struct AdoptionScan {
+    progress: records::Adoption,
+    /// The version that is being adopted; `None` if no scan is running.
     in_progress: Option<DefinitionsVersion>,
-    /// The segments whose members are asked; `None` if all customers are.
+    /// The segments whose members are visited; `None` if all customers are.
     segments: Option<BTreeSet<SegmentId>>,
-    /// How often the same ones were asked.
+    /// How often the current page has been retried.
     tries: u32,
 }
 
-impl Adoption {
-    /// Takes what the rows say when an epoch begins.
-    pub(super) fn open(&mut self, known: records::Adoption) {
-        *self = Self { known, ..Self::default() };
+impl AdoptionScan {
+    /// Resumes from the stored progress when this node activates the shard.
+    pub(super) fn open(&mut self, progress: records::Adoption) {
+        *self = Self { progress, ..Self::default() };
     }
 
-    /// The epoch has ended.
+    /// Abandons the scan when this node stops deciding.
     pub(super) fn stop(&mut self) {
         self.in_progress = None;
     }
 
-    /// Whether somebody has still to look.
+    /// Returns whether a scan is running.
     pub(super) fn is_in_progress(&self) -> bool {
         self.in_progress.is_some()
     }
 }
 
-/// Customers that were asked together.
-struct Asked {
+/// A page of customers whose commands are in flight.
+struct PendingPage {
     version: DefinitionsVersion,
-    /// Behind whom they are.
+    /// The page starts after this customer; `None` on the first page.
     after: Option<CustomerId>,
-    /// The last one that was looked up.
+    /// The next page starts after this customer; `None` on the last page.
     last: Option<CustomerId>,
-    since: MachineTime,
-    left: Cell<usize>,
-    /// Somebody had no time to look.
-    again: Cell<bool>,
+    started_at: MachineTime,
+    remaining: Cell<usize>,
+    /// Whether a customer was too busy, so that the page must be repeated.
+    needs_retry: Cell<bool>,
 }
 
 impl ShardActor {
-    /// Has everybody look at the documents of the shard, if they concern everybody and somebody has not.
-    pub(super) fn let_everybody_look(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+    /// Starts a scan if the current documents affect idle customers who have not adopted them.
+    pub(super) fn begin_adoption(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let library = Arc::clone(&context.library.borrow());
         let version = library.current().version;
-        let known = &self.adoption.known;
-        if known.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
+        let progress = &self.adoption.progress;
+        if progress.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
             return;
         }
-        let concerned = library.concerned_since(known.everybody);
+        let concerned = library.concerned_since(progress.everybody);
         if concerned == Concerned::Nobody {
-            if version.0 - known.everybody.0 >= UNNOTED_VERSIONS_MAX {
-                self.note_adoption(
+            if version.0 - progress.everybody.0 >= UNRECORDED_VERSIONS_MAX {
+                self.record_adoption(
                     context,
-                    |known| *known = records::Adoption { everybody: version, ..Default::default() },
+                    |progress| *progress = records::Adoption { everybody: version, ..Default::default() },
                     ctx,
                 );
             }
             return;
         }
-        let reached = known.reached.as_ref().filter(|(reached, _)| *reached == version);
+        let reached = progress.reached.as_ref().filter(|(reached, _)| *reached == version);
         let after = reached.map(|(_, customer)| customer.clone());
         self.adoption.segments = match concerned {
             // Below this format every customer needs a timer for every schedule.
@@ -117,144 +122,148 @@ impl ShardActor {
         self.adoption.in_progress = Some(version);
         let segments = self.adoption.segments.as_ref().map(tracing::field::debug);
         tracing::info!(shard = %self.shard, %version, segments, "applying the published documents to customers");
-        self.look_behind(context, version, after, ctx);
+        self.read_adoption_page(context, version, after, ctx);
     }
 
-    /// Looks up the next customers who have not looked yet.
-    fn look_behind(
+    /// Reads and visits the next page of customers who have not adopted `version`.
+    fn read_adoption_page(
         &mut self,
         context: &Rc<ShardContext>,
         version: DefinitionsVersion,
         after: Option<CustomerId>,
         ctx: &mut Context<Self>,
     ) {
-        if !self.leads_with(context) || self.adoption.in_progress != Some(version) {
+        if !self.is_current_epoch(context) || self.adoption.in_progress != Some(version) {
             return;
         }
         if self.transfers.is_in_progress() {
-            return Self::look_later(context, version, after, ASK_AGAIN_AFTER, ctx);
+            return Self::continue_adoption_later(context, version, after, RETRY_AFTER, ctx);
         }
         let replica = Arc::clone(&self.ports.replica);
-        let place = after.clone();
+        let cursor = after.clone();
         let segments = self.adoption.segments.clone();
-        let at_once =
-            if self.ports.traffic.had_call(IDLE_AFTER, context.machine_now()) { AT_ONCE } else { AT_ONCE_WHEN_IDLE };
+        let page_size =
+            if self.ports.traffic.had_call(IDLE_AFTER, context.machine_now()) { PAGE_SIZE } else { IDLE_PAGE_SIZE };
         let read = read_rows(replica, move |rows| match segments {
-            Some(segments) => next_members(rows, &segments, place.as_ref(), at_once),
-            None => records::behind(rows, version, place.as_ref(), at_once),
+            Some(segments) => next_members(rows, &segments, cursor.as_ref(), page_size),
+            None => records::behind(rows, version, cursor.as_ref(), page_size),
         });
         let context = Rc::clone(context);
-        ctx.spawn(read.into_actor(self).map(move |behind, actor, ctx| {
-            if !actor.leads_with(&context) {
+        ctx.spawn(read.into_actor(self).map(move |page, actor, ctx| {
+            if !actor.is_current_epoch(&context) {
                 return;
             }
-            match behind {
+            match page {
                 Ok(Ok(Behind { customers, last: None })) if customers.is_empty() => {
-                    actor.everybody_has_looked(&context, version, ctx);
+                    actor.finish_adoption(&context, version, ctx);
                 }
                 Ok(Ok(Behind { customers, last })) if customers.is_empty() => {
-                    actor.look_behind(&context, version, last, ctx);
+                    actor.read_adoption_page(&context, version, last, ctx);
                 }
-                Ok(Ok(behind)) => actor.ask_to_look(&context, version, after, behind, ctx),
-                Ok(Err(error)) => actor.end_epoch(&format!("customers could not be read: {error}"), ctx),
-                Err(error) => actor.end_epoch(&format!("customers could not be read: {error}"), ctx),
+                Ok(Ok(page)) => actor.adopt_page(&context, version, after, page, ctx),
+                Ok(Err(error)) => actor.abort_epoch(&format!("customers could not be read: {error}"), ctx),
+                Err(error) => actor.abort_epoch(&format!("customers could not be read: {error}"), ctx),
             }
         }));
     }
 
-    fn ask_to_look(
+    fn adopt_page(
         &mut self,
         context: &Rc<ShardContext>,
         version: DefinitionsVersion,
         after: Option<CustomerId>,
-        behind: Behind,
+        page: Behind,
         ctx: &mut Context<Self>,
     ) {
-        let Behind { customers, last } = behind;
-        let left = Cell::new(customers.len());
-        let since = context.machine_now();
-        let asked = Rc::new(Asked { version, after, last, since, left, again: Cell::new(false) });
+        let Behind { customers, last } = page;
+        let remaining = Cell::new(customers.len());
+        let started_at = context.machine_now();
+        let pending =
+            Rc::new(PendingPage { version, after, last, started_at, remaining, needs_retry: Cell::new(false) });
         for customer in &customers {
-            let asked = Rc::clone(&asked);
-            let asked_in = Rc::clone(context);
-            let reply: Reply = Box::new(move |actor, ctx, fate| {
-                // One who is parked looks when something mends them.
-                let busy = matches!(fate, Fate::Retry(RetryReason::CustomerBusy | RetryReason::ShardBusy));
-                asked.again.set(asked.again.get() || busy);
-                asked.left.set(asked.left.get() - 1);
-                if asked.left.get() == 0 && actor.leads_with(&asked_in) {
-                    actor.have_looked(&asked_in, &asked, ctx);
+            let pending = Rc::clone(&pending);
+            let sent_in = Rc::clone(context);
+            let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+                // A parked customer (suspended after failed decisions) adopts the documents when they are resumed.
+                let busy = matches!(outcome, CommandOutcome::Retry(RetryReason::CustomerBusy | RetryReason::ShardBusy));
+                pending.needs_retry.set(pending.needs_retry.get() || busy);
+                pending.remaining.set(pending.remaining.get() - 1);
+                if pending.remaining.get() == 0 && actor.is_current_epoch(&sent_in) {
+                    actor.finish_adoption_page(&sent_in, &pending, ctx);
                 }
             });
-            self.send(context, customer, CustomerCommand::Adopt, reply, ctx);
+            self.send_command(context, customer, CustomerCommand::Adopt, reply, ctx);
         }
     }
 
-    fn have_looked(&mut self, context: &Rc<ShardContext>, asked: &Asked, ctx: &mut Context<Self>) {
-        let Asked { version, after, last, since, again, .. } = asked;
-        if again.get() && self.adoption.tries < TRIES_MAX {
+    fn finish_adoption_page(&mut self, context: &Rc<ShardContext>, pending: &PendingPage, ctx: &mut Context<Self>) {
+        let PendingPage { version, after, last, started_at, needs_retry, .. } = pending;
+        if needs_retry.get() && self.adoption.tries < TRIES_MAX {
             self.adoption.tries += 1;
-            return Self::look_later(context, *version, after.clone(), ASK_AGAIN_AFTER, ctx);
+            return Self::continue_adoption_later(context, *version, after.clone(), RETRY_AFTER, ctx);
         }
         self.adoption.tries = 0;
-        let Some(last) = last else { return self.everybody_has_looked(context, *version, ctx) };
-        self.note_adoption(context, |known| known.reached = Some((*version, last.clone())), ctx);
+        let Some(last) = last else { return self.finish_adoption(context, *version, ctx) };
+        self.record_adoption(context, |progress| progress.reached = Some((*version, last.clone())), ctx);
         let now = context.machine_now();
-        let took = now.since(*since);
-        let rest =
-            if self.walk.is_none() && self.ports.traffic.had_call(took, now) { took * REST } else { Duration::ZERO };
-        Self::look_later(context, *version, Some(last.clone()), rest, ctx);
+        let took = now.since(*started_at);
+        let pause = if self.clock_step.is_none() && self.ports.traffic.had_call(took, now) {
+            took * PAUSE_FACTOR
+        } else {
+            Duration::ZERO
+        };
+        Self::continue_adoption_later(context, *version, Some(last.clone()), pause, ctx);
     }
 
-    fn everybody_has_looked(
-        &mut self,
-        context: &Rc<ShardContext>,
-        version: DefinitionsVersion,
-        ctx: &mut Context<Self>,
-    ) {
+    fn finish_adoption(&mut self, context: &Rc<ShardContext>, version: DefinitionsVersion, ctx: &mut Context<Self>) {
         if self.adoption.in_progress != Some(version) {
             return;
         }
         self.adoption.in_progress = None;
-        self.note_adoption(context, |known| *known = records::Adoption { everybody: version, reached: None }, ctx);
+        self.record_adoption(
+            context,
+            |progress| *progress = records::Adoption { everybody: version, reached: None },
+            ctx,
+        );
         tracing::info!(shard = %self.shard, %version, "the published documents have been applied to all customers");
         self.publish_status();
-        self.continue_walk(ctx);
+        self.continue_clock_step(ctx);
     }
 
-    fn note_adoption(
+    fn record_adoption(
         &mut self,
         context: &Rc<ShardContext>,
         change: impl FnOnce(&mut records::Adoption),
         ctx: &mut Context<Self>,
     ) {
-        change(&mut self.adoption.known);
-        self.write_row(context, records::adoption_write(&self.adoption.known), ctx);
+        change(&mut self.adoption.progress);
+        self.write_row(context, records::adoption_write(&self.adoption.progress), ctx);
     }
 
-    fn look_later(
+    fn continue_adoption_later(
         context: &Rc<ShardContext>,
         version: DefinitionsVersion,
         after: Option<CustomerId>,
-        rest: Duration,
+        pause: Duration,
         ctx: &mut Context<Self>,
     ) {
         let context = Rc::clone(context);
-        ctx.run_later(rest, move |actor, ctx| actor.look_behind(&context, version, after, ctx));
+        ctx.run_later(pause, move |actor, ctx| actor.read_adoption_page(&context, version, after, ctx));
     }
 }
 
-/// The next members of any of the segments, in the order of their ids. A customer who joins later adopts the documents in that decision.
+/// Returns the next page of members of any of the segments, in id order. A customer who joins later adopts the
+/// documents in that decision.
 fn next_members(
     rows: &dyn Records,
     segments: &BTreeSet<SegmentId>,
     after: Option<&CustomerId>,
-    at_once: usize,
+    page_size: usize,
 ) -> Result<Behind, ReadError> {
     let mut members = BTreeSet::new();
     for segment in segments {
-        members.extend(records::members(rows, segment, after, at_once)?);
+        members.extend(records::members(rows, segment, after, page_size)?);
     }
-    let customers: Vec<_> = members.into_iter().take(at_once).collect();
+    let customers: Vec<_> = members.into_iter().take(page_size).collect();
     Ok(Behind { last: customers.last().cloned(), customers })
 }

@@ -1,10 +1,12 @@
-//! Events that the shard stores for parked customers, and hands to them in order once they decide again.
+//! Stores the events of *parked* customers, whose decisions are suspended after repeated failures, and releases them in
+//! order once the customer can decide again.
 //!
-//! Invariants: while events wait for a customer, no newer one reaches that customer. Each is decided as of the time when it came, so after
-//! the timers that were due before it and before all others. A row goes after its event was decided: if a crash comes between, the event is
-//! a repeat.
+//! Invariants:
+//! * No new event reaches a customer who has a backlog.
+//! * Each event is decided as of its arrival time, so it keeps its order relative to the customer's timers.
+//! * An event's row is deleted after its decision. After a crash in between, the event is recognised as a duplicate.
 //!
-//! A shard that catches up after a restore stores every event here, and applies them itself (`catch_up.rs`).
+//! A shard that catches up after a restore stores all events here, and applies them itself (`catch_up.rs`).
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -21,84 +23,88 @@ use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
 use baton_storage::records::{self, Deferred};
 
-use crate::ports::Bound;
+use crate::ports::ShardLimit;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
-/// The most events that wait for one customer: ten times what is kept of one. Further ones are rejected, so that they stop nobody.
+/// The longest backlog: ten times the number of events kept per customer. Further events are rejected, so that they do
+/// not block their sender.
 const EVENTS_MAX: u64 = 100_000;
 
-/// Events that are handed to a customer at once.
+/// How many stored events are sent to a customer at once.
 const RELEASED_AT_ONCE: u64 = 32;
 
-/// Customers to whom events are handed at once. Others wait for their turn.
+/// The most customers whose events are released concurrently.
 const RELEASING_MAX: usize = 8;
 
-/// The customers of a shard for whom events wait.
+/// The backlogs of stored events in one shard, by customer.
 #[derive(Default)]
 pub(super) struct Backlogs {
     by_id: BTreeMap<CustomerId, Backlog>,
-    /// Who is tried next.
+    /// Customers whose stored events are released next.
     ready: VecDeque<CustomerId>,
-    /// Who had no time, and is tried with the next housekeeping tick.
+    /// Customers who were busy. They become ready at the next housekeeping tick.
     busy: Vec<CustomerId>,
-    /// How many are being tried.
+    /// The number of customers with a release in progress.
     releasing: usize,
 }
 
+/// The stored events of one customer.
 struct Backlog {
-    /// Of the rows, also of those that are on their way to the log.
+    /// The sequence numbers of the events, including those whose rows are not applied yet.
     numbers: Range<u64>,
-    /// The customer said so last. Whoever is not, is ready, busy, or being tried.
+    /// Whether the last release found the customer parked. If not, they are in `ready` or `busy`, or a release is in
+    /// progress.
     is_parked: bool,
-    /// Something may have lifted the parking since the customer was asked.
-    is_lifted: bool,
+    /// Whether a resume or a publish may have unparked the customer since the last release began.
+    may_be_unparked: bool,
 }
 
 impl Backlogs {
-    /// As the rows say. Nobody knows who is still parked.
-    pub(super) fn of(stored: BTreeMap<CustomerId, Range<u64>>) -> Self {
+    /// Restores the backlogs from storage. Every customer starts as ready, because the rows do not show who is still
+    /// parked.
+    pub(super) fn from_stored(stored: BTreeMap<CustomerId, Range<u64>>) -> Self {
         let ready = stored.keys().cloned().collect();
-        let backlog = |(customer, numbers)| (customer, Backlog { numbers, is_parked: false, is_lifted: false });
+        let backlog = |(customer, numbers)| (customer, Backlog { numbers, is_parked: false, may_be_unparked: false });
         Self { by_id: stored.into_iter().map(backlog).collect(), ready, ..Self::default() }
     }
 
-    /// Why a new event may not go to the customer, if others wait.
-    pub(super) fn in_the_way(&self, customer: &CustomerId) -> Option<RetryReason> {
+    /// Returns why a new event must not go to the customer, or `None` if they have no backlog.
+    pub(super) fn retry_reason(&self, customer: &CustomerId) -> Option<RetryReason> {
         let backlog = self.by_id.get(customer)?;
         Some(if backlog.is_parked { RetryReason::CustomerParked } else { RetryReason::CustomerBusy })
     }
 
-    /// The customer may decide again.
-    pub(super) fn lift(&mut self, customer: &CustomerId) {
+    /// Schedules another release, because the customer may no longer be parked.
+    pub(super) fn unpark(&mut self, customer: &CustomerId) {
         let Some(backlog) = self.by_id.get_mut(customer) else { return };
-        backlog.is_lifted = true;
+        backlog.may_be_unparked = true;
         if std::mem::take(&mut backlog.is_parked) {
             self.ready.push_back(customer.clone());
         }
     }
 
-    /// So may everybody.
-    pub(super) fn lift_all(&mut self) {
+    /// Schedules another release for every parked customer.
+    pub(super) fn unpark_all(&mut self) {
         for customer in self.by_id.keys().cloned().collect::<Vec<_>>() {
-            self.lift(&customer);
+            self.unpark(&customer);
         }
     }
 
-    /// Those who had no time are tried again.
+    /// Makes the customers who were busy ready again.
     pub(super) fn retry_busy(&mut self) {
         self.ready.extend(self.busy.drain(..));
     }
 
-    /// The customers after that one, in the order of their ids, with the numbers of their events.
+    /// Returns the customers after `customer` in id order, with the sequence numbers of their events.
     pub(super) fn after(&self, customer: Option<&CustomerId>) -> impl Iterator<Item = (CustomerId, Range<u64>)> {
         let rest =
             self.by_id.range::<CustomerId, _>((customer.map_or(Limit::Unbounded, Limit::Excluded), Limit::Unbounded));
         rest.map(|(customer, backlog)| (customer.clone(), backlog.numbers.clone()))
     }
 
-    /// Forgets that many of a customer's first events, and returns their numbers.
+    /// Removes a customer's oldest `count` events, and returns their sequence numbers.
     pub(super) fn remove(&mut self, customer: &CustomerId, count: u64) -> Range<u64> {
         let Some(Backlog { numbers, .. }) = self.by_id.get_mut(customer) else { return 0..0 };
         let removed = numbers.start..numbers.start + count;
@@ -114,12 +120,12 @@ impl Backlogs {
         self.by_id.remove(customer);
     }
 
-    /// The number of one more event; `None` if there is no room.
+    /// Allocates the sequence number of one more event. Returns `None` if the backlog is full.
     fn append(&mut self, customer: &CustomerId) -> Option<u64> {
         let Backlog { numbers, .. } = self.by_id.entry(customer.clone()).or_insert_with(|| {
-            // The parking may have been lifted while the customer's answer was on its way.
+            // The customer may have been unparked since they reported being parked, so try a release.
             self.busy.push(customer.clone());
-            Backlog { numbers: 0..0, is_parked: false, is_lifted: false }
+            Backlog { numbers: 0..0, is_parked: false, may_be_unparked: false }
         });
         (numbers.end - numbers.start < EVENTS_MAX).then(|| {
             numbers.end += 1;
@@ -127,13 +133,14 @@ impl Backlogs {
         })
     }
 
-    /// A try has ended: so many events were decided, and that kept the next one from it. Gives the numbers of those.
-    fn tried(&mut self, customer: &CustomerId, decided: u64, stopped_by: Option<RetryReason>) -> Range<u64> {
+    /// Ends a release in which `decided` events were decided, and returns their sequence numbers. `stopped_by` is why
+    /// the next event was not decided.
+    fn finish_release(&mut self, customer: &CustomerId, decided: u64, stopped_by: Option<RetryReason>) -> Range<u64> {
         self.releasing -= 1;
         let done = self.remove(customer, decided);
         let Some(backlog) = self.by_id.get_mut(customer) else { return done };
         match stopped_by {
-            Some(RetryReason::CustomerParked) if !backlog.is_lifted => backlog.is_parked = true,
+            Some(RetryReason::CustomerParked) if !backlog.may_be_unparked => backlog.is_parked = true,
             Some(_) => self.busy.push(customer.clone()),
             None => self.ready.push_back(customer.clone()),
         }
@@ -142,19 +149,19 @@ impl Backlogs {
 }
 
 impl ShardActor {
-    /// Stores an event behind those that wait for its customer. Only while the shard decides.
-    pub(super) fn defer(
+    /// Appends an event to its customer's backlog. Call it only while this node leads the shard.
+    pub(super) fn store_event(
         &mut self,
         context: &ShardContext,
         (customer, event): (&CustomerId, Event),
-        reply: Reply,
+        reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
         if self.erasures.is_pending(customer) {
-            return reply(self, ctx, Fate::Retry(RetryReason::CustomerBusy));
+            return reply(self, ctx, CommandOutcome::Retry(RetryReason::CustomerBusy));
         }
         let Some(number) = self.backlogs.append(customer) else {
-            self.ports.observer.refused(Bound::CustomerSize);
+            self.ports.observer.limit_exceeded(ShardLimit::CustomerSize);
             let advice = if self.is_catching_up() {
                 ": finish the catch-up first"
             } else {
@@ -166,27 +173,27 @@ impl ShardActor {
             return reply(
                 self,
                 ctx,
-                Fate::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), position),
+                CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), position),
             );
         };
         let row = records::deferred_write(customer, number, Some(&Deferred { received_at: context.now(), event }));
-        let stored: Reply = Box::new(move |actor, ctx, fate| match fate {
-            Fate::Applied(_, at) => {
-                reply(actor, ctx, Fate::Applied(CommandResponse::Ingest(IngestVerdict::Accepted), at))
+        let stored: ReplyFn = Box::new(move |actor, ctx, outcome| match outcome {
+            CommandOutcome::Applied(_, at) => {
+                reply(actor, ctx, CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Accepted), at))
             }
             other => reply(actor, ctx, other),
         });
         self.push_rows(vec![row], stored);
     }
 
-    /// Reads the oldest events of those who are ready, as far as the bound allows.
+    /// Reads and releases the oldest events of the ready customers, up to [`RELEASING_MAX`] customers at a time.
     pub(super) fn release_backlogs(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         while self.backlogs.releasing < RELEASING_MAX
             && !self.is_catching_up()
             && let Some(customer) = self.backlogs.ready.pop_front()
         {
             let Some(backlog) = self.backlogs.by_id.get_mut(&customer) else { continue };
-            backlog.is_lifted = false;
+            backlog.may_be_unparked = false;
             let Range { start, end } = backlog.numbers;
             self.backlogs.releasing += 1;
             let id = customer.clone();
@@ -195,40 +202,53 @@ impl ShardActor {
             let context = Rc::clone(context);
             ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
                 match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {
-                    _ if !actor.leads_with(&context) => {}
-                    Ok(events) => actor.release(&context, &customer, events, ctx),
-                    Err(error) => actor.end_epoch(&format!("stored events could not be read: {error}"), ctx),
+                    _ if !actor.is_current_epoch(&context) => {}
+                    Ok(events) => actor.release_events(&context, &customer, events, ctx),
+                    Err(error) => actor.abort_epoch(&format!("stored events could not be read: {error}"), ctx),
                 }
             }));
         }
     }
 
-    fn release(&mut self, context: &Rc<ShardContext>, id: &CustomerId, events: Vec<Deferred>, ctx: &mut Context<Self>) {
-        // Without events, their rows are not applied yet.
+    fn release_events(
+        &mut self,
+        context: &Rc<ShardContext>,
+        id: &CustomerId,
+        events: Vec<Deferred>,
+        ctx: &mut Context<Self>,
+    ) {
+        // An empty read means that the events' rows are not applied yet.
         if events.is_empty() || self.transfers.is_in_progress() {
-            self.backlogs.tried(id, 0, Some(RetryReason::ShardBusy));
+            self.backlogs.finish_release(id, 0, Some(RetryReason::ShardBusy));
             return;
         }
-        let fates = Rc::new(RefCell::new(vec![None; events.len()]));
-        for (place, Deferred { received_at, event }) in events.into_iter().enumerate() {
-            let fates = Rc::clone(&fates);
+        let outcomes = Rc::new(RefCell::new(vec![None; events.len()]));
+        for (index, Deferred { received_at, event }) in events.into_iter().enumerate() {
+            let outcomes = Rc::clone(&outcomes);
             let sent_in = Rc::clone(context);
             let customer = id.clone();
             let stored = event.clone();
-            let reply: Reply = Box::new(move |actor, ctx, fate| {
-                if let Fate::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), _) = &fate
+            let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+                if let CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), _) =
+                    &outcome
                     && let Some(notice) = rejection.to_history_event(&stored)
-                    && actor.leads_with(&sent_in)
+                    && actor.is_current_epoch(&sent_in)
                 {
                     let command = CustomerCommand::Ingest(Box::new(Event { timestamp: None, ..notice }));
-                    actor.send_at(&sent_in, &customer, (command, Some(received_at)), Box::new(|_, _, _| {}), ctx);
+                    actor.send_command_at(
+                        &sent_in,
+                        &customer,
+                        (command, Some(received_at)),
+                        Box::new(|_, _, _| {}),
+                        ctx,
+                    );
                 }
-                fates.borrow_mut()[place] = Some(fate);
-                if fates.borrow().iter().all(Option::is_some) && actor.leads_with(&sent_in) {
-                    actor.released_some(&customer, fates.take().into_iter().flatten());
+                outcomes.borrow_mut()[index] = Some(outcome);
+                if outcomes.borrow().iter().all(Option::is_some) && actor.is_current_epoch(&sent_in) {
+                    actor.delete_decided_events(&customer, outcomes.take().into_iter().flatten());
                 }
             });
-            self.send_at(
+            self.send_command_at(
                 context,
                 id,
                 (CustomerCommand::Ingest(Box::new(event.stamped(received_at))), Some(received_at)),
@@ -238,13 +258,13 @@ impl ShardActor {
         }
     }
 
-    /// Lets the events go that were decided, up to the first that was not.
-    fn released_some(&mut self, customer: &CustomerId, fates: impl Iterator<Item = Fate>) {
+    /// Deletes the released events, up to the first that was not decided.
+    fn delete_decided_events(&mut self, customer: &CustomerId, outcomes: impl Iterator<Item = CommandOutcome>) {
         let mut decided = 0;
         let mut stopped_by = None;
-        for fate in fates {
-            stopped_by = match fate {
-                Fate::Applied(
+        for outcome in outcomes {
+            stopped_by = match outcome {
+                CommandOutcome::Applied(
                     CommandResponse::Ingest(IngestVerdict::Rejected(EventRejection { reason, field, .. })),
                     _,
                 ) => {
@@ -253,16 +273,16 @@ impl ShardActor {
                     tracing::warn!(%customer, reason, field, "a queued event was rejected");
                     None
                 }
-                Fate::Applied(..) | Fate::Failed(_) => None,
-                Fate::Retry(reason) => Some(reason),
-                Fate::Unknown(_) => Some(RetryReason::NoLeader),
+                CommandOutcome::Applied(..) | CommandOutcome::Failed(_) => None,
+                CommandOutcome::Retry(reason) => Some(reason),
+                CommandOutcome::Unknown(_) => Some(RetryReason::NoLeader),
             };
             if stopped_by.is_some() {
                 break;
             }
             decided += 1;
         }
-        let done = self.backlogs.tried(customer, decided, stopped_by);
+        let done = self.backlogs.finish_release(customer, decided, stopped_by);
         if !done.is_empty() {
             let rows = done.map(|number| records::deferred_write(customer, number, None)).collect();
             self.push_rows(rows, Box::new(|_, _, _| {}));

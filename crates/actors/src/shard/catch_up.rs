@@ -1,11 +1,14 @@
-//! A restored or rebuilt shard that catches up: it stores events until the operator finishes, then applies them in time
-//! order with overdue timers.
+//! The catch-up of a shard after a restore or a rebuild. The shard only stores incoming events until the operator
+//! finishes the catch-up. It then applies each customer's events and overdue timers in time order, one *step*
+//! (decision) at a time.
 //!
-//! Invariant: until a row says that the shard has caught up, no attempt begins and no customer's time moves except by
-//! [`CustomerCommand::CatchUp`]. Progress is not stored: the next leader goes through the customers again, and finds
-//! nothing to do for those who are done. A customer's stored events are deleted together after the last step, so a
-//! repeated event is a duplicate. What cannot be applied here, such as the events of a parked customer, remains an
-//! ordinary backlog.
+//! Invariant: until a row records that the shard has caught up, no delivery attempt begins, and only
+//! [`CustomerCommand::CatchUp`] advances a customer's time.
+//!
+//! Progress is not stored: the next leader scans the customers again, and finds nothing to do for those who are done. A
+//! customer's stored events are deleted together after the last step, and an event that is applied twice counts as a
+//! duplicate. Events that cannot be applied here, such as those of a parked (suspended) customer, remain an ordinary
+//! backlog.
 
 mod page;
 
@@ -29,38 +32,42 @@ use jiff::Timestamp;
 use crate::shard::ShardActor;
 use crate::shard::backlog::Backlogs;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
-use page::Page;
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+use page::CatchUpPage;
 
-/// More customers are read while fewer than so many take steps. Each step waits for a commit, so many customers have to share one.
+/// Another page is read while fewer customers than this are in progress. Each step waits for a commit, so many
+/// customers have to share one.
 const CUSTOMERS_AT_ONCE: usize = 256;
 
-/// The same for the events that they hold in memory.
+/// No page is read while the customers in progress have this many events in memory.
 const EVENTS_AT_ONCE: u64 = 10_000;
 
-/// The most stored events that are remembered, in 16 MB. A repeat of any other is answered `accepted`, and is still applied only once.
+/// The most event hashes kept to detect duplicates (16 MB). A duplicate of any other event is reported as `accepted`,
+/// but still applied only once.
 const REMEMBERED_MAX: usize = 1_000_000;
 
-/// How often one step is tried for a customer who is busy or cannot be read, and the wait in between. Then the customer is skipped.
+/// How often one step is tried for a customer who is busy or cannot be read, and the wait in between. Then the customer
+/// is skipped.
 const TRIES_MAX: u32 = 50;
-const TRY_AGAIN_AFTER: Duration = Duration::from_millis(200);
+const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-/// How far a shard has caught up in this epoch.
+/// The progress of a catch-up since this node activated the shard.
 #[derive(Default)]
-pub(super) struct CatchingUp {
-    /// When its last catch-up ended.
+pub(super) struct CatchUpProgress {
+    /// When the shard's last catch-up ended.
     done_at: Option<Timestamp>,
-    /// Hashes of the customers and ids of the events that were stored in this epoch.
+    /// A hash of the customer id and event id of each event that this leader has stored.
     remembered: HashSet<u64>,
     hasher: RandomState,
-    reading: Reading,
-    /// The customers who take steps, and their events.
+    scan: ScanState,
+    /// The number of customers in progress. `events` counts their stored events.
     customers: usize,
     events: u64,
 }
 
-enum Reading {
-    /// The customers after this one are next.
+/// The position of the scan over the shard's customers.
+enum ScanState {
+    /// The next page starts after this customer, or at the beginning if `None`.
     After(Option<CustomerId>),
     /// A page is being read, or the row that ends the catch-up is being written.
     Busy,
@@ -68,30 +75,30 @@ enum Reading {
     AtEnd,
 }
 
-impl Default for Reading {
+impl Default for ScanState {
     fn default() -> Self {
         Self::After(None)
     }
 }
 
-/// One customer who takes steps.
-struct Job {
+/// The catch-up of one customer.
+struct CustomerJob {
     customer: CustomerId,
-    /// Those that are left, in time order.
+    /// The events still to be applied, in time order.
     events: VecDeque<Event>,
-    /// How many were read.
+    /// The number of events that were read from the backlog.
     stored: u64,
-    /// Steps since the last event, and tries of this step.
+    /// The number of steps since the last event. `tries` counts the retries of the current step.
     steps: u32,
     tries: u32,
 }
 
-impl CatchingUp {
+impl CatchUpProgress {
     pub(super) fn new(done_at: Option<Timestamp>) -> Self {
         Self { done_at, ..Self::default() }
     }
 
-    /// Remembers a stored event, and returns whether it was known.
+    /// Remembers the hash of a stored event, and returns whether it is a duplicate.
     fn remember(&mut self, hash: u64) -> bool {
         if self.remembered.len() < REMEMBERED_MAX {
             !self.remembered.insert(hash)
@@ -102,67 +109,78 @@ impl CatchingUp {
 }
 
 impl ShardActor {
-    /// The catch-up, until this shard has completed it.
+    /// Returns the cluster's catch-up, unless this shard has completed it.
     pub(super) fn catch_up(&self) -> Option<CatchUpPhase> {
         let catch_up = self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).catch_up;
-        catch_up.filter(|catch_up| catch_up.finish.is_none() || self.catching_up.done_at < Some(catch_up.since))
+        catch_up.filter(|catch_up| catch_up.finish.is_none() || self.catch_up_progress.done_at < Some(catch_up.since))
     }
 
     pub(super) fn is_catching_up(&self) -> bool {
         self.catch_up().is_some()
     }
 
-    /// While the shard catches up, the time as of which other commands are decided, unless their customer is further.
+    /// Returns the time as of which ordinary commands are decided during a catch-up, unless their customer's time is
+    /// already later.
     pub(super) fn catch_up_time(&self) -> Option<Timestamp> {
         let catch_up = self.catch_up()?;
         Some(earliest(&catch_up, &self.ports.settings.read().unwrap_or_else(PoisonError::into_inner)))
     }
 
-    /// Stores an event, unless its customer knows it already or rejects it.
-    pub(super) fn collect(
+    /// Stores an event, unless its customer finds it to be a duplicate or invalid. For any other event,
+    /// [`CustomerCommand::Screen`] results in `CustomerParked`.
+    pub(super) fn store_during_catch_up(
         &mut self,
         context: &Rc<ShardContext>,
         (customer, event): (&CustomerId, Event),
-        reply: Reply,
+        reply: ReplyFn,
         ctx: &mut Context<Self>,
     ) {
-        let hash = self.catching_up.hasher.hash_one((customer.as_str(), event.message_id.as_str()));
-        let stored: Reply = Box::new(move |actor, ctx, mut fate| {
-            if let Fate::Applied(CommandResponse::Ingest(answer @ IngestVerdict::Accepted), _) = &mut fate
-                && actor.catching_up.remember(hash)
+        let hash = self.catch_up_progress.hasher.hash_one((customer.as_str(), event.message_id.as_str()));
+        let stored: ReplyFn = Box::new(move |actor, ctx, mut outcome| {
+            if let CommandOutcome::Applied(CommandResponse::Ingest(answer @ IngestVerdict::Accepted), _) = &mut outcome
+                && actor.catch_up_progress.remember(hash)
             {
                 *answer = IngestVerdict::Duplicate;
             }
-            reply(actor, ctx, fate);
+            reply(actor, ctx, outcome);
         });
         let screened_in = Rc::clone(context);
         let id = customer.clone();
-        let kept = event.clone();
-        let screened: Reply = Box::new(move |actor, ctx, fate| match fate {
-            Fate::Retry(RetryReason::CustomerParked) if actor.leads_with(&screened_in) => {
+        let to_store = event.clone();
+        let screened: ReplyFn = Box::new(move |actor, ctx, outcome| match outcome {
+            CommandOutcome::Retry(RetryReason::CustomerParked) if actor.is_current_epoch(&screened_in) => {
                 let rows: Vec<_> =
-                    addresses(&kept).map(|address| records::stored_address_write(&id, &address)).collect();
+                    addresses(&to_store).map(|address| records::stored_address_write(&id, &address)).collect();
                 if !rows.is_empty() {
                     actor.push_rows(rows, Box::new(|_, _, _| {}));
                 }
-                actor.defer(&screened_in, (&id, kept), stored, ctx);
+                actor.store_event(&screened_in, (&id, to_store), stored, ctx);
             }
-            Fate::Retry(RetryReason::CustomerParked) => stored(actor, ctx, Fate::Retry(RetryReason::NoLeader)),
-            fate => stored(actor, ctx, fate),
+            CommandOutcome::Retry(RetryReason::CustomerParked) => {
+                stored(actor, ctx, CommandOutcome::Retry(RetryReason::NoLeader))
+            }
+            outcome => stored(actor, ctx, outcome),
         });
-        self.send_at(context, customer, (CustomerCommand::Screen(Box::new(event)), Some(context.now())), screened, ctx);
+        self.send_command_at(
+            context,
+            customer,
+            (CustomerCommand::Screen(Box::new(event)), Some(context.now())),
+            screened,
+            ctx,
+        );
     }
 
-    /// Once the operator has finished: reads more customers if there is room, and ends the catch-up after the last one.
+    /// Reads more customers if the limits allow, and ends the catch-up after the last one. Does nothing until the
+    /// operator has finished the catch-up.
     pub(super) fn continue_catch_up(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let Some(finish) = self.catch_up().and_then(|catch_up| catch_up.finish) else { return };
-        let CatchingUp { reading, customers, events, .. } = &mut self.catching_up;
-        match std::mem::replace(reading, Reading::Busy) {
-            Reading::After(after) if *customers < CUSTOMERS_AT_ONCE && *events < EVENTS_AT_ONCE => {
+        let CatchUpProgress { scan, customers, events, .. } = &mut self.catch_up_progress;
+        match std::mem::replace(scan, ScanState::Busy) {
+            ScanState::After(after) if *customers < CUSTOMERS_AT_ONCE && *events < EVENTS_AT_ONCE => {
                 self.read_page(context, after, finish.at, ctx);
             }
-            Reading::AtEnd if *customers == 0 => self.end_catch_up(context, ctx),
-            other => *reading = other,
+            ScanState::AtEnd if *customers == 0 => self.end_catch_up(context, ctx),
+            other => *scan = other,
         }
     }
 
@@ -184,50 +202,56 @@ impl ShardActor {
         let limit = last.filter(|last| self.backlogs.after(Some(last)).next().is_some());
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         let read = read_rows(Arc::clone(&self.ports.replica), move |rows| {
-            Page::read(rows, (after, limit), stored, &|customer| is_behind(customer, until, &settings))
+            CatchUpPage::read(rows, (after, limit), stored, &|customer| is_behind(customer, until, &settings))
         });
         let context = Rc::clone(context);
         ctx.spawn(read.into_actor(self).map(move |page, actor, ctx| {
             match page.map_err(|error| error.to_string()).and_then(|page| page.map_err(|error| error.to_string())) {
-                _ if !actor.leads_with(&context) => {}
+                _ if !actor.is_current_epoch(&context) => {}
                 Ok(page) => actor.begin_page(&context, page, ctx),
-                Err(error) => actor.end_epoch(&format!("stored events could not be read: {error}"), ctx),
+                Err(error) => actor.abort_epoch(&format!("stored events could not be read: {error}"), ctx),
             }
         }));
     }
 
-    fn begin_page(&mut self, context: &Rc<ShardContext>, page: Page, ctx: &mut Context<Self>) {
+    fn begin_page(&mut self, context: &Rc<ShardContext>, page: CatchUpPage, ctx: &mut Context<Self>) {
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         for (customer, stored) in page.customers {
             let events =
                 sort_by_occurrence(stored.into_iter().map(|stored| (stored.event, stored.received_at)), &settings);
             let stored = events.len() as u64;
-            self.catching_up.customers += 1;
-            self.catching_up.events += stored;
-            self.take_step(context, Job { customer, events: events.into(), stored, steps: 0, tries: 0 }, ctx);
+            self.catch_up_progress.customers += 1;
+            self.catch_up_progress.events += stored;
+            self.take_step(context, CustomerJob { customer, events: events.into(), stored, steps: 0, tries: 0 }, ctx);
         }
-        self.catching_up.reading = page.last.map_or(Reading::AtEnd, |last| Reading::After(Some(last)));
+        self.catch_up_progress.scan = page.last.map_or(ScanState::AtEnd, |last| ScanState::After(Some(last)));
         self.make_progress(context, ctx);
     }
 
-    fn take_step(&mut self, context: &Rc<ShardContext>, job: Job, ctx: &mut Context<Self>) {
+    fn take_step(&mut self, context: &Rc<ShardContext>, job: CustomerJob, ctx: &mut Context<Self>) {
         if self.transfers.is_in_progress() {
             return Self::step_later(context, job, ctx);
         }
         let customer = job.customer.clone();
         let next = job.events.front().cloned().map(Box::new);
         let sent_in = Rc::clone(context);
-        let reply: Reply = Box::new(move |actor, ctx, fate| {
-            if actor.leads_with(&sent_in) {
-                actor.stepped(&sent_in, job, fate, ctx);
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            if actor.is_current_epoch(&sent_in) {
+                actor.on_step_outcome(&sent_in, job, outcome, ctx);
             }
         });
-        self.send_at(context, &customer, (CustomerCommand::CatchUp { next }, Some(context.now())), reply, ctx);
+        self.send_command_at(context, &customer, (CustomerCommand::CatchUp { next }, Some(context.now())), reply, ctx);
     }
 
-    fn stepped(&mut self, context: &Rc<ShardContext>, mut job: Job, fate: Fate, ctx: &mut Context<Self>) {
-        match fate {
-            Fate::Applied(CommandResponse::Ingest(answer), _) => {
+    fn on_step_outcome(
+        &mut self,
+        context: &Rc<ShardContext>,
+        mut job: CustomerJob,
+        outcome: CommandOutcome,
+        ctx: &mut Context<Self>,
+    ) {
+        match outcome {
+            CommandOutcome::Applied(CommandResponse::Ingest(answer), _) => {
                 let event = job.events.pop_front();
                 if let IngestVerdict::Rejected(rejection @ EventRejection { reason, field, .. }) = &answer {
                     if let Some(notice) = event.and_then(|event| rejection.to_history_event(&event)) {
@@ -240,11 +264,12 @@ impl ShardActor {
                 job.steps = 0;
                 job.tries = 0;
             }
-            Fate::Applied(CommandResponse::Unknown, _) | Fate::Retry(RetryReason::CustomerParked) => {
-                return self.end_job(&job);
-            }
-            Fate::Applied(..) if job.steps < STEPS_MAX => (job.steps, job.tries) = (job.steps + 1, 0),
-            Fate::Failed(_) | Fate::Retry(_) | Fate::Unknown(_) if job.tries < TRIES_MAX => {
+            CommandOutcome::Applied(CommandResponse::Unknown, _)
+            | CommandOutcome::Retry(RetryReason::CustomerParked) => return self.end_job(&job),
+            CommandOutcome::Applied(..) if job.steps < STEPS_MAX => (job.steps, job.tries) = (job.steps + 1, 0),
+            CommandOutcome::Failed(_) | CommandOutcome::Retry(_) | CommandOutcome::Unknown(_)
+                if job.tries < TRIES_MAX =>
+            {
                 job.tries += 1;
                 return Self::step_later(context, job, ctx);
             }
@@ -256,18 +281,18 @@ impl ShardActor {
         self.take_step(context, job, ctx);
     }
 
-    fn step_later(context: &Rc<ShardContext>, job: Job, ctx: &mut Context<Self>) {
+    fn step_later(context: &Rc<ShardContext>, job: CustomerJob, ctx: &mut Context<Self>) {
         let context = Rc::clone(context);
-        ctx.run_later(TRY_AGAIN_AFTER, move |actor, ctx| {
-            if actor.leads_with(&context) {
+        ctx.run_later(RETRY_AFTER, move |actor, ctx| {
+            if actor.is_current_epoch(&context) {
                 actor.take_step(&context, job, ctx);
             }
         });
     }
 
-    fn end_job(&mut self, job: &Job) {
-        self.catching_up.customers -= 1;
-        self.catching_up.events -= job.stored;
+    fn end_job(&mut self, job: &CustomerJob) {
+        self.catch_up_progress.customers -= 1;
+        self.catch_up_progress.events -= job.stored;
         if job.stored > 0 && job.events.is_empty() {
             let applied = self.backlogs.remove(&job.customer, job.stored);
             let rows = applied.map(|number| records::deferred_write(&job.customer, number, None)).collect();
@@ -278,13 +303,13 @@ impl ShardActor {
     fn end_catch_up(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let ended_in = Rc::clone(context);
         let done_at = self.catch_up().map_or(Timestamp::MIN, |catch_up| catch_up.since).max(context.now());
-        let reply: Reply = Box::new(move |actor, ctx, fate| {
-            if matches!(fate, Fate::Applied(..)) && actor.leads_with(&ended_in) {
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&ended_in) {
                 tracing::info!(shard = %actor.shard, "the shard has caught up");
-                actor.catching_up = CatchingUp::new(Some(done_at));
+                actor.catch_up_progress = CatchUpProgress::new(Some(done_at));
                 // Each customer whose events arrived meanwhile is queued once.
-                actor.backlogs = Backlogs::of(actor.backlogs.after(None).collect());
-                actor.let_everybody_look(&ended_in, ctx);
+                actor.backlogs = Backlogs::from_stored(actor.backlogs.after(None).collect());
+                actor.begin_adoption(&ended_in, ctx);
                 actor.publish_status();
             }
         });

@@ -1,7 +1,7 @@
-//! What a shard and its customers share: time, documents, and the queue of decisions on their way to the log.
+//! The state that a shard shares with its customers: time, documents, and the queue of decisions to replicate.
 //!
-//! All of them run on one arbiter, so this is a plain [`Rc`] without locks. One context lives for one epoch: the actors of
-//! an older one hold the older context, whose queue nobody reads any more.
+//! All of them run on one thread, so this is a plain [`Rc`] without locks. Each epoch (one activation of the shard by a
+//! leader) has its own context. Customers of an ended epoch keep the old context, whose queue is never read again.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
@@ -19,59 +19,59 @@ use jiff::Timestamp;
 
 use crate::ports::ShardPorts;
 use crate::shard::ShardActor;
-use crate::shard::conversion::Conversion;
-use crate::shard::dead_letter::Undecided;
-use crate::shard::decided::Decided;
+use crate::shard::conversion::ConversionState;
+use crate::shard::dead_letter::UndecidedCommand;
 use crate::shard::delivery::{Admissions, ShardAttempts};
-use crate::shard::writer::Flush;
+use crate::shard::in_flight::PendingDecision;
+use crate::shard::writer::FlushDecisions;
 
-/// The shared part of one epoch of one shard.
+/// The shared state of one epoch of one shard.
 pub(crate) struct ShardContext {
-    /// Which shard.
     pub(crate) shard: ShardId,
-    /// Which activation.
     pub(crate) epoch: Epoch,
-    /// The world.
+    /// The node's services.
     pub(crate) ports: ShardPorts,
     /// The documents this shard decides under; replaced when it adopts newer ones.
     pub(crate) library: RefCell<Arc<Library>>,
-    /// Shared by the customers of this shard.
+    /// Empty parts of a customer's state, which all customers share to save memory.
     pub(crate) empty_sections: EmptySections,
-    /// Shard time: never goes back.
+    /// Shard time: the time of decisions, which never goes back.
     clock: Cell<Timestamp>,
-    queue: RefCell<Vec<Decided>>,
-    given_back: RefCell<Vec<Undecided>>,
+    queue: RefCell<Vec<PendingDecision>>,
+    undecided: RefCell<Vec<UndecidedCommand>>,
     flush_sent: Cell<bool>,
-    /// The attempts of this node at the shard's sends, also of other epochs.
+    /// This node's delivery attempts for the shard, including those of earlier epochs.
     attempts: ShardAttempts,
-    /// The slots that sends hold at providers.
+    /// The provider slots that are reserved for sends (outbound messages).
     pub(crate) admissions: Admissions,
-    /// A permit needs an admission. Not while the test clock is stepped: there every send of an instant must end.
-    pub(crate) admits_first: Cell<bool>,
-    /// Which more may begin without waiting in the outbox; `None`: none.
-    ahead: RefCell<Option<Ahead>>,
+    /// Whether a send needs a provider slot before its permit. It does not while the test clock is stepped, because
+    /// every send of an instant must then finish.
+    pub(crate) requires_admission: Cell<bool>,
+    /// Which sends may get an early permit; `None` if none may.
+    early_permits: RefCell<Option<EarlyPermits>>,
     dead_letters: Cell<u64>,
-    /// Decisions keep the index of addresses.
-    pub(crate) keeps_index: Cell<bool>,
-    /// How far customers have been converted to base rows.
-    pub(crate) conversion: Cell<Conversion>,
-    /// Decisions are counted in the figures.
-    pub(crate) counts: Cell<bool>,
-    /// Decisions add entries to the change feed.
+    /// Whether decisions maintain the address index.
+    pub(crate) writes_address_index: Cell<bool>,
+    /// How far customers have been converted to the storage layout of format 9.
+    pub(crate) conversion: Cell<ConversionState>,
+    /// Whether decisions add to the journey statistics.
+    pub(crate) writes_stats: Cell<bool>,
+    /// Whether decisions add entries to the change feed.
     pub(crate) writes_feed: Cell<bool>,
     actor: Addr<ShardActor>,
 }
 
-/// Which sends may have their permit with their release.
-pub(crate) struct Ahead {
-    /// Those of a queue with fewer attempts than this.
+/// Which sends may get their *permit*, the decision that allows a delivery attempt, in the batch that releases them.
+/// Such a send does not wait in the outbox.
+pub(crate) struct EarlyPermits {
+    /// The send's queue must have fewer attempts in flight than this.
     pub(crate) in_flight_max: usize,
-    /// But none of these queues: others wait there, and nobody is overtaken.
+    /// Queues that are excluded, because the sends waiting in them must not be overtaken.
     pub(crate) except: QueueSet,
 }
 
 impl ShardContext {
-    /// A context whose time starts at `floor`.
+    /// Creates a context whose time starts at `floor`.
     pub(crate) fn new(
         shard: ShardId,
         epoch: Epoch,
@@ -83,7 +83,7 @@ impl ShardContext {
     ) -> Rc<Self> {
         let library = RefCell::new(library);
         let queue = RefCell::default();
-        let given_back = RefCell::default();
+        let undecided = RefCell::default();
         let flush_sent = Cell::new(false);
         Rc::new(Self {
             shard,
@@ -93,58 +93,62 @@ impl ShardContext {
             empty_sections: EmptySections::default(),
             clock: Cell::new(floor),
             queue,
-            given_back,
+            undecided,
             flush_sent,
             attempts,
-            ahead: RefCell::default(),
+            early_permits: RefCell::default(),
             admissions: Admissions::default(),
-            admits_first: Cell::new(true),
+            requires_admission: Cell::new(true),
             dead_letters: Cell::new(0),
-            keeps_index: Cell::new(false),
-            conversion: Cell::new(Conversion::NotStarted),
-            counts: Cell::new(false),
+            writes_address_index: Cell::new(false),
+            conversion: Cell::new(ConversionState::NotStarted),
+            writes_stats: Cell::new(false),
             writes_feed: Cell::new(false),
             actor,
         })
     }
 
-    /// Shard time now. While the test clock is stepped, the shard's own walk moves it instead.
+    /// Returns the shard time. While the test clock is stepped, that is ahead of the node's clock.
     pub(crate) fn now(&self) -> Timestamp {
         self.advance_to(self.ports.clock.now());
         self.clock.get()
     }
 
-    /// Moves shard time on, never back.
+    /// Advances shard time to `instant`, unless it is already later.
     pub(crate) fn advance_to(&self, instant: Timestamp) {
         self.clock.set(self.clock.get().max(instant));
     }
 
-    /// The documents this shard decides under.
+    /// Returns the version of the documents that decisions use.
     pub(crate) fn version(&self) -> DefinitionsVersion {
         self.library.borrow().current().version
     }
 
-    /// What all nodes read.
+    /// Returns the cluster's data format, which all nodes can read.
     pub(crate) fn format(&self) -> DataFormat {
         self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).format
     }
 
-    /// Shard time, in the cluster's zone.
+    /// Returns the shard time with the cluster's fallback time zone.
     pub(crate) fn calendar(&self) -> Calendar {
         let zone = self.ports.settings.read().unwrap_or_else(PoisonError::into_inner).fallback_zone.clone();
         Calendar { zone, now: self.now() }
     }
 
-    /// Machine time now.
+    /// Returns the monotonic time that deadlines and retries use.
     pub(crate) fn machine_now(&self) -> MachineTime {
         self.ports.clock.machine_now()
     }
 
-    /// Asks the core, in the world of this shard, at that instant or now.
-    pub(crate) fn decide<T>(&self, at: Option<Timestamp>, ask: impl FnOnce(&DecisionEnvironment<'_>) -> T) -> T {
+    /// Calls `run` with the inputs that the pure core needs for a decision as of `at`, or now if that is `None`.
+    pub(crate) fn with_environment<T>(
+        &self,
+        at: Option<Timestamp>,
+        run: impl FnOnce(&DecisionEnvironment<'_>) -> T,
+    ) -> T {
         let library = Arc::clone(&self.library.borrow());
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
-        ask(&DecisionEnvironment {
+        run(&DecisionEnvironment {
             library: &library,
             cluster: self.ports.cluster,
             settings: &settings,
@@ -153,63 +157,65 @@ impl ShardContext {
         })
     }
 
-    /// Says which attempts may begin without waiting for others.
-    pub(crate) fn permit_ahead(&self, ahead: Ahead) {
-        self.ahead.replace(Some(ahead));
+    /// Sets which sends may get an early permit.
+    pub(crate) fn allow_early_permits(&self, early: EarlyPermits) {
+        self.early_permits.replace(Some(early));
     }
 
-    /// Every attempt begins in the outbox from now on.
-    pub(crate) fn permit_none_ahead(&self) {
-        self.ahead.replace(None);
+    /// Makes every send go through the outbox from now on.
+    pub(crate) fn forbid_early_permits(&self) {
+        self.early_permits.replace(None);
     }
 
-    /// Begins an attempt at a send whose release is not applied yet, if its queue has one free and the send has none.
-    pub(crate) fn begin_attempt(&self, send: SendId, queue: QueueId) -> bool {
+    /// Registers an attempt for a send whose release is not applied yet. Returns `false` if its queue allows no early
+    /// permit, or the send already has an attempt.
+    pub(crate) fn begin_early_attempt(&self, send: SendId, queue: QueueId) -> bool {
         let mut attempts = self.attempts.borrow_mut();
-        let is_free = |ahead: &Ahead| !ahead.except.contains(&queue) && attempts.count(&queue) < ahead.in_flight_max;
-        self.ahead.borrow().as_ref().is_some_and(is_free) && attempts.begin(send, queue)
+        let is_free =
+            |early: &EarlyPermits| !early.except.contains(&queue) && attempts.count(&queue) < early.in_flight_max;
+        self.early_permits.borrow().as_ref().is_some_and(is_free) && attempts.begin(send, queue)
     }
 
-    /// There is no permit for an attempt that was begun ahead.
-    pub(crate) fn give_up_attempt(&self, send: SendId) {
+    /// Cancels an early attempt that got no permit, and frees its provider slot.
+    pub(crate) fn cancel_early_attempt(&self, send: SendId) {
         self.attempts.borrow_mut().give_up(send);
         self.admissions.forget(send);
     }
 
-    /// The number of the next dead letter of this epoch.
+    /// Allocates the number of this epoch's next dead letter (a command whose decision failed).
     pub(crate) fn next_dead_letter(&self) -> u64 {
         self.dead_letters.set(self.dead_letters.get() + 1);
         self.dead_letters.get()
     }
 
-    /// Hands a decision to the writer, which is told once for all that come before it looks.
-    pub(crate) fn enqueue(&self, decided: Decided) {
+    /// Queues a decision for replication. The shard is notified only once until it takes the queue.
+    pub(crate) fn enqueue(&self, decided: PendingDecision) {
         self.queue.borrow_mut().push(decided);
-        self.tell_shard();
+        self.notify_shard();
     }
 
-    /// Hands a command back that was not decided.
-    pub(crate) fn give_back(&self, undecided: Undecided) {
-        self.given_back.borrow_mut().push(undecided);
-        self.tell_shard();
+    /// Returns a command to the shard without a decision.
+    pub(crate) fn return_undecided(&self, undecided: UndecidedCommand) {
+        self.undecided.borrow_mut().push(undecided);
+        self.notify_shard();
     }
 
-    fn tell_shard(&self) {
+    fn notify_shard(&self) {
         if !self.flush_sent.replace(true) {
-            // A full mailbox is no loss: the shard also looks after each of the calls that fill it.
-            let sent = self.actor.try_send(Flush);
+            // A full mailbox is harmless: the shard also checks the queue after each of the calls that fill it.
+            let sent = self.actor.try_send(FlushDecisions);
             self.flush_sent.set(sent.is_ok());
         }
     }
 
-    /// Takes what was decided since the last call.
-    pub(crate) fn take_queue(&self) -> Vec<Decided> {
+    /// Takes the queued decisions.
+    pub(crate) fn take_queue(&self) -> Vec<PendingDecision> {
         self.flush_sent.set(false);
         std::mem::take(&mut *self.queue.borrow_mut())
     }
 
-    /// Takes what was given back since the last call.
-    pub(crate) fn take_given_back(&self) -> Vec<Undecided> {
-        std::mem::take(&mut *self.given_back.borrow_mut())
+    /// Takes the commands that customers have returned without a decision.
+    pub(crate) fn take_undecided(&self) -> Vec<UndecidedCommand> {
+        std::mem::take(&mut *self.undecided.borrow_mut())
     }
 }

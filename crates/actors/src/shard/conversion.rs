@@ -1,7 +1,8 @@
-//! Converts the customers of earlier formats to base rows, in the background.
+//! Converts customers in the background to data format 9, which stores their state as a *base row* and a delta row.
 //!
-//! Any decision converts its customer in one batch, so this only has the remaining ones loaded. Progress is not stored: a new leader
-//! starts again, and finds fewer. The shard is marked as converted after a whole pass has found nobody.
+//! Any decision converts its customer in one batch, so this module only sends [`CustomerCommand::Load`] to the
+//! remaining ones. Progress is not stored: a new leader starts again, and finds fewer. The shard is marked as converted
+//! after a whole pass has found none.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -18,30 +19,31 @@ use tokio::sync::oneshot;
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
-/// The ids of one read, and so the most customers that are converted at once.
-const AT_ONCE: usize = 64;
+/// The number of ids in one read, and so the most customers that are converted at once.
+const PAGE_SIZE: usize = 64;
 
-/// The pause after each step, as a multiple of its duration, if a call came meanwhile.
-const REST: u32 = 4;
+/// The pause after each page, as a multiple of its duration, if the node received events meanwhile.
+const PAUSE_FACTOR: u32 = 4;
 
 /// The pause while leadership is transferred.
 const TRANSFER_PAUSE: Duration = Duration::from_millis(200);
 
-/// The pause after a pass that could convert nobody, for example because the remaining customers are corrupt.
+/// The pause after a pass that converted no customer, for example because the remaining ones are corrupt.
 const RETRY_AFTER: Duration = Duration::from_mins(10);
 
-/// The state of the conversion in one epoch.
+/// The state of the conversion on the current leader.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Conversion {
+pub(crate) enum ConversionState {
     NotStarted,
     Running,
     Done,
 }
 
-impl Conversion {
-    /// The format in which to write. Scans of a converted shard would miss a legacy customer, and a new leader's `known` format can lag.
+impl ConversionState {
+    /// Returns the format in which to write customers. A converted shard always uses base rows, even if the format
+    /// `known` to a new leader lags, because its scans would miss a legacy customer.
     pub(crate) fn format(self, known: DataFormat) -> DataFormat {
         if self == Self::Done { known.max(DataFormat::BASE_ROWS) } else { known }
     }
@@ -56,15 +58,16 @@ struct Pass {
 }
 
 impl ShardActor {
-    /// Starts the conversion once every node reads base rows. A restore writes documents last, and until then customers may be incomplete.
+    /// Starts the conversion once every node reads base rows. A restore writes documents last, and until then customers
+    /// may be incomplete.
     pub(super) fn begin_conversion(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let may_start =
-            context.format() >= DataFormat::BASE_ROWS && context.version().0 > 0 && self.deciding().is_some();
-        if context.conversion.get() != Conversion::NotStarted || !may_start {
+            context.format() >= DataFormat::BASE_ROWS && context.version().0 > 0 && self.deciding_context().is_some();
+        if context.conversion.get() != ConversionState::NotStarted || !may_start {
             return;
         }
-        context.conversion.set(Conversion::Running);
-        // What was decided in the earlier format must be applied before the first read.
+        context.conversion.set(ConversionState::Running);
+        // Decisions in the earlier format must be applied before the first read.
         self.propose_batches(context, ctx);
         let started_in = Rc::clone(context);
         self.push_rows(
@@ -77,14 +80,14 @@ impl ShardActor {
     fn find_unconverted(&mut self, context: Rc<ShardContext>, mut pass: Pass, ctx: &mut Context<Self>) {
         let after = pass.after.clone();
         let read = read_rows_ahead(Arc::clone(&self.ports.replica), move |rows| {
-            records::unconverted(rows, after.as_ref(), AT_ONCE)
+            records::unconverted(rows, after.as_ref(), PAGE_SIZE)
         });
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
 match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {
-_ if !actor.leads_with(&context) => {}
+_ if !actor.is_current_epoch(&context) => {}
 _ if actor.transfers.is_in_progress() => Self::convert_later(&context, pass, TRANSFER_PAUSE, ctx),
 Ok((customers, None)) if customers.is_empty() && pass.found == 0 => {
-context.conversion.set(Conversion::Done);
+context.conversion.set(ConversionState::Done);
 actor.write_row(&context, records::converted_write(), ctx); }
 Ok((customers, after)) => { pass.after = after; pass.found += customers.len(); actor.convert(context, pass, &customers, ctx); }
 Err(error) => {
@@ -102,15 +105,16 @@ Self::convert_later(&context, pass, RETRY_AFTER, ctx); } } }));
         let started = context.machine_now();
         let results = join_all(customers.iter().map(|customer| {
             let (done, result) = oneshot::channel();
-            let reply: Reply = Box::new(|_, _, fate| done.send(matches!(fate, Fate::Applied(..))).unwrap_or_default());
-            self.send(&context, customer, CustomerCommand::Load, reply, ctx);
+            let reply: ReplyFn =
+                Box::new(|_, _, outcome| done.send(matches!(outcome, CommandOutcome::Applied(..))).unwrap_or_default());
+            self.send_command(&context, customer, CustomerCommand::Load, reply, ctx);
             result
         }));
         ctx.spawn(results.into_actor(self).map(move |results, actor, ctx| {
 pass.converted += results.into_iter().filter(|result| *result == Ok(true)).count();
 let now = context.machine_now();
 let took = now.since(started);
-let mut pause = if actor.ports.traffic.had_call(took, now) { took * REST } else { Duration::ZERO };
+let mut pause = if actor.ports.traffic.had_call(took, now) { took * PAUSE_FACTOR } else { Duration::ZERO };
 if pass.after.is_none() {
 let Pass { found, converted, .. } = std::mem::take(&mut pass);
 tracing::info!(shard = %actor.shard, converted, remaining = found - converted, "converted customers to format 9");

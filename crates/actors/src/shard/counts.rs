@@ -1,4 +1,5 @@
-//! What a shard counts with each decision, so that nobody ever has to: members of segments, and what has become of enrolments.
+//! Counters that a shard updates with each batch, so that reading them needs no scan: segment sizes, and enrolment
+//! tallies per journey.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,50 +12,50 @@ use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{ReadError, Tallies, segment_size_write, segment_sizes, tallies, tally_write};
 
-/// What a decision changes of what is counted.
-pub(crate) enum Change {
+/// One change that a decision makes to the counters.
+pub(crate) enum CountChange {
     /// The customer entered or left a segment.
     Member(SegmentMemberChange),
-    /// Something became of an enrolment of that journey and version.
+    /// An amount to add to the enrolment tally of this journey and version.
     Enrolment(JourneyId, DefinitionsVersion, JourneyCounts),
 }
 
-/// What a decision changes of what is counted, in order.
-pub(crate) fn changes(decision: &Decision) -> impl Iterator<Item = Change> {
-    let members = decision.memberships.iter().cloned().map(Change::Member);
+/// Returns the changes that a decision makes to the counters, in order.
+pub(crate) fn count_changes(decision: &Decision) -> impl Iterator<Item = CountChange> {
+    let members = decision.memberships.iter().cloned().map(CountChange::Member);
     let enrolments = decision.records.iter().filter_map(|record| {
         let tally = JourneyCounts::from_outcome(&record.verdict)?;
         let enrolled = record.verdict.enrolled()?;
-        Some(Change::Enrolment(enrolled.journey.clone(), enrolled.version, tally))
+        Some(CountChange::Enrolment(enrolled.journey.clone(), enrolled.version, tally))
     });
     members.chain(enrolments)
 }
 
-/// The counts after all that was proposed.
+/// A shard's counters, including all batches proposed so far.
 #[derive(Default)]
-pub(crate) struct Counts {
+pub(crate) struct ShardCounts {
     sizes: BTreeMap<SegmentId, u64>,
     tallies: Tallies,
 }
 
-impl Counts {
-    /// Those of the rows.
+impl ShardCounts {
+    /// Reads the stored counters.
     pub(crate) fn read(records: &dyn Records) -> Result<Self, ReadError> {
         Ok(Self { sizes: segment_sizes(records)?, tallies: tallies(records)? })
     }
 
     /// Adds the changes of one batch, and returns one row for each count that they affect.
-    pub(super) fn add(&mut self, changes: impl Iterator<Item = Change>, library: &Library) -> Vec<RowWrite> {
+    pub(super) fn add(&mut self, changes: impl Iterator<Item = CountChange>, library: &Library) -> Vec<RowWrite> {
         let mut segments = BTreeSet::new();
         let mut journeys = BTreeSet::new();
         for change in changes {
             match change {
-                Change::Member(SegmentMemberChange { segment, entered }) => {
+                CountChange::Member(SegmentMemberChange { segment, entered }) => {
                     let size = self.sizes.entry(segment.clone()).or_default();
                     *size = if entered { *size + 1 } else { size.saturating_sub(1) };
                     segments.insert(segment);
                 }
-                Change::Enrolment(journey, version, more) => {
+                CountChange::Enrolment(journey, version, more) => {
                     let since = library.since(&journey, version);
                     *self.tallies.entry((journey.clone(), since)).or_default() += more;
                     journeys.insert((journey, since));

@@ -1,8 +1,8 @@
-//! A command whose decision failed: it is set aside by a decision of its own, so that a retry is a repeat, a timer does not
-//! fire for ever, and an operator finds it.
+//! Dead letters. When a decision fails, a separate decision sets its command aside. A retried event then counts as a
+//! duplicate, a timer does not fire forever, and an operator can find the command.
 //!
-//! The customer's actor is replaced first: its state is not to be trusted, the applied rows are. A customer of whom too many
-//! decisions fail is parked by the core; see `parked.rs`.
+//! The customer is first reloaded from the applied rows, because the failure may have corrupted their state in memory.
+//! After too many failures the core *parks* the customer, which suspends their decisions.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -14,49 +14,53 @@ use baton_ports::events::RetryReason;
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{CommandNumber, Fate, Reply};
+use crate::shard::in_flight::{CommandNumber, CommandOutcome, ReplyFn};
 
-/// How long to wait for a customer's other commands to end before its actor is replaced; about one batch.
-const QUIET_WAIT: Duration = Duration::from_millis(5);
+/// How often to check whether a customer's other commands have ended, so that the customer can be reloaded. It is about
+/// the duration of one batch.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A command that its customer's actor gave back.
-pub(crate) struct Undecided {
+/// A command that a customer returned to the shard without a decision.
+pub(crate) struct UndecidedCommand {
     pub(crate) number: CommandNumber,
     pub(crate) customer: CustomerId,
-    pub(crate) failure: Failure,
+    pub(crate) failure: UndecidedCause,
 }
 
-/// Why a command was given back.
-pub(crate) enum Failure {
-    /// It was not tried.
+/// Why a command has no decision.
+pub(crate) enum UndecidedCause {
+    /// The customer could not run the command. The caller may retry it.
     NotDecided,
-    /// Its decision failed.
+    /// The decision panicked.
     Failed {
-        /// The command.
         command: Box<CustomerCommand>,
-        /// What went wrong.
+        /// The panic message.
         reason: String,
     },
 }
 
 impl ShardActor {
-    /// Takes back what the customers of this epoch did not decide.
-    pub(super) fn take_given_back(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        for Undecided { number, customer, failure } in context.take_given_back() {
-            self.in_flight.let_go(number);
-            self.customers.replace_when_quiet(&customer);
+    /// Marks the customers of undecided commands for reloading, and rejects each command or sets it aside.
+    pub(super) fn handle_undecided(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        for UndecidedCommand { number, customer, failure } in context.take_undecided() {
+            self.in_flight.release_customer(number);
+            self.customers.mark_faulted(&customer);
             match failure {
-                Failure::NotDecided => self.answer(number, Fate::Retry(RetryReason::CustomerBusy), ctx),
-                // A dead letter that fails itself is not set aside again.
-                Failure::Failed { command, reason } if matches!(*command, CustomerCommand::SetAside { .. }) => {
-                    self.answer(number, Fate::Failed(reason), ctx);
+                UndecidedCause::NotDecided => {
+                    self.finish_command(number, CommandOutcome::Retry(RetryReason::CustomerBusy), ctx)
                 }
-                Failure::Failed { command, .. } => self.set_aside_when_quiet(context, customer, command, number, ctx),
+                // If setting a command aside fails too, give up.
+                UndecidedCause::Failed { command, reason } if matches!(*command, CustomerCommand::SetAside { .. }) => {
+                    self.finish_command(number, CommandOutcome::Failed(reason), ctx);
+                }
+                UndecidedCause::Failed { command, .. } => {
+                    self.set_aside_when_idle(context, customer, command, number, ctx)
+                }
             }
         }
     }
 
-    fn set_aside_when_quiet(
+    fn set_aside_when_idle(
         &mut self,
         context: &Rc<ShardContext>,
         customer: CustomerId,
@@ -64,14 +68,14 @@ impl ShardActor {
         number: CommandNumber,
         ctx: &mut Context<Self>,
     ) {
-        if !self.leads_with(context) {
-            // Answered when its epoch ended.
+        if !self.is_current_epoch(context) {
+            // The caller got a response when the shard stopped deciding.
             return;
         }
         if !self.customers.can_decide(&customer) {
             let later = Rc::clone(context);
-            ctx.run_later(QUIET_WAIT, move |actor, ctx| {
-                actor.set_aside_when_quiet(&later, customer, failed, number, ctx);
+            ctx.run_later(IDLE_POLL_INTERVAL, move |actor, ctx| {
+                actor.set_aside_when_idle(&later, customer, failed, number, ctx);
             });
             return;
         }
@@ -90,21 +94,21 @@ impl ShardActor {
         tracing::error!(customer = %customer.pseudonym(), dead_letter, "a failed command was set aside as a dead letter");
         let letter = dead_letter.clone();
         let parked = customer.clone();
-        // The caller hears of its own command, whose place the dead letter takes: both end as one.
-        let set_aside: Reply = Box::new(move |actor, ctx, fate| {
-            let fate = match fate {
-                Fate::Applied(CommandResponse::SetAside { parked: true }, _) => {
-                    actor.timers.parked.note(&parked);
+        // The original command finishes when its dead letter does.
+        let set_aside: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            let outcome = match outcome {
+                CommandOutcome::Applied(CommandResponse::SetAside { parked: true }, _) => {
+                    actor.timers.parked.try_insert(&parked);
                     tracing::error!(customer = %parked.pseudonym(), dead_letter = letter, "too many decisions failed: the customer is parked");
-                    Fate::Failed(format!("set aside as dead letter {letter}; the customer is parked"))
+                    CommandOutcome::Failed(format!("set aside as dead letter {letter}; the customer is parked"))
                 }
-                Fate::Applied(..) => Fate::Failed(format!("set aside as dead letter {letter}")),
+                CommandOutcome::Applied(..) => CommandOutcome::Failed(format!("set aside as dead letter {letter}")),
                 other => other,
             };
-            actor.answer(number, fate, ctx);
+            actor.finish_command(number, outcome, ctx);
         });
-        // From here on the command is in the log's hands if its dead letter is.
-        self.in_flight.proposed(number);
-        self.send(context, customer, CustomerCommand::SetAside { failed, dead_letter }, set_aside, ctx);
+        // Mark the original as proposed, so that it shares the dead letter's outcome if leadership is lost.
+        self.in_flight.mark_proposed(number);
+        self.send_command(context, customer, CustomerCommand::SetAside { failed, dead_letter }, set_aside, ctx);
     }
 }

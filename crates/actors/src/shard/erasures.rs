@@ -1,13 +1,15 @@
 //! Erases customers, in three steps. The next leader repeats them from the second, which is harmless.
 //!
-//! 1. A row records the request, unless a merge has made the id an alias since the caller read it. A restore writes such rows too.
+//! 1. A row records the request, unless a merge has made the id an alias since the caller read it. A restore writes
+//!    such rows too.
 //! 2. The customer decides. That batch writes the tombstone, and deletes the sections, timers, outbox and index rows.
 //! 3. The history is deleted in further batches. The last one also deletes the row of the request.
 //!
-//! If retention erases a customer who has just been active, the customer declines in step 2, and only the row of the request is deleted.
+//! If retention erases a customer who has just been active, the customer declines in step 2, and only the row of the
+//! request is deleted.
 //!
-//! Invariant: while that row exists, no other command reaches the customer and no event is stored for them. So nothing is sent, and a
-//! customer who returns never meets rows from before the erasure.
+//! Invariant: while that row exists, no other command reaches the customer and no event is stored for them. So nothing
+//! is sent, and a customer who returns never meets rows from before the erasure.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -24,48 +26,51 @@ use tokio::sync::oneshot;
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
-/// The most customers that are erased at once, and the rows of one that go into a batch. Together they limit the delay of other decisions.
+/// The most customers that are erased at once, and the rows of one that go into a batch. Together they limit the delay
+/// of other decisions.
 const RUNNING_MAX: usize = 16;
 const ROWS_AT_ONCE: usize = 1_000;
 
-/// Erases a customer, and answers when their last row is gone. If the epoch ends before that, `done` is dropped.
+/// Erases a customer. `done` is signalled when their last row is deleted, or dropped if the shard stops deciding first.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Erase {
+pub(crate) struct EraseCustomer {
     pub(crate) customer: CustomerId,
-    /// The customer whose alias the caller has found the id to be.
+    /// The customer into whom the id had been merged when the caller read it, if any.
     pub(crate) alias_of: Option<CustomerId>,
     pub(crate) tombstone: Tombstone,
-    pub(crate) done: Done,
+    pub(crate) done: ResultSender,
 }
 
-type Done = oneshot::Sender<Result<(), RetryReason>>;
+type ResultSender = oneshot::Sender<Result<(), RetryReason>>;
 
 /// The erasures of a shard that are in progress.
 #[derive(Default)]
-pub(super) struct Erasures {
-    by_id: BTreeMap<CustomerId, Pending>,
-    /// Those that start next.
+pub(super) struct PendingErasures {
+    by_id: BTreeMap<CustomerId, PendingErasure>,
+    /// Customers whose erasure starts next.
     ready: VecDeque<CustomerId>,
-    /// Those that start again with the next housekeeping tick.
+    /// Customers whose erasure is retried at the next housekeeping tick.
     failed: Vec<CustomerId>,
     running: usize,
-    /// The ids whose seal is being decided, once for each command. The rows do not tell yet whether they are aliases.
+    /// The ids that a merge is sealing (turning into aliases), once per command in flight. Their rows do not show the
+    /// result yet.
     sealing: Vec<CustomerId>,
 }
 
-struct Pending {
+/// An erasure in progress, and the callers that wait for it.
+struct PendingErasure {
     tombstone: Tombstone,
-    callers: Vec<Done>,
+    callers: Vec<ResultSender>,
 }
 
-impl Erasures {
-    /// Those that the rows record.
-    pub(super) fn of(stored: BTreeMap<CustomerId, Tombstone>) -> Self {
+impl PendingErasures {
+    /// Restores the pending erasures from storage.
+    pub(super) fn from_stored(stored: BTreeMap<CustomerId, Tombstone>) -> Self {
         let ready = stored.keys().cloned().collect();
-        let pending = |(customer, tombstone)| (customer, Pending { tombstone, callers: Vec::new() });
+        let pending = |(customer, tombstone)| (customer, PendingErasure { tombstone, callers: Vec::new() });
         Self { by_id: stored.into_iter().map(pending).collect(), ready, ..Self::default() }
     }
 
@@ -83,18 +88,23 @@ impl Erasures {
     }
 }
 
-impl Handler<Erase> for ShardActor {
+impl Handler<EraseCustomer> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, Erase { customer, alias_of, tombstone, done }: Erase, ctx: &mut Context<Self>) {
-        let Some(context) = self.deciding() else {
-            // The caller may have given up. So also below.
+    fn handle(
+        &mut self,
+        EraseCustomer { customer, alias_of, tombstone, done }: EraseCustomer,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some(context) = self.deciding_context() else {
+            // Send errors are ignored, here and below, because the caller may have given up.
             let _ = done.send(Err(RetryReason::NoLeader));
             return;
         };
-        // An expiry may be declined, so it must neither stand in for a requested erasure nor discard stored events.
+        // An expiry (an erasure by retention) may be declined, so it must neither replace a requested erasure nor
+        // discard stored events.
         let is_expiring = self.erasures.by_id.get(&customer).is_some_and(|pending| pending.tombstone.expiry.is_some());
-        let has_events = self.is_catching_up() || self.backlogs.in_the_way(&customer).is_some();
+        let has_events = self.is_catching_up() || self.backlogs.retry_reason(&customer).is_some();
         if is_expiring || (tombstone.expiry.is_some() && has_events) || self.erasures.sealing.contains(&customer) {
             let _ = done.send(Err(RetryReason::CustomerBusy));
             return;
@@ -107,12 +117,12 @@ impl Handler<Erase> for ShardActor {
             let _ = done.send(Err(RetryReason::ShardBusy));
             return;
         }
-        self.erasures.by_id.insert(customer.clone(), Pending { tombstone, callers: vec![done] });
+        self.erasures.by_id.insert(customer.clone(), PendingErasure { tombstone, callers: vec![done] });
         let id = customer.clone();
         let read = read_rows(Arc::clone(&self.ports.replica), move |rows| merged_into(rows, &id));
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
             let is_unchanged = |now: Option<(CustomerId, bool)>| now.is_none_or(|(into, _)| Some(into) == alias_of);
-            if !actor.leads_with(&context) {
+            if !actor.is_current_epoch(&context) {
                 return;
             }
             if read.is_ok_and(|read| read.is_ok_and(is_unchanged)) && !actor.transfers.is_in_progress() {
@@ -126,15 +136,15 @@ impl Handler<Erase> for ShardActor {
 }
 
 impl ShardActor {
-    /// Holds back erasures of the id until the reply to its seal is called.
-    pub(super) fn while_sealing(&mut self, id: &CustomerId, reply: Reply) -> Reply {
+    /// Wraps the reply of a seal command, so that erasures of `id` are rejected until it is called.
+    pub(super) fn while_sealing(&mut self, id: &CustomerId, reply: ReplyFn) -> ReplyFn {
         let id = id.clone();
         self.erasures.sealing.push(id.clone());
-        Box::new(move |actor, ctx, fate| {
-            if let Some(place) = actor.erasures.sealing.iter().position(|sealing| *sealing == id) {
-                actor.erasures.sealing.swap_remove(place);
+        Box::new(move |actor, ctx, outcome| {
+            if let Some(index) = actor.erasures.sealing.iter().position(|sealing| *sealing == id) {
+                actor.erasures.sealing.swap_remove(index);
             }
-            reply(actor, ctx, fate);
+            reply(actor, ctx, outcome);
         })
     }
 
@@ -148,7 +158,7 @@ impl ShardActor {
         self.propose_batches(context, ctx);
     }
 
-    /// Has the customers decide whose erasure is next.
+    /// Sends the erase command (step 2) to the ready customers, up to [`RUNNING_MAX`] at a time.
     pub(super) fn start_erasures(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         while self.erasures.running < RUNNING_MAX
             && let Some(customer) = self.erasures.ready.pop_front()
@@ -157,14 +167,16 @@ impl ShardActor {
             let command = CustomerCommand::Erase(Box::new(pending.tombstone.clone()));
             let sent_in = Rc::clone(context);
             let erased = customer.clone();
-            let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
-                _ if !actor.leads_with(&sent_in) => {}
-                Fate::Applied(CommandResponse::Erased(_), _) => actor.remove_history(&sent_in, erased, ctx),
-                Fate::Applied(..) if !actor.transfers.is_in_progress() => actor.end_declined(&sent_in, erased, ctx),
+            let reply: ReplyFn = Box::new(move |actor, ctx, outcome| match outcome {
+                _ if !actor.is_current_epoch(&sent_in) => {}
+                CommandOutcome::Applied(CommandResponse::Erased(_), _) => actor.remove_history(&sent_in, erased, ctx),
+                CommandOutcome::Applied(..) if !actor.transfers.is_in_progress() => {
+                    actor.end_declined(&sent_in, erased, ctx)
+                }
                 _ => actor.erasures.fail(erased),
             });
             self.erasures.running += 1;
-            self.send_at(context, &customer, (command, None), reply, ctx);
+            self.send_command_at(context, &customer, (command, None), reply, ctx);
         }
     }
 
@@ -175,7 +187,7 @@ impl ShardActor {
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
             let read = read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string()));
             let (rows, is_last) = match read {
-                _ if !actor.leads_with(&context) => return,
+                _ if !actor.is_current_epoch(&context) => return,
                 _ if actor.transfers.is_in_progress() => return actor.erasures.fail(customer),
                 Ok(removal) => removal,
                 Err(error) => {
@@ -184,15 +196,15 @@ impl ShardActor {
                 }
             };
             let written_in = Rc::clone(&context);
-            let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
-                _ if !actor.leads_with(&written_in) => {}
-                Fate::Applied(..) if is_last => {
+            let reply: ReplyFn = Box::new(move |actor, ctx, outcome| match outcome {
+                _ if !actor.is_current_epoch(&written_in) => {}
+                CommandOutcome::Applied(..) if is_last => {
                     let pending = actor.erasures.by_id.get(&customer);
                     actor.ports.observer.erased(pending.is_some_and(|pending| pending.tombstone.expiry.is_some()));
                     actor.timers.parked.forget(&customer);
                     actor.finish_erasure(&written_in, &customer, ctx);
                 }
-                Fate::Applied(..) => actor.remove_history(&written_in, customer, ctx),
+                CommandOutcome::Applied(..) => actor.remove_history(&written_in, customer, ctx),
                 _ => actor.erasures.fail(customer),
             });
             actor.push_rows(rows, reply);
@@ -203,9 +215,9 @@ impl ShardActor {
     fn end_declined(&mut self, context: &Rc<ShardContext>, customer: CustomerId, ctx: &mut Context<Self>) {
         let row = erasures::declined_write(&customer);
         let written_in = Rc::clone(context);
-        let reply: Reply = Box::new(move |actor, ctx, fate| match fate {
-            _ if !actor.leads_with(&written_in) => {}
-            Fate::Applied(..) => actor.finish_erasure(&written_in, &customer, ctx),
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| match outcome {
+            _ if !actor.is_current_epoch(&written_in) => {}
+            CommandOutcome::Applied(..) => actor.finish_erasure(&written_in, &customer, ctx),
             _ => actor.erasures.fail(customer),
         });
         self.push_rows(vec![row], reply);

@@ -1,4 +1,5 @@
-//! What a shard does by the clock, and what it does each time that something has ended.
+//! Schedules a shard's work: a periodic tick, and a pass over all stages whenever some work completes. Most of it runs
+//! only during an *epoch*, one activation of the shard by its leader.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -10,48 +11,49 @@ use baton_model::ids::{DefinitionsVersion, Epoch};
 use crate::handle::ShardStatus;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::standby::Size;
+use crate::standby::StandbySize;
 
 /// How often a shard does its housekeeping.
 pub(super) const HOUSEKEEPING_EVERY: Duration = Duration::from_millis(500);
 
 impl ShardActor {
-    /// One housekeeping tick.
+    /// Evicts idle customers, retries failed work, starts background tasks, and publishes the status.
     pub(super) fn housekeeping_tick(&mut self, ctx: &mut Context<Self>) {
-        // Also without leadership: then others have the memory of those who were active.
+        // A follower runs this too, to release the memory share of its former customers to other shards.
         self.customers.evict_idle(self.ports.clock.machine_now(), &self.config);
         self.end_stale_epoch(ctx);
-        if let Some(context) = self.leading() {
+        if let Some(context) = self.leading_context() {
             self.release_idle_versions(&context);
             self.read_ahead(&context, ctx);
             self.backlogs.retry_busy();
             self.erasures.retry_failed();
-            if self.walk.is_none() {
+            if self.clock_step.is_none() {
                 self.requests.retry_failed();
             }
             self.deliveries.outbox.expire(context.now());
-            self.begin_index(&context, ctx);
+            self.begin_address_index(&context, ctx);
             self.begin_conversion(&context, ctx);
             self.begin_counting(&context, ctx);
             self.make_progress(&context, ctx);
-            self.ask_unheld(&context, ctx);
+            self.resume_after_kill_switches(&context, ctx);
         }
-        self.customers.standby().housekeeping_tick(&self.ports, self.leading().is_some(), &self.config);
+        self.customers.standby().housekeeping_tick(&self.ports, self.leading_context().is_some(), &self.config);
         self.publish_status();
     }
 
-    /// Ends an epoch whose batches are not applied any more, or after which a newer epoch was opened.
+    /// Ends the epoch if a proposal has timed out, or a newer epoch was opened.
     fn end_stale_epoch(&mut self, ctx: &mut Context<Self>) {
-        if let Some(context) = self.leading() {
+        if let Some(context) = self.leading_context() {
             self.end_if_overdue(&context, ctx);
         }
-        if self.leading().is_some_and(|context| self.ports.replica.gate().epoch != context.epoch) {
-            // A shard with nothing to write would not hear of it.
-            self.end_epoch("a newer epoch was opened", ctx);
+        if self.leading_context().is_some_and(|context| self.ports.replica.gate().epoch != context.epoch) {
+            // A shard with nothing to write would not notice otherwise.
+            self.abort_epoch("a newer epoch was opened", ctx);
         }
     }
 
-    /// Takes the node's library if it differs only by the versions that it has unloaded. A newer version must be adopted.
+    /// Switches to the node's library of documents if it has the same current version, which frees the old versions
+    /// that the node has unloaded. A newer version needs an explicit adoption.
     fn release_idle_versions(&self, context: &ShardContext) {
         let newest = self.ports.library.read().map(|library| Arc::clone(&library)).ok();
         if let Some(newest) = newest.filter(|newest| newest.current().version == context.version()) {
@@ -59,7 +61,7 @@ impl ShardActor {
         }
     }
 
-    /// Reads what is due soon and not in memory.
+    /// Loads the timers that are due soon and the outbox entries that are not in memory.
     fn read_ahead(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         self.timers.rearm_refused();
         self.timers.near.keep_at_most(self.config.near_timers_max);
@@ -67,9 +69,10 @@ impl ShardActor {
         self.refill_outbox(context, ctx);
     }
 
-    /// Goes through the stages of the shard, each as far as its bounds allow. For whenever something may have made room or become due.
+    /// Advances each stage of the shard as far as its limits allow. Call it whenever capacity may have been freed or
+    /// work may have become due.
     pub(super) fn make_progress(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        self.take_given_back(context, ctx);
+        self.handle_undecided(context, ctx);
         self.propose_batches(context, ctx);
         if self.transfers.is_in_progress() {
             return;
@@ -81,23 +84,23 @@ impl ShardActor {
         self.wake_customers(context, ctx);
         self.release_backlogs(context, ctx);
         self.start_attempts(context, ctx);
-        self.continue_walk(ctx);
+        self.continue_clock_step(ctx);
     }
 
-    /// Tells the node and its metrics where the shard stands.
+    /// Publishes the shard's status and metrics.
     pub(super) fn publish_status(&self) {
-        let leading = self.leading();
+        let leading = self.leading_context();
         let outbox = &self.deliveries.outbox;
         let epoch = leading.as_ref().map_or(Epoch(0), |context| context.epoch);
         let definitions_version = leading.as_ref().map_or(DefinitionsVersion(0), |context| context.version());
-        let Size { cached, to_read, bytes } = self.customers.standby().size();
+        let StandbySize { cached, to_read, bytes } = self.customers.standby().size();
         let status = ShardStatus {
             leading: leading.is_some(),
             epoch,
             seq: self.writer.applied(),
             definitions_version,
             active_customers: self.customers.len(),
-            crowded: self.customers.are_crowded(),
+            memory_pressure: self.customers.has_memory_pressure(),
             customers_to_read: to_read,
             standby_customers: cached,
             outbox: outbox.len(),
@@ -113,6 +116,6 @@ impl ShardActor {
         self.ports.observer.standby(cached, bytes);
         let oldest = leading.and_then(|context| outbox.oldest().map(|since| context.machine_now().since(since)));
         self.ports.observer.outbox(outbox.len(), oldest.unwrap_or_default());
-        self.ports.observer.waiting(self.waiting_sends());
+        self.ports.observer.waiting_sends(self.waiting_sends());
     }
 }

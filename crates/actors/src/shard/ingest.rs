@@ -1,8 +1,9 @@
-//! Taking events: each is a command to its customer; the call is answered when the last of them is.
+//! Ingests events. Each event of a *call* becomes a command to its customer, and the call gets its response when the
+//! last command ends.
 //!
-//! A shard that has enough to do lets calls wait for their turn. If it refused them they would soon be back, each to be read and refused
-//! once more, and some would find others before them each time. A few small calls pass those that wait, so that an order is not held up by
-//! a campaign; but never a call about the same customer.
+//! A busy shard queues calls. Rejected calls would soon return, to be parsed and rejected again, and some would starve.
+//! A few small calls may overtake the queue, so that a campaign does not delay an order, but they never overtake a call
+//! for the same customer.
 
 use std::cell::RefCell;
 use std::collections::{BTreeSet, VecDeque};
@@ -21,117 +22,119 @@ use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_telemetry::trace::Trace;
 use tokio::sync::oneshot;
 
-use crate::ports::Bound;
+use crate::ports::ShardLimit;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
-/// When a client may try again after a customer's bound was full: by then a batch or two have been applied.
+/// The client's wait after a customer's queue was full, long enough for a batch or two.
 const RETRY_AFTER_BUSY: Duration = Duration::from_millis(20);
 
-/// The same for the shard's bounds: that takes many batches, and refusing costs something, too.
+/// The client's wait after the shard's queue was full. Draining it takes many batches, and rejections also cost time.
 const RETRY_AFTER_SHARD_BUSY: Duration = Duration::from_secs(1);
 
-/// When a client may try again while this node is about to decide, or transfers leadership: that takes no election.
+/// The client's wait while this node activates the shard or transfers leadership. It is short because no election is
+/// needed.
 pub(crate) const RETRY_DURING_TRANSFER: Duration = Duration::from_millis(5);
 
-/// When a client may try again while a customer is parked: a person must act first.
+/// The client's wait for a parked customer, whose decisions are suspended until an operator acts.
 const RETRY_AFTER_PARKED: Duration = Duration::from_secs(30);
 
-/// The most events of a call that may pass others: what a service says of one thing that has happened.
+/// The most events in a call that may overtake: about as many as a service sends for one action.
 const SMALL_CALL_EVENTS_MAX: usize = 4;
 
-/// Events of this shard, in order.
+/// A call with events for this shard, in order. `done` receives one result per event.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Ingest {
+pub(crate) struct IngestCall {
     pub(crate) events: Vec<IngestEvent>,
     pub(crate) parked: WhenParked,
     pub(crate) trace: Trace,
     pub(crate) done: oneshot::Sender<Vec<EventAnswer>>,
 }
 
-impl Ingest {
-    /// Answers each event alike. Whoever asked may be gone: the answer is then of no use to anybody.
-    fn refuse(self, answer: EventAnswer) {
-        let _ = self.done.send(vec![answer; self.events.len()]);
+impl IngestCall {
+    /// Responds with the same result for every event, unless the caller has gone.
+    fn refuse(self, result: EventAnswer) {
+        let _ = self.done.send(vec![result; self.events.len()]);
     }
 }
 
-/// Calls that wait for their turn, in the order in which they came.
+/// The calls that wait to be started, oldest first, with their arrival times.
 #[derive(Default)]
-pub(crate) struct Turns {
-    calls: VecDeque<(MachineTime, Ingest)>,
+pub(crate) struct CallQueue {
+    calls: VecDeque<(MachineTime, IngestCall)>,
     events: usize,
-    /// Each call that has passed holds it until it is answered.
-    passing: Rc<()>,
+    /// Counts the overtaking calls in flight: each holds a clone until it has its response.
+    overtaking: Rc<()>,
 }
 
-impl Turns {
-    fn add(&mut self, now: MachineTime, call: Ingest) {
+impl CallQueue {
+    fn push(&mut self, now: MachineTime, call: IngestCall) {
         self.events += call.events.len();
         self.calls.push_back((now, call));
     }
 
-    /// Lets a call pass those that wait, if it may and fewer than so many do.
-    fn pass(&self, call: &Ingest, passing_max: usize) -> Option<Rc<()>> {
-        let is_about = |waiting: &IngestEvent| call.events.iter().any(|event| event.customer == waiting.customer);
-        let may_pass = call.events.len() <= SMALL_CALL_EVENTS_MAX
-            && Rc::strong_count(&self.passing) <= passing_max
-            && !self.calls.iter().flat_map(|(_, waiting)| &waiting.events).any(is_about);
-        may_pass.then(|| Rc::clone(&self.passing))
+    /// Returns a token if the call may overtake the queue, and fewer than `overtaking_max` others are doing so.
+    fn try_overtake(&self, call: &IngestCall, overtaking_max: usize) -> Option<Rc<()>> {
+        let shares_customer =
+            |waiting: &IngestEvent| call.events.iter().any(|event| event.customer == waiting.customer);
+        let may_overtake = call.events.len() <= SMALL_CALL_EVENTS_MAX
+            && Rc::strong_count(&self.overtaking) <= overtaking_max
+            && !self.calls.iter().flat_map(|(_, waiting)| &waiting.events).any(shares_customer);
+        may_overtake.then(|| Rc::clone(&self.overtaking))
     }
 
-    /// Since when the next call waits.
-    fn next_since(&mut self) -> Option<MachineTime> {
-        // Whoever asked has given up while this waited, and asks again: to decide it all the same would make others wait until they
-        // give up as well.
+    /// Drops abandoned calls from the front, and returns when the next call arrived.
+    fn oldest_arrival(&mut self) -> Option<MachineTime> {
+        // The client of an abandoned call retries it. Deciding it anyway would delay other calls until they time out
+        // too.
         while self.calls.front().is_some_and(|(_, call)| call.done.is_closed()) {
-            self.next();
+            self.pop();
         }
         self.calls.front().map(|(since, _)| *since)
     }
 
-    fn next(&mut self) -> Option<Ingest> {
+    fn pop(&mut self) -> Option<IngestCall> {
         let (_, call) = self.calls.pop_front()?;
         self.events -= call.events.len();
         Some(call)
     }
 
-    /// Events that wait.
+    /// Returns the number of events in the queued calls.
     pub(crate) fn events(&self) -> usize {
         self.events
     }
 }
 
-/// A call whose answers come in one by one.
-struct Call {
-    answers: Vec<Option<EventAnswer>>,
-    open: usize,
+/// A started call, which collects the results of its events.
+struct RunningCall {
+    results: Vec<Option<EventAnswer>>,
+    remaining: usize,
     done: Option<oneshot::Sender<Vec<EventAnswer>>>,
-    /// Customers of whom an event was not taken: their later ones must wait until it is sent again.
-    broken: BTreeSet<CustomerId>,
-    _pass: Option<Rc<()>>,
+    /// Customers with an event that must be sent again. Their later events in this call get `retry`, to keep the order.
+    blocked: BTreeSet<CustomerId>,
+    _overtaking: Option<Rc<()>>,
 }
 
-impl Call {
-    fn answer(&mut self, index: usize, customer: &CustomerId, answer: EventAnswer) {
-        if matches!(answer, EventAnswer::Retry { .. } | EventAnswer::Unknown) {
-            self.broken.insert(customer.clone());
+impl RunningCall {
+    fn set_result(&mut self, index: usize, customer: &CustomerId, result: EventAnswer) {
+        if matches!(result, EventAnswer::Retry { .. } | EventAnswer::Unknown) {
+            self.blocked.insert(customer.clone());
         }
-        self.answers[index] = Some(answer);
-        self.open -= 1;
-        if self.open == 0
+        self.results[index] = Some(result);
+        self.remaining -= 1;
+        if self.remaining == 0
             && let Some(done) = self.done.take()
         {
-            let answers = self.answers.drain(..).map(|answer| answer.unwrap_or(EventAnswer::Unknown)).collect();
-            // The caller may have given up; its events are taken all the same.
-            let _ = done.send(answers);
+            let results = self.results.drain(..).map(|result| result.unwrap_or(EventAnswer::Unknown)).collect();
+            // The caller may have given up. Its events are ingested regardless.
+            let _ = done.send(results);
         }
     }
 }
 
-/// `retry` with the wait that fits the reason.
+/// Returns a `retry` result with the wait that suits `reason`.
 pub(crate) fn retry(reason: RetryReason) -> EventAnswer {
     let after = match reason {
         RetryReason::NoLeader | RetryReason::DiskFull | RetryReason::ClockStepping => RETRY_WITHOUT_LEADER,
@@ -142,20 +145,22 @@ pub(crate) fn retry(reason: RetryReason) -> EventAnswer {
     EventAnswer::Retry { reason, after }
 }
 
-impl Handler<Ingest> for ShardActor {
+impl Handler<IngestCall> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, ingest: Ingest, ctx: &mut Context<Self>) {
-        self.ports.traffic.note_call(self.ports.clock.machine_now());
-        match (&self.walk, self.deciding()) {
+    fn handle(&mut self, ingest: IngestCall, ctx: &mut Context<Self>) {
+        self.ports.traffic.record_call(self.ports.clock.machine_now());
+        match (&self.clock_step, self.deciding_context()) {
             (Some(_), _) => ingest.refuse(retry(RetryReason::ClockStepping)),
             (None, None) => ingest.refuse(self.no_leader()),
             (None, Some(_)) if self.is_full() => ingest.refuse(retry(RetryReason::ShardBusy)),
             (None, Some(context)) => {
-                let is_busy = self.turns.events() > 0 || self.in_flight.len() >= self.config.commands_in_flight_max;
-                match is_busy.then(|| self.turns.pass(&ingest, self.config.passing_calls_max)).flatten() {
-                    None => self.turns.add(context.machine_now(), ingest),
-                    pass => self.take_events(&context, ingest, pass, ctx),
+                let is_busy =
+                    self.call_queue.events() > 0 || self.in_flight.len() >= self.config.commands_in_flight_max;
+                match is_busy.then(|| self.call_queue.try_overtake(&ingest, self.config.overtaking_calls_max)).flatten()
+                {
+                    None => self.call_queue.push(context.machine_now(), ingest),
+                    overtaking => self.start_call(&context, ingest, overtaking, ctx),
                 }
                 self.start_waiting_calls(&context, ctx);
             }
@@ -164,102 +169,117 @@ impl Handler<Ingest> for ShardActor {
 }
 
 impl ShardActor {
-    /// The answer while nothing new is decided here.
+    /// Returns the result of an event while the shard accepts no commands on this node.
     fn no_leader(&self) -> EventAnswer {
-        let is_changing = self.transfers.is_in_progress() || self.activation.course.is_activating();
+        let is_changing = self.transfers.is_in_progress() || self.activation.leadership.is_activating();
         let after = if is_changing { RETRY_DURING_TRANSFER } else { RETRY_WITHOUT_LEADER };
         EventAnswer::Retry { reason: RetryReason::NoLeader, after }
     }
 
-    /// Begins calls in their order as long as not too much is in flight, and refuses those that have waited for too long.
+    /// Starts queued calls in order, up to the limit on commands in flight, and rejects those that have waited too
+    /// long.
     pub(super) fn start_waiting_calls(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if self.walk.is_some() {
+        if self.clock_step.is_some() {
             return;
         }
         let now = context.machine_now();
-        while let Some(since) = self.turns.next_since() {
-            let is_late = now.since(since) > self.config.turn_wait_max;
+        while let Some(since) = self.call_queue.oldest_arrival() {
+            let is_late = now.since(since) > self.config.call_wait_max;
             if !is_late && self.in_flight.len() >= self.config.commands_in_flight_max {
                 return;
             }
-            let Some(call) = self.turns.next() else { return };
+            let Some(call) = self.call_queue.pop() else { return };
             if is_late {
-                self.ports.observer.refused(Bound::ShardQueue);
+                self.ports.observer.limit_exceeded(ShardLimit::ShardQueue);
                 call.refuse(retry(RetryReason::ShardBusy));
             } else {
-                self.take_events(context, call, None, ctx);
+                self.start_call(context, call, None, ctx);
             }
         }
     }
 
-    /// Nothing new is decided here for now: whoever waits is told to try again.
+    /// Responds `retry` to all queued calls, when the shard stops accepting commands.
     pub(super) fn refuse_waiting_calls(&mut self) {
-        let answer = self.no_leader();
-        while let Some(call) = self.turns.next() {
-            call.refuse(answer.clone());
+        let result = self.no_leader();
+        while let Some(call) = self.call_queue.pop() {
+            call.refuse(result.clone());
         }
     }
 
-    fn take_events(&mut self, context: &Rc<ShardContext>, call: Ingest, pass: Option<Rc<()>>, ctx: &mut Context<Self>) {
-        let Ingest { events, parked, trace, done } = call;
+    fn start_call(
+        &mut self,
+        context: &Rc<ShardContext>,
+        call: IngestCall,
+        overtaking: Option<Rc<()>>,
+        ctx: &mut Context<Self>,
+    ) {
+        let IngestCall { events, parked, trace, done } = call;
         let stores = parked == WhenParked::Store && context.format() >= DataFormat::PARKED_EVENTS;
         let is_catching_up = self.is_catching_up();
-        let open = events.len();
-        let call = Call { answers: vec![None; open], open, done: Some(done), broken: BTreeSet::new(), _pass: pass };
+        let remaining = events.len();
+        let call = RunningCall {
+            results: vec![None; remaining],
+            remaining,
+            done: Some(done),
+            blocked: BTreeSet::new(),
+            _overtaking: overtaking,
+        };
         let call = Rc::new(RefCell::new(call));
         for (index, IngestEvent { customer, event }) in events.into_iter().enumerate() {
-            if call.borrow().broken.contains(&customer) {
-                call.borrow_mut().answer(index, &customer, retry(RetryReason::Predecessor));
+            if call.borrow().blocked.contains(&customer) {
+                call.borrow_mut().set_result(index, &customer, retry(RetryReason::Predecessor));
                 continue;
             }
             let reply_call = Rc::clone(&call);
             let reply_customer = customer.clone();
-            let reply: Reply = Box::new(move |_, _, fate| {
-                reply_call.borrow_mut().answer(index, &reply_customer, event_answer(fate));
+            let reply: ReplyFn = Box::new(move |_, _, outcome| {
+                reply_call.borrow_mut().set_result(index, &reply_customer, event_result(outcome));
             });
-            match self.backlogs.in_the_way(&customer) {
-                _ if is_catching_up => self.collect(context, (&customer, event), reply, ctx),
-                Some(_) if stores => self.defer(context, (&customer, event), reply, ctx),
-                Some(reason) => reply(self, ctx, Fate::Retry(reason)),
+            match self.backlogs.retry_reason(&customer) {
+                _ if is_catching_up => self.store_during_catch_up(context, (&customer, event), reply, ctx),
+                Some(_) if stores => self.store_event(context, (&customer, event), reply, ctx),
+                Some(reason) => reply(self, ctx, CommandOutcome::Retry(reason)),
                 None => {
-                    let reply = if stores { or_defer(context, &customer, &event, reply) } else { reply };
+                    let reply = if stores { store_if_parked(context, &customer, &event, reply) } else { reply };
                     let command = CustomerCommand::Ingest(Box::new(event));
-                    trace.clone().sync_scope(|| self.send(context, &customer, command, reply, ctx));
+                    trace.clone().sync_scope(|| self.send_command(context, &customer, command, reply, ctx));
                 }
             }
         }
-        self.take_given_back(context, ctx);
+        self.handle_undecided(context, ctx);
         self.propose_batches(context, ctx);
     }
 }
 
-/// A reply that stores the event first if its customer turns out to be parked.
-fn or_defer(context: &Rc<ShardContext>, customer: &CustomerId, event: &Event, reply: Reply) -> Reply {
+/// Wraps `reply`, so that the event is stored for later if its customer turns out to be parked.
+fn store_if_parked(context: &Rc<ShardContext>, customer: &CustomerId, event: &Event, reply: ReplyFn) -> ReplyFn {
     let context = Rc::clone(context);
     let customer = customer.clone();
     let event = event.clone();
-    Box::new(move |actor, ctx, fate| match fate {
-        Fate::Retry(RetryReason::CustomerParked) if actor.leads_with(&context) => {
-            actor.defer(&context, (&customer, event), reply, ctx);
+    Box::new(move |actor, ctx, outcome| match outcome {
+        CommandOutcome::Retry(RetryReason::CustomerParked) if actor.is_current_epoch(&context) => {
+            actor.store_event(&context, (&customer, event), reply, ctx);
         }
-        fate => reply(actor, ctx, fate),
+        outcome => reply(actor, ctx, outcome),
     })
 }
 
-/// What the client is told.
-fn event_answer(fate: Fate) -> EventAnswer {
-    match fate {
-        Fate::Applied(CommandResponse::Ingest(answer), position) => match answer {
+/// Converts the outcome of an event's command into the result for the client.
+fn event_result(outcome: CommandOutcome) -> EventAnswer {
+    match outcome {
+        CommandOutcome::Applied(CommandResponse::Ingest(result), position) => match result {
             IngestVerdict::Accepted => EventAnswer::Accepted(position.into()),
             IngestVerdict::Warned(warning) => EventAnswer::Accepted(Acceptance { position, warnings: vec![warning] }),
             IngestVerdict::Duplicate => EventAnswer::Duplicate,
             IngestVerdict::Rejected(rejection) => rejected(rejection),
         },
-        Fate::Applied(CommandResponse::Erased(tombstone), _) => rejected(EventRejection::from_tombstone(&tombstone)),
-        Fate::Applied(other, _) => internal(format!("unexpected response to an event: {other:?}")),
-        Fate::Retry(reason) => retry(reason),
-        Fate::Unknown(_) => EventAnswer::Unknown,
-        Fate::Failed(detail) => internal(detail),
+        CommandOutcome::Applied(CommandResponse::Erased(tombstone), _) => {
+            rejected(EventRejection::from_tombstone(&tombstone))
+        }
+        CommandOutcome::Applied(other, _) => internal(format!("unexpected response to an event: {other:?}")),
+        CommandOutcome::Retry(reason) => retry(reason),
+        CommandOutcome::Unknown(_) => EventAnswer::Unknown,
+        CommandOutcome::Failed(detail) => internal(detail),
     }
 }
 
@@ -277,15 +297,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_call_that_was_given_up_is_passed_over() {
+    fn an_abandoned_call_is_skipped() {
         let at = |millis| MachineTime(Duration::from_millis(millis));
-        let mut turns = Turns::default();
+        let mut queue = CallQueue::default();
         let (given_up, _) = oneshot::channel();
         let (done, _waits) = oneshot::channel();
-        let call = |done| Ingest { events: Vec::new(), parked: WhenParked::Retry, trace: Trace::default(), done };
-        turns.add(at(1), call(given_up));
-        turns.add(at(2), call(done));
-        assert_eq!(turns.next_since(), Some(at(2)), "how long the first waited says nothing about the second");
-        assert!(turns.next().is_some() && turns.next_since().is_none());
+        let call = |done| IngestCall { events: Vec::new(), parked: WhenParked::Retry, trace: Trace::default(), done };
+        queue.push(at(1), call(given_up));
+        queue.push(at(2), call(done));
+        assert_eq!(queue.oldest_arrival(), Some(at(2)), "how long the first waited says nothing about the second");
+        assert!(queue.pop().is_some() && queue.oldest_arrival().is_none());
     }
 }

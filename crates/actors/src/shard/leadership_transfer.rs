@@ -1,10 +1,9 @@
-//! A leadership transfer, as the shard sees it: it stops deciding for a moment, so that another node can take over without a call that
-//! fails halfway.
+//! Pauses a shard for a leadership transfer, so that another node can take over without any call failing halfway. A
+//! shard split uses the same pause to seal the shard.
 //!
-//! A split uses the same pause for its seal.
-//!
-//! New commands are answered `retry`, what is in flight comes to its end, and then whoever asked may transfer leadership. If it stays here
-//! after all, the shard decides again in the same epoch. If not, this node may be the preferred successor: its standby takes the customers.
+//! New commands get `retry`, and those in flight finish. The caller may then transfer leadership. If this node still
+//! leads afterwards, the shard resumes without a new activation. Otherwise the node may be next in line to lead, and
+//! hands its customers off to its warm standby, the cache that it keeps as a follower.
 
 use std::time::Duration;
 
@@ -13,43 +12,44 @@ use tokio::sync::oneshot;
 
 use crate::shard::ShardActor;
 
-/// How long what is in flight may take to end. Then the shard decides again: callers wait for nothing so long.
-const QUIET_WAIT: Duration = Duration::from_millis(500);
+/// How long the work in flight may take to finish. After that the shard resumes, so that clients are not blocked any
+/// longer.
+const DRAIN_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// How often the shard looks whether it is quiet. Well below the pause that callers see.
-const LOOK_EVERY: Duration = Duration::from_millis(1);
+/// How often the shard checks whether it has drained. It is well below the pause that clients see.
+const POLL_INTERVAL: Duration = Duration::from_millis(1);
 
-/// Stops deciding until `over` ends.
+/// Stops accepting commands until `resume` resolves.
 #[derive(Message)]
 #[rtype(result = "()")]
 pub(crate) struct PrepareTransfer {
-    /// Told when nothing is in flight any more; dropped if that takes too long, or the shard does not lead.
-    pub(crate) quiet: oneshot::Sender<()>,
-    /// Ends when the transfer has ended, either way.
-    pub(crate) over: oneshot::Receiver<()>,
+    /// Signalled when nothing is in flight. Dropped if that takes too long, or this node does not lead.
+    pub(crate) drained: oneshot::Sender<()>,
+    /// Resolves when the transfer has succeeded or failed.
+    pub(crate) resume: oneshot::Receiver<()>,
 }
 
-/// The transfers of a shard, one after the other. A timer or an end of an earlier one does not disturb the next.
+/// Numbers a shard's transfers, so that a late callback of one cannot affect the next.
 #[derive(Default)]
-pub(super) struct Transfers {
+pub(super) struct LeadershipTransfers {
     begun: u64,
     in_progress: bool,
 }
 
-impl Transfers {
+impl LeadershipTransfers {
     fn begin(&mut self) -> u64 {
         self.begun = self.begun + 1;
         self.in_progress = true;
         self.begun
     }
 
-    /// Whether leadership is about to be transferred.
+    /// Returns whether the shard is paused for a transfer.
     pub(super) fn is_in_progress(&self) -> bool {
         self.in_progress
     }
 
-    /// Whether that is still the transfer of this number.
-    fn is_still(&self, number: u64) -> bool {
+    /// Returns whether transfer `number` is still in progress.
+    fn is_current(&self, number: u64) -> bool {
         self.in_progress && self.begun == number
     }
 }
@@ -58,57 +58,58 @@ impl Handler<PrepareTransfer> for ShardActor {
     type Result = ();
 
     fn handle(&mut self, message: PrepareTransfer, ctx: &mut Context<Self>) {
-        let PrepareTransfer { quiet, over } = message;
-        let Some(context) = self.deciding().filter(|_| self.walk.is_none()) else { return };
-        context.permit_none_ahead();
+        let PrepareTransfer { drained, resume } = message;
+        let Some(context) = self.deciding_context().filter(|_| self.clock_step.is_none()) else { return };
+        context.forbid_early_permits();
         let number = self.transfers.begin();
         self.refuse_waiting_calls();
-        // No batch lingers any more.
+        // Propose any batch that was waiting for more decisions.
         self.propose_batches(&context, ctx);
-        self.wait_for_quiet(number, quiet, QUIET_WAIT, ctx);
-        ctx.spawn(over.into_actor(self).map(move |_, actor, ctx| actor.decide_again(number, ctx)));
+        self.wait_until_drained(number, drained, DRAIN_TIMEOUT, ctx);
+        ctx.spawn(resume.into_actor(self).map(move |_, actor, ctx| actor.resume_deciding(number, ctx)));
     }
 }
 
 impl ShardActor {
-    fn wait_for_quiet(
+    fn wait_until_drained(
         &mut self,
         number: u64,
-        quiet: oneshot::Sender<()>,
+        drained: oneshot::Sender<()>,
         remaining: Duration,
         ctx: &mut Context<Self>,
     ) {
-        if !self.transfers.is_still(number) {
+        if !self.transfers.is_current(number) {
             return;
         }
-        if self.in_flight.len() == 0 && self.writer.is_quiet() {
+        if self.in_flight.len() == 0 && self.writer.is_idle() {
             self.prepare_hand_off();
-            // Whoever asked may have given up; then `over` has ended as well.
-            let _ = quiet.send(());
+            // If the caller has given up, `resume` has resolved too.
+            let _ = drained.send(());
             return;
         }
         if remaining.is_zero() {
-            drop(quiet);
-            self.decide_again(number, ctx);
+            drop(drained);
+            self.resume_deciding(number, ctx);
             return;
         }
-        ctx.run_later(LOOK_EVERY, move |actor, ctx| {
-            actor.wait_for_quiet(number, quiet, remaining.saturating_sub(LOOK_EVERY), ctx);
+        ctx.run_later(POLL_INTERVAL, move |actor, ctx| {
+            actor.wait_until_drained(number, drained, remaining.saturating_sub(POLL_INTERVAL), ctx);
         });
     }
 
-    /// Has the standby await all active customers, should leadership come back, unless somebody else decides already.
+    /// Makes the standby expect all active customers, in case leadership returns, unless another leader is already
+    /// active.
     fn prepare_hand_off(&mut self) {
-        let Some(context) = self.leading() else { return };
+        let Some(context) = self.leading_context() else { return };
         self.customers.prepare_hand_off(context.epoch);
-        // Only now: from here on the standby hears of all that somebody else decides.
+        // Check only now, because from here on the standby sees every row that another leader writes.
         if self.ports.replica.gate().epoch != context.epoch {
             self.customers.cancel_hand_off();
         }
     }
 
-    fn decide_again(&mut self, number: u64, ctx: &mut Context<Self>) {
-        if !self.transfers.is_still(number) {
+    fn resume_deciding(&mut self, number: u64, ctx: &mut Context<Self>) {
+        if !self.transfers.is_current(number) {
             return;
         }
         self.transfers.in_progress = false;
@@ -116,9 +117,10 @@ impl ShardActor {
             self.customers.cancel_hand_off();
             return self.leave_epoch("the shard was split", ctx);
         }
-        // Leadership may have gone unheard as yet. If it stays, the standby awaits each customer until the next command for them.
-        if let Some(context) = self.leading() {
-            self.tell_outcomes(&context, ctx);
+        // Keep the hand-off prepared, because leadership may have moved without this actor knowing yet. If it stays,
+        // each customer's next command cancels their hand-off.
+        if let Some(context) = self.leading_context() {
+            self.report_outcomes(&context, ctx);
             self.make_progress(&context, ctx);
         }
     }
@@ -129,12 +131,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_remains_of_an_earlier_transfer_does_not_end_this_one() {
-        let mut transfers = Transfers::default();
+    fn only_the_latest_transfer_is_current() {
+        let mut transfers = LeadershipTransfers::default();
         let first = transfers.begin();
         transfers.in_progress = false;
-        assert!(!transfers.is_still(first));
+        assert!(!transfers.is_current(first));
         let second = transfers.begin();
-        assert!(!transfers.is_still(first) && transfers.is_still(second));
+        assert!(!transfers.is_current(first) && transfers.is_current(second));
     }
 }

@@ -1,13 +1,13 @@
-//! The timers of a shard that are due soon, in memory; the others stay on disk.
+//! The in-memory window of a shard's timers that are due soon. Later timers stay on disk.
 //!
-//! Invariant: every timer row up to [`NearTimers::horizon`] that is not being fired is here.
+//! Invariant: the window contains every stored timer up to [`NearTimers::horizon`], except those being fired.
 
 use std::collections::BTreeSet;
 
 use baton_storage::records::{ArmedTimer, TimerPlace};
 use jiff::Timestamp;
 
-/// The near window of a shard's timers.
+/// The timers up to a horizon, ordered by due time.
 #[derive(Debug)]
 pub(crate) struct NearTimers {
     armed: BTreeSet<ArmedTimer>,
@@ -21,21 +21,22 @@ impl Default for NearTimers {
 }
 
 impl NearTimers {
-    /// Timers up to this place are held here.
+    /// Returns the position up to which timers are in memory.
     pub(crate) fn horizon(&self) -> &TimerPlace {
         &self.horizon
     }
 
-    /// Moves the horizon. Call it before the rows up to it are read, so that rows armed meanwhile are not missed.
+    /// Moves the horizon forward. Call it before reading the rows up to it, so that timers armed during the read are
+    /// not missed.
     pub(crate) fn extend_to(&mut self, horizon: Timestamp) {
         if !self.horizon.is_past(horizon) {
             self.horizon = TimerPlace::Instant(horizon);
         }
     }
 
-    /// Moves the horizon back to a timer, because not all rows up to it could be held, and forgets what lies beyond. It never
-    /// moves forward: what lies there may have been forgotten.
-    pub(crate) fn cut_behind(&mut self, last: ArmedTimer) {
+    /// Moves the horizon back to `last`, and drops later timers. It never moves the horizon forward, because timers
+    /// beyond it may be missing.
+    pub(crate) fn truncate_after(&mut self, last: ArmedTimer) {
         if self.horizon.is_before(&last) {
             return;
         }
@@ -45,49 +46,49 @@ impl NearTimers {
         }
     }
 
-    /// Takes a timer in, if it is near.
+    /// Adds a timer, unless it is beyond the horizon.
     pub(crate) fn arm(&mut self, timer: ArmedTimer) {
         if !self.horizon.is_before(&timer) {
             self.armed.insert(timer);
         }
     }
 
-    /// Forgets a timer.
+    /// Removes a timer.
     pub(crate) fn disarm(&mut self, timer: &ArmedTimer) {
         self.armed.remove(timer);
     }
 
-    /// Forgets the latest ones above `most`, which is not 0, and the horizon with them.
-    pub(crate) fn keep_at_most(&mut self, most: usize) {
-        if self.armed.len() > most
-            && let Some(last) = self.armed.iter().nth(most.saturating_sub(1)).cloned()
+    /// Keeps only the earliest `count_max` timers, and moves the horizon back accordingly. `count_max` must not be 0.
+    pub(crate) fn keep_at_most(&mut self, count_max: usize) {
+        if self.armed.len() > count_max
+            && let Some(last) = self.armed.iter().nth(count_max.saturating_sub(1)).cloned()
         {
-            self.cut_behind(last);
+            self.truncate_after(last);
         }
     }
 
-    /// When the first one is due.
+    /// Returns when the first timer is due.
     pub(crate) fn earliest(&self) -> Option<Timestamp> {
         self.armed.first().map(|(due, _, _)| *due)
     }
 
-    /// Takes out the first one that is due at or before `now`.
+    /// Takes the first timer, if it is due at or before `now`.
     pub(crate) fn pop_due(&mut self, now: Timestamp) -> Option<ArmedTimer> {
         let due = self.armed.first().is_some_and(|(due, _, _)| *due <= now);
         if due { self.armed.pop_first() } else { None }
     }
 
-    /// How many are due at `now`.
+    /// Returns how many timers are due at `now`.
     pub(crate) fn due(&self, now: Timestamp) -> usize {
         self.armed.iter().take_while(|(due, _, _)| *due <= now).count()
     }
 
-    /// How many are held.
+    /// Returns the number of timers in memory.
     pub(crate) fn len(&self) -> usize {
         self.armed.len()
     }
 
-    /// Forgets all.
+    /// Drops all timers, and resets the horizon.
     pub(crate) fn clear(&mut self) {
         *self = Self::default();
     }

@@ -1,4 +1,5 @@
-//! Removes the rows of a shard that expire and belong to no customer: the ids that providers gave to sends, and the leftovers of sources.
+//! Deletes a shard's expired rows that belong to no customer: the ids that providers gave to messages, and *leftovers*,
+//! the records that event sources could not ingest.
 
 use std::rc::Rc;
 use std::sync::Arc;
@@ -12,19 +13,21 @@ use baton_storage::records;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 
-/// Rows of one kind that are removed in one batch. A row of leftovers has up to 24 KB, and may be written again.
+/// The most provider ids that one batch deletes.
 const PROVIDER_IDS_AT_ONCE: usize = 2_048;
+/// The most rows of leftovers per batch. Each has up to 24 KB, and may be rewritten instead of deleted.
 const LEFTOVERS_AT_ONCE: usize = 32;
 
-/// The wait before the next batch, and before the next look once nothing is left.
-const GO_ON_AFTER: Duration = Duration::from_secs(1);
-const LOOK_EVERY: Duration = Duration::from_hours(1);
+/// The wait between two batches.
+const BATCH_PAUSE: Duration = Duration::from_secs(1);
+/// The wait after a check that found nothing to delete.
+const CHECK_EVERY: Duration = Duration::from_hours(1);
 
 impl ShardActor {
-    /// Removes the rows that are too old, for as long as the epoch lasts.
+    /// Deletes expired rows periodically, for as long as `context` is that of the active leader.
     pub(super) fn remove_old_rows(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let (context, now) = (Rc::clone(context), context.now());
-        let history = context.decide(None, |environment| environment.settings.history_retention);
+        let history = context.with_environment(None, |environment| environment.settings.history_retention);
         let leftovers_since = saturating_add(self.ports.clock.wall_now(), -history);
         let read = read_rows_ahead(Arc::clone(&self.ports.replica), move |rows| {
             let mut old = records::old_provider_ids(rows, now, PROVIDER_IDS_AT_ONCE)?;
@@ -32,17 +35,17 @@ impl ShardActor {
             Ok::<_, records::ReadError>(old)
         });
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
-            // What cannot be read now is looked for again.
+            // After a read error, the next check tries again.
             let old = read.ok().and_then(Result::ok).unwrap_or_default();
-            let wait = if old.is_empty() { LOOK_EVERY } else { GO_ON_AFTER };
-            if !old.is_empty() && actor.leads_with(&context) && !actor.transfers.is_in_progress() {
+            let wait = if old.is_empty() { CHECK_EVERY } else { BATCH_PAUSE };
+            if !old.is_empty() && actor.is_current_epoch(&context) && !actor.transfers.is_in_progress() {
                 actor.push_rows(old, Box::new(|_, _, _| {}));
                 actor.propose_batches(&context, ctx);
             }
-            // An epoch that is over is not kept in memory for this.
+            // The timer must not keep the context alive after the shard has stopped deciding.
             let context = Rc::downgrade(&context);
             ctx.run_later(wait, move |actor, ctx| {
-                if let Some(context) = context.upgrade().filter(|context| actor.leads_with(context)) {
+                if let Some(context) = context.upgrade().filter(|context| actor.is_current_epoch(context)) {
                     actor.remove_old_rows(&context, ctx);
                 }
             });

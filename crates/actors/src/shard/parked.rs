@@ -1,7 +1,8 @@
-//! Customers whom failed decisions have parked, as far as this epoch has met them, with those of their timers that came due.
+//! Tracks the *parked* customers that this leader has encountered, whose decisions are suspended after repeated
+//! failures.
 //!
-//! Their rows stay where they are. What they ask for waits here instead of being asked for again and again, until a publish or
-//! a person lifts it; the next epoch reads the rows anew.
+//! Their due timers wait here instead of being retried continually, until a publish or an operator unparks them. The
+//! rows of their timers and messages stay on disk, where the next leader finds them.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -13,41 +14,41 @@ use baton_storage::records::ArmedTimer;
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::Reply;
+use crate::shard::in_flight::ReplyFn;
 
-/// Parked customers that one shard remembers. A document that makes more fail than that has them all tried again at the
-/// next publish by what they ask for by then; until then their timers are asked about with each housekeeping tick.
+/// The most parked customers that one shard tracks. The due timers of any others are retried at each housekeeping tick,
+/// so those customers also continue after the next publish.
 const PARKED_MAX: usize = 1_000;
 
-/// The parked customers of a shard.
+/// The parked customers of a shard, each with their due timers.
 #[derive(Default)]
-pub(crate) struct Parked {
+pub(crate) struct ParkedCustomers {
     by_id: BTreeMap<CustomerId, Vec<ArmedTimer>>,
 }
 
-impl Parked {
-    /// The customer is parked; whether there is room to remember that.
-    pub(crate) fn note(&mut self, customer: &CustomerId) -> bool {
-        let room = self.by_id.len() < PARKED_MAX || self.by_id.contains_key(customer);
-        if room {
+impl ParkedCustomers {
+    /// Records that the customer is parked. Returns `false` if there is no room.
+    pub(crate) fn try_insert(&mut self, customer: &CustomerId) -> bool {
+        let has_room = self.by_id.len() < PARKED_MAX || self.by_id.contains_key(customer);
+        if has_room {
             self.by_id.entry(customer.clone()).or_default();
         }
-        room
+        has_room
     }
 
-    /// Keeps a due timer until its customer is tried again; gives it back if there is no room.
-    pub(crate) fn hold(&mut self, timer: ArmedTimer) -> Option<ArmedTimer> {
-        if !self.note(&timer.1) {
+    /// Keeps a due timer until its customer is unparked. Returns the timer if there is no room.
+    pub(crate) fn keep_timer(&mut self, timer: ArmedTimer) -> Option<ArmedTimer> {
+        if !self.try_insert(&timer.1) {
             return Some(timer);
         }
         self.by_id.entry(timer.1.clone()).or_default().push(timer);
         None
     }
 
-    /// A timer's row is gone.
+    /// Removes a timer whose row was deleted.
     pub(crate) fn disarm(&mut self, timer: &ArmedTimer) {
-        if let Some(held) = self.by_id.get_mut(&timer.1) {
-            held.retain(|other| other != timer);
+        if let Some(timers) = self.by_id.get_mut(&timer.1) {
+            timers.retain(|other| other != timer);
         }
     }
 
@@ -56,36 +57,36 @@ impl Parked {
         self.by_id.remove(customer);
     }
 
-    /// Forgets all: the epoch has ended.
+    /// Forgets all customers when the shard stops deciding.
     pub(crate) fn clear(&mut self) {
         self.by_id.clear();
     }
 }
 
 impl ShardActor {
-    /// A person had a customer tried again.
-    pub(super) fn lift(&mut self, context: &Rc<ShardContext>, customer: &CustomerId, ctx: &mut Context<Self>) {
-        if !self.leads_with(context) {
+    /// Resumes the timers and messages of a customer who may no longer be parked.
+    pub(super) fn unpark(&mut self, context: &Rc<ShardContext>, customer: &CustomerId, ctx: &mut Context<Self>) {
+        if !self.is_current_epoch(context) {
             return;
         }
         let Some(timers) = self.timers.parked.by_id.remove(customer) else { return };
         for timer in timers {
             self.timers.near.arm(timer);
         }
-        // What could not be sent meanwhile is on the disk.
+        // The customer's unsent messages are only on disk.
         self.deliveries.outbox.mark_unread();
         self.refill_outbox(context, ctx);
         self.wake_customers(context, ctx);
     }
 
-    /// Other documents are in force: every parked customer is tried again.
-    pub(super) fn lift_all(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+    /// Retries every parked customer under newly published documents.
+    pub(super) fn unpark_all(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let customers: Vec<CustomerId> = self.timers.parked.by_id.keys().cloned().collect();
         for customer in customers {
-            // An answer is for nobody. Whoever fails again is parked again.
-            let reply: Reply = Box::new(|_, _, _| {});
-            self.send(context, &customer, CustomerCommand::Adopt, reply, ctx);
-            self.lift(context, &customer, ctx);
+            // The result is ignored. A customer who keeps failing is parked again.
+            let reply: ReplyFn = Box::new(|_, _, _| {});
+            self.send_command(context, &customer, CustomerCommand::Adopt, reply, ctx);
+            self.unpark(context, &customer, ctx);
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The rows by which a report finds its send where the provider names it by an id of its own. One is written with the acceptance, and removed
-//! some weeks later.
+//! Maps a provider's own message id to Baton's customer and send id, so that delivery reports can be matched to their
+//! messages. The row is written when the provider accepts the message, and deleted some weeks later.
 
 use baton_customer::{AttemptOutcome, CustomerCommand};
 use baton_model::format::DataFormat;
@@ -9,16 +9,27 @@ use baton_storage::records;
 
 use crate::shard::context::ShardContext;
 
-/// The row that goes with a command, if one does.
-pub(crate) fn row(context: &ShardContext, customer: &CustomerId, command: &CustomerCommand) -> Option<RowWrite> {
-    let (CustomerCommand::Settle { send, outcome, asked, .. }
-    | CustomerCommand::NoteOutcome { send, outcome, asked, .. }) = command
+/// Returns the row to write if `command` records an acceptance by a provider whose reports use its own ids.
+pub(crate) fn row_for_command(
+    context: &ShardContext,
+    customer: &CustomerId,
+    command: &CustomerCommand,
+) -> Option<RowWrite> {
+    let (CustomerCommand::Settle { send, outcome, asked: provider_reply, .. }
+    | CustomerCommand::NoteOutcome { send, outcome, asked: provider_reply, .. }) = command
     else {
         return None;
     };
-    let has_id = *outcome == AttemptOutcome::Accepted && !asked.answer.is_empty();
-    let is_needed =
-        has_id && context.ports.courier.reports_by_id(&asked.provider) && context.format() >= DataFormat::PROVIDER_IDS;
-    is_needed
-        .then(|| records::provider_id_write(&asked.provider, &asked.answer, context.now(), &(customer.clone(), *send)))
+    let has_id = *outcome == AttemptOutcome::Accepted && !provider_reply.answer.is_empty();
+    let is_needed = has_id
+        && context.ports.courier.reports_by_id(&provider_reply.provider)
+        && context.format() >= DataFormat::PROVIDER_IDS;
+    is_needed.then(|| {
+        records::provider_id_write(
+            &provider_reply.provider,
+            &provider_reply.answer,
+            context.now(),
+            &(customer.clone(), *send),
+        )
+    })
 }

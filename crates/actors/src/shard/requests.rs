@@ -1,7 +1,7 @@
-//! Has the shard's [requests](Request) carried out: the steps of merges and erasures that involve a second customer.
+//! Runs the shard's [requests](Request): the steps of merges and erasures that involve a second customer.
 //!
-//! A request's row is written with the decision that makes it, and deleted when it is done. The next leader reads the rows and starts
-//! again, which is harmless.
+//! A request's row is written with the decision that makes it, and deleted when it is done. The next leader reads the
+//! rows and starts again, which is harmless.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
@@ -15,26 +15,26 @@ use tokio::sync::oneshot;
 
 use super::ShardActor;
 use super::context::ShardContext;
-use super::decided::{Fate, Reply};
+use super::in_flight::{CommandOutcome, ReplyFn};
 use crate::ports::MergeWork;
 
 /// The most requests that run at once.
 const RUNNING_MAX: usize = 64;
 
-/// The requests that are tried again with each housekeeping tick. Each one that is done lets another follow.
+/// How many failed requests are retried at each housekeeping tick. Each success triggers one more retry.
 const RETRIED_AT_ONCE: usize = 64;
 
 /// The requests of a shard that are not done.
 #[derive(Default)]
-pub(super) struct Requests {
+pub(super) struct PendingRequests {
     ready: VecDeque<CrossCustomerRequest>,
     failed: VecDeque<CrossCustomerRequest>,
     running: usize,
-    /// How many have been waiting since each instant.
+    /// The number of pending requests by creation time.
     ages: BTreeMap<Timestamp, usize>,
 }
 
-impl Requests {
+impl PendingRequests {
     pub(super) fn add(&mut self, requests: Vec<CrossCustomerRequest>) {
         for request in requests {
             *self.ages.entry(request.since()).or_default() += 1;
@@ -46,8 +46,8 @@ impl Requests {
         self.retry(RETRIED_AT_ONCE);
     }
 
-    /// Whether every request is done or has failed.
-    pub(super) fn is_quiet(&self) -> bool {
+    /// Returns whether every request is done or has failed.
+    pub(super) fn is_idle(&self) -> bool {
         self.running == 0 && self.ready.is_empty()
     }
 
@@ -68,7 +68,9 @@ impl Requests {
 }
 
 impl ShardActor {
-    /// Takes over the stored requests. Customers whom a restored primary has already absorbed are sealed before they can decide anything.
+    /// Resumes the stored requests when this node activates the shard. Seals, which turn a merged customer into an
+    /// alias, start immediately: after a restore, a customer whose data was already absorbed must not decide anything
+    /// first.
     pub(super) fn open_requests(
         &mut self,
         context: &Rc<ShardContext>,
@@ -98,11 +100,11 @@ impl ShardActor {
         if let CrossCustomerTask::Seal(claim) = &request.task {
             let step = MergeStep::Seal { into: request.other.clone(), claim: claim.clone(), is_forced: true };
             let customer = request.customer.clone();
-            let reply: Reply = Box::new(move |actor, _, fate| {
-                actor.end_request(&started_in, request, matches!(fate, Fate::Applied(..)));
+            let reply: ReplyFn = Box::new(move |actor, _, outcome| {
+                actor.end_request(&started_in, request, matches!(outcome, CommandOutcome::Applied(..)));
             });
             // A restored shard may be about to catch up from an earlier time.
-            return self.send_at(
+            return self.send_command_at(
                 context,
                 &customer,
                 (CustomerCommand::Merge(Box::new(step)), self.catch_up_time()),
@@ -115,14 +117,14 @@ impl ShardActor {
         let _ = self.ports.merges.try_send(MergeWork::Run(request.clone(), done));
         ctx.spawn(result.into_actor(self).map(move |result, actor, ctx| {
             actor.end_request(&started_in, request, result.is_ok());
-            if actor.leads_with(&started_in) {
+            if actor.is_current_epoch(&started_in) {
                 actor.make_progress(&started_in, ctx);
             }
         }));
     }
 
     fn end_request(&mut self, context: &Rc<ShardContext>, request: CrossCustomerRequest, is_done: bool) {
-        if !self.leads_with(context) {
+        if !self.is_current_epoch(context) {
             return;
         }
         self.requests.running -= 1;

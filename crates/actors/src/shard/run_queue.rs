@@ -1,7 +1,8 @@
-//! The commands that a shard has sent to its customers. One task runs them in order, so that no customer needs a task of their own.
+//! The commands that a shard has sent to its customers. One task runs them in order, so that no customer needs a task
+//! of their own.
 //!
-//! They do not run inside the shard's handlers. A decision therefore sees the shard between two of its steps, and all commands that arrive
-//! together share one read from disk and one batch.
+//! They do not run inside the shard's handlers. A decision therefore sees the shard between two of its steps, and all
+//! commands that arrive together share one read from disk and one batch.
 
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
@@ -17,33 +18,33 @@ use baton_ports::replica::read_rows;
 use baton_storage::records::{self, ReadError, erasures};
 use tokio::sync::oneshot;
 
-use crate::customer::{ActiveCustomer, Decide, Loaded};
+use crate::customer::{ActiveCustomer, DecideCommand, LoadResult};
 use crate::shard::context::ShardContext;
 
-/// The queue of the current epoch. The shard's bounds on commands in flight limit its length.
+/// The commands that wait to run. The shard's limit on commands in flight bounds their number.
 #[derive(Default)]
 pub(super) struct RunQueue {
-    commands: RefCell<VecDeque<(Rc<ActiveCustomer>, Decide)>>,
+    commands: RefCell<VecDeque<(Rc<ActiveCustomer>, DecideCommand)>>,
     /// The customers of those commands whose records must be read.
-    to_load: RefCell<Vec<(CustomerId, oneshot::Sender<Loaded>)>>,
+    to_load: RefCell<Vec<(CustomerId, oneshot::Sender<LoadResult>)>>,
     is_running: Cell<bool>,
 }
 
 impl RunQueue {
-    /// Has the customer's records read before the next command runs.
-    pub(super) fn load(&self, id: CustomerId, loaded: oneshot::Sender<Loaded>) {
+    /// Schedules a read of the customer's records, which starts before the next command runs.
+    pub(super) fn load(&self, id: CustomerId, loaded: oneshot::Sender<LoadResult>) {
         self.to_load.borrow_mut().push((id, loaded));
     }
 
-    /// Has a command run after those before it.
-    pub(super) fn push(self: &Rc<Self>, customer: Rc<ActiveCustomer>, decide: Decide) {
+    /// Queues a command, and starts the task if it is not running.
+    pub(super) fn push(self: &Rc<Self>, customer: Rc<ActiveCustomer>, decide: DecideCommand) {
         self.commands.borrow_mut().push_back((customer, decide));
         if !self.is_running.replace(true) {
             actix_rt::spawn(Rc::clone(self).run());
         }
     }
 
-    /// Drops the commands of an epoch that has ended.
+    /// Drops all queued work when the shard stops deciding.
     pub(super) fn clear(&self) {
         self.commands.take();
         self.to_load.take();
@@ -60,13 +61,13 @@ impl RunQueue {
         self.is_running.set(false);
     }
 
-    /// Reads the records of all customers who wait for them in one job, on a storage thread.
+    /// Reads all scheduled customers in one job on a storage thread.
     fn start_loads(&self, context: &ShardContext) {
         let loads = self.to_load.take();
         if loads.is_empty() {
             return;
         }
-        context.ports.observer.read(loads.len());
+        context.ports.observer.customers_read(loads.len());
         let library = Arc::clone(&context.library.borrow());
         let erasure_ids = Arc::clone(&context.ports.erasure_ids);
         let read = read_rows(Arc::clone(&context.ports.replica), move |rows| {
@@ -75,7 +76,7 @@ impl RunQueue {
                 if let Ok(Some(customer)) = &customer {
                     load_versions(customer, &library);
                 }
-                // The customer is gone if the epoch ended meanwhile.
+                // The receiver is gone if the shard has stopped deciding meanwhile.
                 let _ = loaded.send(customer.map_err(|error| error.to_string()));
             }
         });
@@ -87,7 +88,7 @@ impl RunQueue {
     }
 }
 
-/// Reads a customer. Only for an id without one does it look for a tombstone.
+/// Reads a customer. If none is stored under `id`, it looks for the tombstone of an erased one.
 fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Result<Option<Customer>, ReadError> {
     match records::load_customer_at_rest(rows, id) {
         Ok(None) => {}
@@ -98,7 +99,8 @@ fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Re
     Ok(erasures::tombstone(rows, erasure)?.map(|tombstone| Customer::erased(id.clone(), tombstone)))
 }
 
-/// Loads the versions of the documents that a customer's next decision needs, so that the arbiter does not have to.
+/// Loads the document versions that the customer's next decision needs, so that the actor's thread does not block on
+/// them.
 fn load_versions(customer: &Customer, library: &Library) {
     let sections = customer.sections();
     let live = sections.enrolments.live.values().map(|enrolment| enrolment.version);

@@ -1,7 +1,7 @@
-//! Waking customers when their timers are due.
+//! Wakes customers when their timers are due.
 //!
-//! A wake is a command like any other; the batch that applies it removes the row, so a timer fires once across crashes and
-//! fail-overs. After an outage overdue timers fire oldest first, at most `wakes_in_flight_max` at a time.
+//! A wake is an ordinary command. The batch that applies it deletes the timer's row, so a timer fires once across
+//! crashes and failovers. After an outage, overdue timers fire oldest first, at most `wakes_in_flight_max` at a time.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -18,52 +18,52 @@ use jiff::{SignedDuration, Timestamp};
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 use crate::shard::near_timers::NearTimers;
-use crate::shard::parked::Parked;
+use crate::shard::parked::ParkedCustomers;
 
-/// The timers of a shard, as far as they are near.
+/// The timers that a shard has in memory, because they are due or nearly due.
 #[derive(Default)]
-pub(crate) struct Timers {
+pub(crate) struct ShardTimers {
     pub(crate) near: NearTimers,
-    /// Customers being woken, with timers of theirs that came up meanwhile.
+    /// The customers with a wake in flight, each with their timers that became due meanwhile.
     waking: BTreeMap<CustomerId, Vec<ArmedTimer>>,
-    /// Timers whose wake was not taken: their rows are still there.
+    /// Timers whose wake must be retried. Their rows still exist.
     refused: Vec<ArmedTimer>,
-    pub(crate) parked: Parked,
+    pub(crate) parked: ParkedCustomers,
     reading: bool,
-    /// Wakes the shard when the first one is due, and when that is.
+    /// The due time of the earliest timer, and the callback that is scheduled for it.
     alarm: Option<(Timestamp, SpawnHandle)>,
 }
 
-impl Timers {
-    /// How many are due at `now` or being fired.
+impl ShardTimers {
+    /// Returns how many timers are due at `now` or being fired.
     pub(crate) fn due(&self, now: Timestamp) -> usize {
         self.near.due(now) + self.waking.len()
     }
 
-    /// Whether nobody is being woken or waits for it, and no rows are being read.
-    pub(crate) fn is_quiet(&self) -> bool {
+    /// Returns whether no wake is in flight or awaits a retry, and no timers are being read.
+    pub(crate) fn is_idle(&self) -> bool {
         self.waking.is_empty() && self.refused.is_empty() && !self.reading
     }
 
-    /// A timer's row is gone.
+    /// Removes a timer whose row was deleted.
     pub(crate) fn disarm(&mut self, timer: &ArmedTimer) {
         self.near.disarm(timer);
         self.parked.disarm(timer);
-        if let Some(held) = self.waking.get_mut(&timer.1) {
-            held.retain(|other| other != timer);
+        if let Some(queued) = self.waking.get_mut(&timer.1) {
+            queued.retain(|other| other != timer);
         }
     }
 
-    /// Lets the wakes that were not taken be tried again.
+    /// Arms the timers again whose wake was refused.
     pub(crate) fn rearm_refused(&mut self) {
         for timer in self.refused.drain(..) {
             self.near.arm(timer);
         }
     }
 
-    /// Forgets everything: the epoch has ended.
+    /// Drops all timers when the shard stops deciding.
     pub(crate) fn clear(&mut self) {
         self.near.clear();
         self.waking.clear();
@@ -74,22 +74,23 @@ impl Timers {
 }
 
 impl ShardActor {
-    /// Wakes every customer with a due timer, as far as the bound allows, and sets the alarm for the next one.
+    /// Wakes the customers with due timers, and sets the alarm for the next timer.
     pub(super) fn wake_customers(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if self.walk.is_some() || self.is_catching_up() {
+        if self.clock_step.is_some() || self.is_catching_up() {
             return;
         }
         self.wake_due(context, ctx);
         self.set_alarm(ctx);
     }
 
-    /// Wakes every customer with a timer due now; those that come up while their customer is being woken wait for it.
+    /// Wakes the customers with due timers, up to the limit. A timer waits if its customer already has a wake in
+    /// flight.
     pub(super) fn wake_due(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let now = context.now();
         while self.timers.waking.len() < self.config.wakes_in_flight_max {
             let Some(timer) = self.timers.near.pop_due(now) else { break };
             match self.timers.waking.get_mut(&timer.1) {
-                Some(held) => held.push(timer),
+                Some(queued) => queued.push(timer),
                 None => self.wake(context, timer, ctx),
             }
         }
@@ -100,25 +101,28 @@ impl ShardActor {
         let lateness = context.now().duration_since(timer.0).unsigned_abs();
         self.timers.waking.insert(customer.clone(), Vec::new());
         let woken_context = Rc::clone(context);
-        let reply: Reply = Box::new(move |actor, _, fate| actor.woken(&woken_context, timer, &fate));
-        self.ports.observer.fired(lateness);
-        self.send(context, &customer, CustomerCommand::Wake, reply, ctx);
+        let reply: ReplyFn = Box::new(move |actor, _, outcome| actor.on_wake_outcome(&woken_context, timer, &outcome));
+        self.ports.observer.timer_fired(lateness);
+        self.send_command(context, &customer, CustomerCommand::Wake, reply, ctx);
     }
 
-    fn woken(&mut self, context: &Rc<ShardContext>, timer: ArmedTimer, fate: &Fate) {
-        if !self.leads_with(context) {
+    fn on_wake_outcome(&mut self, context: &Rc<ShardContext>, timer: ArmedTimer, outcome: &CommandOutcome) {
+        if !self.is_current_epoch(context) {
             return;
         }
-        let held = self.timers.waking.remove(&timer.1).unwrap_or_default();
-        for other in held {
+        let queued = self.timers.waking.remove(&timer.1).unwrap_or_default();
+        for other in queued {
             self.timers.near.arm(other);
         }
-        match fate {
-            // Fired, or set aside: the row is gone. If even setting it aside failed, the next epoch tries again.
-            Fate::Applied(..) | Fate::Failed(_) => {}
-            Fate::Retry(RetryReason::CustomerParked) => self.timers.refused.extend(self.timers.parked.hold(timer)),
-            // Not fired: the row is still there. The next housekeeping tick tries again; at once would be a circle.
-            Fate::Retry(_) | Fate::Unknown(_) => self.timers.refused.push(timer),
+        match outcome {
+            // The timer fired or became a dead letter, so its row is deleted. If even the dead letter failed, the
+            // shard's next activation retries.
+            CommandOutcome::Applied(..) | CommandOutcome::Failed(_) => {}
+            CommandOutcome::Retry(RetryReason::CustomerParked) => {
+                self.timers.refused.extend(self.timers.parked.keep_timer(timer))
+            }
+            // The row remains. Retry at the next housekeeping tick, because an immediate retry would spin.
+            CommandOutcome::Retry(_) | CommandOutcome::Unknown(_) => self.timers.refused.push(timer),
         }
     }
 
@@ -134,9 +138,9 @@ impl ShardActor {
         if let Some((due, wait)) = due.and_then(|due| Some((due, self.ports.clock.until(due)?))) {
             let alarm = ctx.run_later(wait, move |actor, ctx| {
                 actor.timers.alarm = None;
-                // Of whatever epoch: the alarm outlives the one it was set in. If leadership is about to be transferred and stays, customers
-                // are woken then.
-                if let Some(context) = actor.deciding() {
+                // Use the current context, because the alarm may outlive the activation that set it. During a
+                // leadership transfer, customers are woken when the shard resumes.
+                if let Some(context) = actor.deciding_context() {
                     actor.wake_customers(&context, ctx);
                 }
             });
@@ -144,7 +148,7 @@ impl ShardActor {
         }
     }
 
-    /// Reads timers ahead when less than half of the window is left.
+    /// Reads more timers when those in memory cover less than half of `near_window`.
     pub(super) fn refill_timers(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let window = SignedDuration::try_from(self.config.near_window).unwrap_or(SignedDuration::MAX);
         let now = context.now();
@@ -156,40 +160,40 @@ impl ShardActor {
         self.read_timers_until(context, saturating_add(now, window), ctx);
     }
 
-    /// Reads the timers between the horizon and `until` off this thread.
+    /// Reads the timers up to `until` that are not in memory yet, on a storage thread.
     pub(super) fn read_timers_until(&mut self, context: &Rc<ShardContext>, until: Timestamp, ctx: &mut Context<Self>) {
         self.timers.reading = true;
         let from = self.timers.near.horizon().clone();
-        // Moved first: rows armed while the read is in flight are taken in as they are applied.
+        // Extend the window first, so that it picks up timers that are armed during the read.
         self.timers.near.extend_to(until);
         let replica = Arc::clone(&self.ports.replica);
         let limit = self.config.near_timers_max;
         let task = read_rows(replica, move |rows| records::timers_between(rows, from, until, limit)).into_actor(self);
         let read_context = Rc::clone(context);
         ctx.spawn(task.map(move |rows, actor, ctx| {
-            if !actor.leads_with(&read_context) {
+            if !actor.is_current_epoch(&read_context) {
                 return;
             }
             actor.timers.reading = false;
             match rows {
-                Ok(Ok(rows)) => actor.take_timers(rows),
-                Ok(Err(error)) => actor.end_epoch(&format!("timers could not be read: {error}"), ctx),
-                Err(error) => actor.end_epoch(&format!("timers could not be read: {error}"), ctx),
+                Ok(Ok(rows)) => actor.arm_loaded_timers(rows),
+                Ok(Err(error)) => actor.abort_epoch(&format!("timers could not be read: {error}"), ctx),
+                Err(error) => actor.abort_epoch(&format!("timers could not be read: {error}"), ctx),
             }
-            if actor.leads_with(&read_context) {
+            if actor.is_current_epoch(&read_context) {
                 actor.make_progress(&read_context, ctx);
             }
         }));
     }
 
-    fn take_timers(&mut self, rows: Vec<ArmedTimer>) {
-        // What lies behind a full read stays on disk until there is room.
+    fn arm_loaded_timers(&mut self, rows: Vec<ArmedTimer>) {
+        // If the read hit its limit, later timers stay on disk until there is room.
         let last = rows.last().filter(|_| rows.len() >= self.config.near_timers_max).cloned();
         for timer in rows {
             self.timers.near.arm(timer);
         }
         if let Some(last) = last {
-            self.timers.near.cut_behind(last);
+            self.timers.near.truncate_after(last);
         }
     }
 }

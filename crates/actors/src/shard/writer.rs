@@ -1,7 +1,8 @@
-//! The writer of a shard: hands decisions to the chain of the epoch, proposes what it says, and acts on what was applied.
+//! Replicates a shard's decisions in batches. Only once a batch is applied does it arm timers, release sends (outbound
+//! messages) and respond to callers.
 //!
-//! The rules are those of `baton_shard_protocol::chain`; here are the effects: timers armed, sends released, callers answered, all of
-//! it only once the batch is applied.
+//! Each *epoch*, one activation of the shard by a leader, has a pure [`BatchChain`] that forms and orders its batches.
+//! This module does the I/O.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -21,84 +22,85 @@ use baton_shard_protocol::past::Past;
 use baton_stats::Fact;
 use baton_storage::records::feed::customers::{self as feed, CustomerEntry};
 
-use super::counts::Change;
+use super::counts::CountChange;
 use crate::config::ActorsConfig;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::counts::Counts;
-use crate::shard::decided::{CommandNumber, Decided, Fate, QueueChange, Reply};
+use crate::shard::counts::ShardCounts;
 use crate::shard::delivery::WaitingSend;
+use crate::shard::in_flight::{CommandNumber, CommandOutcome, PendingDecision, QueueChange, ReplyFn};
 
-/// A batch of fewer decisions lingers for more.
+/// A batch with fewer decisions than this *lingers*: it waits briefly for more.
 const LINGER_BELOW: usize = 64;
 
-/// How long it lingers while others are being made, or while another batch is in flight: an entry of the log costs as much CPU as dozens
-/// of decisions. A decision that comes alone is proposed at once.
+/// How long a small batch lingers while other decisions are being made, or another batch is in flight. A log entry
+/// costs as much CPU as dozens of decisions. A lone decision is proposed immediately.
 const LINGER: Duration = Duration::from_millis(5);
 
-/// How long the outcomes of attempts linger for anything else to write. After a crash their sends are attempted again under the same id.
+/// How long a batch lingers if it has only delivery outcomes, which no caller waits for. If a crash loses them, their
+/// sends are attempted again under the same id.
 const LINGER_UNAWAITED: Duration = Duration::from_millis(25);
 
-/// Tells the shard that decisions wait.
+/// Notifies the shard that its customers have queued decisions.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct Flush;
+pub(crate) struct FlushDecisions;
 
-/// Decisions on their way.
+/// The decisions and batches of a shard that are not applied yet.
 #[derive(Default)]
-pub(crate) struct Writer {
-    /// That of the current epoch.
-    chain: Option<Chain<Item>>,
-    counts: Counts,
-    /// Those of epochs that have ended here, until all is heard of them.
-    past: BTreeMap<Epoch, Past<Item>>,
-    /// When the batch that lingers is looked at again.
+pub(crate) struct ShardWriter {
+    /// The chain of the current epoch; `None` if no epoch is open.
+    chain: Option<Chain<BatchItem>>,
+    counts: ShardCounts,
+    /// The chains of ended epochs, until the outcomes of all their batches are known.
+    ended_chains: BTreeMap<Epoch, Past<BatchItem>>,
+    /// When the lingering batch is checked again.
     lingers_until: Option<MachineTime>,
 }
 
-/// What a batch is waited for.
+/// An operation that completes when its batch is applied.
 #[expect(clippy::large_enum_variant, reason = "nearly all are decisions")]
-enum Item {
-    /// A decision takes effect.
-    Decision(Decided),
-    /// Something of the shard itself has become part of its order, such as its documents.
-    Own(CommandNumber),
+enum BatchItem {
+    /// A customer's decision.
+    Decision(PendingDecision),
+    /// A write or barrier of the shard itself.
+    ShardWrite(CommandNumber),
 }
 
-impl Item {
+impl BatchItem {
     fn take_facts(&mut self) -> Vec<Fact> {
         match self {
             Self::Decision(decided) => std::mem::take(&mut decided.facts),
-            Self::Own(_) => Vec::new(),
+            Self::ShardWrite(_) => Vec::new(),
         }
     }
 
     fn take_feed(&mut self) -> Vec<CustomerEntry> {
         match self {
             Self::Decision(decided) => std::mem::take(&mut decided.feed),
-            Self::Own(_) => Vec::new(),
+            Self::ShardWrite(_) => Vec::new(),
         }
     }
 
-    fn take_changes(&mut self) -> Vec<Change> {
+    fn take_changes(&mut self) -> Vec<CountChange> {
         match self {
             Self::Decision(decided) => std::mem::take(&mut decided.changes),
-            Self::Own(_) => Vec::new(),
+            Self::ShardWrite(_) => Vec::new(),
         }
     }
 
     fn command(&self) -> CommandNumber {
         match self {
             Self::Decision(decided) => decided.command,
-            Self::Own(command) => *command,
+            Self::ShardWrite(command) => *command,
         }
     }
 }
 
-impl Writer {
+impl ShardWriter {
     /// Begins the chain of an epoch.
-    pub(super) fn open(&mut self, epoch: Epoch, config: &ActorsConfig, counts: Counts) {
-        let bounds = Bounds {
+    pub(super) fn open(&mut self, epoch: Epoch, config: &ActorsConfig, counts: ShardCounts) {
+        let limits = Bounds {
             in_flight_max: config.proposals_in_flight_max,
             decisions_max: config.batch_decisions_max,
             bytes_max: config.batch_bytes_max,
@@ -106,22 +108,22 @@ impl Writer {
             linger: LINGER,
             linger_unawaited: LINGER_UNAWAITED,
         };
-        self.chain = Some(Chain::new(epoch, bounds));
+        self.chain = Some(Chain::new(epoch, limits));
         self.counts = counts;
     }
 
-    /// The last batch applied in this epoch.
+    /// Returns the last batch applied in this epoch.
     pub(crate) fn applied(&self) -> Seq {
         self.chain.as_ref().map_or(Seq(0), Chain::taken)
     }
 
-    /// Whether nothing is on its way.
-    pub(crate) fn is_quiet(&self) -> bool {
+    /// Returns whether no decision is queued and no batch is in flight.
+    pub(crate) fn is_idle(&self) -> bool {
         self.chain.as_ref().is_none_or(Chain::is_quiet)
     }
 
-    /// Gives what to do with all that waits.
-    fn next(&mut self, context: &ShardContext, arrivals: Arrivals) -> Next<Item> {
+    /// Returns the chain's next action, given the current time and documents.
+    fn next_action(&mut self, context: &ShardContext, arrivals: Arrivals) -> Next<BatchItem> {
         let Some(chain) = &mut self.chain else { return Next::Nothing };
         let definitions_version = context.version();
         let at = context.now();
@@ -131,33 +133,34 @@ impl Writer {
 }
 
 impl ShardActor {
-    /// Writes a batch without rows, so that the shard's documents become part of its order.
-    pub(super) fn write_alone(&mut self, context: &Rc<ShardContext>, number: CommandNumber, ctx: &mut Context<Self>) {
+    /// Completes command `number` with the next batch, which is proposed even if it has no rows. That batch records the
+    /// shard's current version of the documents in the log.
+    pub(super) fn write_barrier(&mut self, context: &Rc<ShardContext>, number: CommandNumber, ctx: &mut Context<Self>) {
         if let Some(chain) = &mut self.writer.chain {
-            chain.push_barrier(Item::Own(number));
+            chain.push_barrier(BatchItem::ShardWrite(number));
         }
         self.propose_batches(context, ctx);
     }
 
-    /// Writes a row that is no customer's.
+    /// Writes a row that belongs to no customer.
     pub(super) fn write_row(&mut self, context: &Rc<ShardContext>, row: RowWrite, ctx: &mut Context<Self>) {
         self.push_rows(vec![row], Box::new(|_, _, _| {}));
         self.propose_batches(context, ctx);
     }
 
-    /// Has rows that are no decision's go into the next batch. Only while the shard decides.
-    pub(super) fn push_rows(&mut self, rows: Vec<RowWrite>, reply: Reply) {
+    /// Queues rows that belong to no decision for the next batch. Call it only while an epoch is open.
+    pub(super) fn push_rows(&mut self, rows: Vec<RowWrite>, reply: ReplyFn) {
         let number = self.in_flight.begin(reply, None);
         if let Some(chain) = &mut self.writer.chain {
-            chain.push(rows, Item::Own(number));
+            chain.push(rows, BatchItem::ShardWrite(number));
         }
     }
 
-    /// Takes what was decided, and proposes what waits, as far as the bounds allow.
+    /// Collects the customers' decisions, and proposes as many batches as the limits allow.
     pub(super) fn propose_batches(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        while self.leads_with(context) {
-            self.take_decided(context, ctx);
-            match self.writer.next(context, self.arrivals()) {
+        while self.is_current_epoch(context) {
+            self.collect_decisions(context, ctx);
+            match self.writer.next_action(context, self.arrivals()) {
                 Next::Nothing => return,
                 Next::Linger(time) => return self.propose_later(context, time, ctx),
                 Next::Propose(batch) => self.propose(context, batch, ctx),
@@ -166,17 +169,18 @@ impl ShardActor {
         }
     }
 
-    pub(super) fn take_decided(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+    /// Moves the decisions that customers have queued into the chain.
+    pub(super) fn collect_decisions(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let Some(chain) = &mut self.writer.chain else { return };
         let mut spent = Vec::new();
         for mut decided in context.take_queue() {
-            self.in_flight.decided(decided.command);
+            self.in_flight.mark_decided(decided.command);
 
-            // Nobody waits for an outcome, unless it holds a provider's slot.
+            // A delivery outcome is not urgent, unless its send still holds a provider's slot.
             let holds_slot = decided.settles.filter(|send| context.admissions.is_spent(*send));
             let writes = std::mem::take(&mut decided.writes);
             let awaited = decided.settles.is_none() || holds_slot.is_some();
-            let item = Item::Decision(decided);
+            let item = BatchItem::Decision(decided);
             if awaited {
                 chain.push(writes, item);
             } else {
@@ -185,13 +189,13 @@ impl ShardActor {
             spent.extend(holds_slot);
         }
         for send in spent {
-            self.pass_on_spent(context, send, ctx);
+            self.pass_on_spent_slot(context, send, ctx);
         }
     }
 
-    /// Whether more decisions come while a batch lingers.
+    /// Returns whether more decisions can be expected while a batch lingers.
     fn arrivals(&self) -> Arrivals {
-        if self.walk.is_some() || self.transfers.is_in_progress() {
+        if self.clock_step.is_some() || self.transfers.is_in_progress() {
             Arrivals::Blocked
         } else if self.in_flight.undecided() > 0 {
             Arrivals::Expected
@@ -208,7 +212,7 @@ impl ShardActor {
         self.writer.lingers_until = Some(at);
         ctx.run_later(after, move |actor, ctx| {
             actor.writer.lingers_until.take_if(|known| *known == at);
-            if let Some(context) = actor.leading() {
+            if let Some(context) = actor.leading_context() {
                 actor.make_progress(&context, ctx);
             }
         });
@@ -217,12 +221,12 @@ impl ShardActor {
     fn propose(&mut self, context: &Rc<ShardContext>, mut batch: Batch, ctx: &mut Context<Self>) {
         let seq = batch.seq;
         let items = self.writer.chain.iter_mut().flat_map(|chain| chain.items_mut(seq));
-        batch.writes.extend(self.journal.entry(items.flat_map(Item::take_facts)));
+        batch.writes.extend(self.journal.next_entry(items.flat_map(BatchItem::take_facts)));
         let items = self.writer.chain.iter_mut().flat_map(|chain| chain.items_mut(seq));
-        batch.writes.extend(self.writer.counts.add(items.flat_map(Item::take_changes), &context.library.borrow()));
+        batch.writes.extend(self.writer.counts.add(items.flat_map(BatchItem::take_changes), &context.library.borrow()));
         if context.writes_feed.get() {
             let items = self.writer.chain.iter_mut().flat_map(|chain| chain.items_mut(seq));
-            let entries = items.flat_map(Item::take_feed).collect();
+            let entries = items.flat_map(BatchItem::take_feed).collect();
             batch.writes.extend(feed::batch_writes(
                 FeedPosition::batch_start(batch.epoch, seq),
                 self.ports.clock.wall_now(),
@@ -232,27 +236,32 @@ impl ShardActor {
         let items = self.writer.chain.iter().flat_map(|chain| chain.items(seq));
         let mut decisions = 0;
         for item in items {
-            self.in_flight.proposed(item.command());
-            decisions += usize::from(matches!(item, Item::Decision(_)));
+            self.in_flight.mark_proposed(item.command());
+            decisions += usize::from(matches!(item, BatchItem::Decision(_)));
         }
         if decisions > 0 {
             self.ports.observer.proposed(decisions);
         }
         let applied = self.ports.replica.propose(Entry::Batch(batch)).into_actor(self);
         let batch_context = Rc::clone(context);
-        ctx.spawn(applied.map(move |result, actor, ctx| actor.heard(&batch_context, seq, outcome(result), ctx)));
+        ctx.spawn(
+            applied.map(move |result, actor, ctx| {
+                actor.on_batch_outcome(&batch_context, seq, proposal_outcome(result), ctx)
+            }),
+        );
     }
 
-    /// A batch was heard of.
-    fn heard(&mut self, context: &Rc<ShardContext>, seq: Seq, outcome: Outcome, ctx: &mut Context<Self>) {
-        if !self.leads_with(context) {
-            self.heard_late(context, seq, &outcome, ctx);
+    /// Records the outcome of batch `seq`, and lets applied batches take effect in order. A failed batch ends the
+    /// epoch.
+    fn on_batch_outcome(&mut self, context: &Rc<ShardContext>, seq: Seq, outcome: Outcome, ctx: &mut Context<Self>) {
+        if !self.is_current_epoch(context) {
+            self.on_late_batch_outcome(context, seq, &outcome, ctx);
             return;
         }
         if let Some(chain) = &mut self.writer.chain {
             chain.heard(seq, outcome);
         }
-        while self.leads_with(context) {
+        while self.is_current_epoch(context) {
             match self.writer.chain.as_mut().and_then(Chain::settle) {
                 None => return,
                 Some(Settled::Taken(seq, items)) => {
@@ -261,77 +270,98 @@ impl ShardActor {
                     self.make_progress(context, ctx);
                 }
                 Some(Settled::Broken(seq, outcome)) => {
-                    self.end_epoch(&format!("batch {seq} was not accepted: {outcome:?}"), ctx);
+                    self.abort_epoch(&format!("batch {seq} was not accepted: {outcome:?}"), ctx);
                 }
             }
         }
     }
 
-    /// Whether the epoch of that context is the one that this shard decides in.
-    pub(super) fn leads_with(&self, context: &Rc<ShardContext>) -> bool {
-        self.activation.course.leading().is_some_and(|leading| Rc::ptr_eq(leading, context))
+    /// Returns whether `context` belongs to the epoch that is open on this node.
+    pub(super) fn is_current_epoch(&self, context: &Rc<ShardContext>) -> bool {
+        self.activation.leadership.leading().is_some_and(|leading| Rc::ptr_eq(leading, context))
     }
 
-    /// Ends the chain with its epoch: tells whoever can be told, and keeps the rest until it is heard of.
+    /// Ends the epoch's chain. Responds to the commands whose outcome is known, and keeps the others until it is.
     pub(super) fn end_chain(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         self.writer.lingers_until = None;
         let Some(chain) = self.writer.chain.take() else { return };
-        let (told, past) = chain.end();
-        if !past.is_over() {
-            self.writer.past.insert(context.epoch, past);
+        let (resolved, ended) = chain.end();
+        if !ended.is_over() {
+            self.writer.ended_chains.insert(context.epoch, ended);
         }
-        self.tell(context, told, ctx);
+        self.respond_after_epoch(context, resolved, ctx);
     }
 
-    fn heard_late(&mut self, context: &Rc<ShardContext>, seq: Seq, outcome: &Outcome, ctx: &mut Context<Self>) {
-        let Some(past) = self.writer.past.get_mut(&context.epoch) else { return };
-        let told = past.heard(seq, outcome);
-        if past.is_over() {
-            self.writer.past.remove(&context.epoch);
+    fn on_late_batch_outcome(
+        &mut self,
+        context: &Rc<ShardContext>,
+        seq: Seq,
+        outcome: &Outcome,
+        ctx: &mut Context<Self>,
+    ) {
+        let Some(ended) = self.writer.ended_chains.get_mut(&context.epoch) else { return };
+        let resolved = ended.heard(seq, outcome);
+        if ended.is_over() {
+            self.writer.ended_chains.remove(&context.epoch);
         }
-        self.tell(context, told, ctx);
+        self.respond_after_epoch(context, resolved, ctx);
     }
 
-    /// Answers and nothing else: timers and sends are read again with the next epoch.
-    fn tell(&mut self, context: &Rc<ShardContext>, told: Vec<(Item, Told)>, ctx: &mut Context<Self>) {
-        for (item, told) in told {
-            let fate = |answer: CommandResponse| match told {
-                Told::Applied(seq) => Fate::of(answer, self.position(context, seq)),
-                Told::Retry => Fate::Retry(RetryReason::NoLeader),
-                Told::Unknown => Fate::Unknown(answer),
+    /// Responds to commands of an ended epoch. It arms no timers and releases no sends, because the next epoch reads
+    /// those from storage.
+    fn respond_after_epoch(
+        &mut self,
+        context: &Rc<ShardContext>,
+        resolved: Vec<(BatchItem, Told)>,
+        ctx: &mut Context<Self>,
+    ) {
+        for (item, resolved) in resolved {
+            let outcome_for = |answer: CommandResponse| match resolved {
+                Told::Applied(seq) => CommandOutcome::from_applied(answer, self.position(context, seq)),
+                Told::Retry => CommandOutcome::Retry(RetryReason::NoLeader),
+                Told::Unknown => CommandOutcome::Unknown(answer),
             };
             match item {
-                Item::Decision(Decided { command, customer, answer, permits, mut commit, .. }) => {
-                    if !matches!(told, Told::Applied(_)) {
+                BatchItem::Decision(PendingDecision { command, customer, answer, permits, mut commit, .. }) => {
+                    if !matches!(resolved, Told::Applied(_)) {
                         commit.fail("leadership_lost");
                     }
-                    let fate_of_command = fate(answer);
-                    let permits: Vec<_> = permits.into_iter().map(|(send, permit)| (send, fate(permit))).collect();
+                    let command_outcome = outcome_for(answer);
+                    let permits: Vec<_> =
+                        permits.into_iter().map(|(send, permit)| (send, outcome_for(permit))).collect();
                     for (send, permit) in permits {
                         let waiting = WaitingSend::new(send, customer.clone(), context.machine_now());
-                        self.permit_answered(context, waiting, permit, ctx);
+                        self.on_permit_result(context, waiting, permit, ctx);
                     }
-                    self.answer(command, fate_of_command, ctx);
+                    self.finish_command(command, command_outcome, ctx);
                 }
-                Item::Own(command) => self.answer(command, fate(CommandResponse::Done), ctx),
+                BatchItem::ShardWrite(command) => self.finish_command(command, outcome_for(CommandResponse::Done), ctx),
             }
         }
     }
 
-    /// What waited for batch `seq` takes effect.
-    fn take_effect(&mut self, context: &Rc<ShardContext>, seq: Seq, items: Vec<Item>, ctx: &mut Context<Self>) {
+    /// Performs the effects of the items that waited for batch `seq`.
+    fn take_effect(&mut self, context: &Rc<ShardContext>, seq: Seq, items: Vec<BatchItem>, ctx: &mut Context<Self>) {
         let position = self.position(context, seq);
         for item in items {
             match item {
-                Item::Decision(decided) => self.decision_applied(context, seq, decided, ctx),
-                Item::Own(number) => self.answer(number, Fate::Applied(CommandResponse::Done, position), ctx),
+                BatchItem::Decision(decided) => self.decision_applied(context, seq, decided, ctx),
+                BatchItem::ShardWrite(number) => {
+                    self.finish_command(number, CommandOutcome::Applied(CommandResponse::Done, position), ctx)
+                }
             }
         }
     }
 
-    /// A decision is durable: its timers are armed, its sends released, and whoever asked is told.
-    fn decision_applied(&mut self, context: &Rc<ShardContext>, seq: Seq, decided: Decided, ctx: &mut Context<Self>) {
-        let Decided { command, customer, timers, outbox, requests, answer, mut permits, commit, .. } = decided;
+    /// Arms the timers of a durable decision, releases its sends, and responds to the caller.
+    fn decision_applied(
+        &mut self,
+        context: &Rc<ShardContext>,
+        seq: Seq,
+        decided: PendingDecision,
+        ctx: &mut Context<Self>,
+    ) {
+        let PendingDecision { command, customer, timers, outbox, requests, answer, mut permits, commit, .. } = decided;
         self.requests.add(requests);
         let position = self.position(context, seq);
         for change in timers {
@@ -344,30 +374,30 @@ impl ShardActor {
             match change {
                 QueueChange::Release(send, queue) => {
                     let permit = permits.iter().position(|(permitted, _)| *permitted == send);
-                    let permit = permit.map(|at| Fate::of(permits.swap_remove(at).1, position));
+                    let permit = permit.map(|at| CommandOutcome::from_applied(permits.swap_remove(at).1, position));
                     let mut waiting = WaitingSend::new(send, customer.clone(), context.machine_now());
                     waiting.trace = commit.trace();
-                    self.released(context, waiting, queue, permit, ctx);
+                    self.on_send_released(context, waiting, queue, permit, ctx);
                 }
                 QueueChange::Withdraw(send) => self.deliveries.outbox.withdraw(send),
             }
         }
-        self.answer(command, Fate::of(answer, position), ctx);
+        self.finish_command(command, CommandOutcome::from_applied(answer, position), ctx);
     }
 
     /// Ends the epoch if a proposal is in flight for too long.
     pub(super) fn end_if_overdue(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let now = context.machine_now().0;
-        let longest = self.config.proposal_timeout;
-        let overdue = self.writer.chain.as_ref().and_then(|chain| chain.overdue(now, longest));
+        let timeout = self.config.proposal_timeout;
+        let overdue = self.writer.chain.as_ref().and_then(|chain| chain.overdue(now, timeout));
         if let Some(seq) = overdue {
-            self.end_epoch(&format!("batch {seq} was not applied within {longest:?}"), ctx);
+            self.abort_epoch(&format!("batch {seq} was not applied within {timeout:?}"), ctx);
         }
     }
 }
 
-/// What the port says of an entry, in the words of the chain.
-pub(super) fn outcome(result: Result<Applied, ProposeError>) -> Outcome {
+/// Classifies the result of a proposal as applied, certainly not appended, or unknown.
+pub(super) fn proposal_outcome(result: Result<Applied, ProposeError>) -> Outcome {
     match result {
         Ok(applied) => Outcome::Applied(applied),
         Err(error @ (ProposeError::NotLeading { .. } | ProposeError::Busy)) => {
@@ -379,11 +409,11 @@ pub(super) fn outcome(result: Result<Applied, ProposeError>) -> Outcome {
     }
 }
 
-impl Handler<Flush> for ShardActor {
+impl Handler<FlushDecisions> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, _: Flush, ctx: &mut Context<Self>) {
-        if let Some(context) = self.leading() {
+    fn handle(&mut self, _: FlushDecisions, ctx: &mut Context<Self>) {
+        if let Some(context) = self.leading_context() {
             self.make_progress(&context, ctx);
         }
     }

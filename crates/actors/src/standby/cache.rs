@@ -1,7 +1,8 @@
-//! The rows of a shard's customers in memory, kept up to date with each row that is applied.
+//! The cache of a warm standby: customers' rows that a follower keeps in memory, so that it can take over as leader
+//! without reading them.
 //!
-//! Invariant: the rows of whoever is cached are those that the replica has applied. What is applied while older rows are on their way is
-//! noted, and written on top of them.
+//! Invariant: a cached customer's rows equal those that the replica has applied. Writes that are applied while the
+//! older rows are being fetched are buffered, and replayed on top of them.
 
 use std::collections::HashMap;
 use std::mem;
@@ -13,45 +14,48 @@ use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
 use baton_storage::records::{CustomerPart, CustomerRows};
 
-use super::Size;
-use crate::memory::{CustomerMemory, Share};
+use super::StandbySize;
+use crate::memory::{CustomerMemory, MemoryShare};
 
-/// How often idle customers are looked for.
+/// How often the cache is checked for idle customers.
 const SWEEP_EVERY: Duration = Duration::from_secs(10);
 
 /// The cache of one shard.
-pub(super) struct Cache {
+pub(super) struct StandbyCache {
     entries: Entries,
-    /// As many are admitted at most; nobody new while it is 0.
+    /// No customer is admitted while there are this many entries.
     entries_max: usize,
-    /// How many entries have their rows, and what these take.
+    /// The number of entries that have their rows. `bytes` is their estimated size.
     cached: usize,
     bytes: usize,
-    /// What of the node's memory that was at the last housekeeping tick.
-    share: Share,
-    /// Entries whose rows were replaced, until a housekeeping tick frees them: then nobody waits for that.
+    /// The usage that was reported to the node at the last housekeeping tick.
+    share: MemoryShare,
+    /// Cleared entries. The next housekeeping tick frees them outside the lock, so that applying rows does not wait for
+    /// that.
     outdated: Entries,
-    /// As of the last housekeeping tick.
+    /// The time of the last housekeeping tick.
     now: MachineTime,
-    /// When idle customers were last looked for.
+    /// When the cache was last checked for idle customers.
     swept_at: MachineTime,
 }
 
-type Entries = HashMap<Box<str>, Entry>;
+type Entries = HashMap<Box<str>, StandbyEntry>;
 
-/// One customer.
-pub(super) struct Entry {
-    rows: Rows,
-    /// When a row of theirs was last applied.
+/// The cache entry of one customer.
+pub(super) struct StandbyEntry {
+    rows: RowsState,
+    /// When one of the customer's rows was last applied.
     touched_at: MachineTime,
 }
 
-enum Rows {
-    /// They are to be read from the store.
+/// Whether a customer's rows have arrived.
+enum RowsState {
+    /// A read from the store is queued.
     ToRead,
-    /// They are on their way. `later` was applied since that began, in order; what comes may have some of it already.
+    /// The rows are being fetched. `later` has the writes applied since then, in order, with `None` for a deletion. The
+    /// fetched rows may already include some of them.
     Awaited {
-        from: Source,
+        from: RowsSource,
         later: Vec<(CustomerPart, Option<Box<[u8]>>)>,
     },
     Cached(CustomerRows),
@@ -59,60 +63,61 @@ enum Rows {
 
 /// Where the rows of a customer come from.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Source {
+pub(super) enum RowsSource {
     Store,
-    /// From the actor who decided in that epoch.
+    /// The customer's state in memory, from when this node led the shard in the given epoch.
     HandOff(Epoch),
 }
 
-impl Cache {
-    /// An empty one, which admits nobody yet.
+impl StandbyCache {
+    /// Creates an empty cache that admits no customers yet.
     pub(super) fn new(memory: Arc<CustomerMemory>) -> Self {
         Self {
             entries: HashMap::new(),
             entries_max: 0,
             cached: 0,
             bytes: 0,
-            share: Share::of_standby(memory),
+            share: MemoryShare::for_standby(memory),
             outdated: HashMap::new(),
             now: MachineTime::default(),
             swept_at: MachineTime::default(),
         }
     }
 
-    /// How many customers there are.
-    pub(super) fn size(&self) -> Size {
-        Size { cached: self.cached, to_read: self.entries.len() - self.cached, bytes: self.bytes }
+    pub(super) fn size(&self) -> StandbySize {
+        StandbySize { cached: self.cached, to_read: self.entries.len() - self.cached, bytes: self.bytes }
     }
 
-    /// Whether rows that are applied are of no use to it.
+    /// Returns whether the cache is empty and admits no customers, so that applied rows can be ignored.
     pub(super) fn is_closed(&self) -> bool {
         self.entries_max == 0 && self.entries.is_empty()
     }
 
-    /// Whether the node has memory for customers who are not here yet.
+    /// Returns whether the node has memory for more customers.
     pub(super) fn has_room(&self) -> bool {
         self.share.has_room()
     }
 
-    /// Admits customers from now on until there are so many.
+    /// Sets the number of entries up to which customers are admitted.
     pub(super) fn admit_up_to(&mut self, entries_max: usize) {
         self.entries_max = entries_max;
     }
 
-    /// Takes a row that is applied. Gives its customer if they are admitted with it: their other rows are to be read.
+    /// Applies one row, or deletes it if `value` is `None`. Returns the customer's id if this admits them, in which
+    /// case the caller must read their other rows.
     pub(super) fn write(&mut self, customer: &str, part: CustomerPart, value: Option<&[u8]>) -> Option<CustomerId> {
-        // After an erasure the next leader must read the tombstone, and the deletions that follow admit nobody. After a conversion the
-        // base admits the customer again.
+        // State rows are deleted by an erasure or a format conversion. After an erasure the next leader must read the
+        // tombstone from the store, so deletions admit no customer. After a conversion, the new base row admits the
+        // customer again.
         if value.is_none() && matches!(part, CustomerPart::Base | CustomerPart::Section(_)) {
             self.remove(customer);
         }
         let Some(entry) = self.entries.get_mut(customer) else { return value.and_then(|_| self.admit(customer)) };
         entry.touched_at = self.now;
         match &mut entry.rows {
-            Rows::ToRead => {}
-            Rows::Awaited { later, .. } => later.push((part, value.map(Into::into))),
-            Rows::Cached(rows) => {
+            RowsState::ToRead => {}
+            RowsState::Awaited { later, .. } => later.push((part, value.map(Into::into))),
+            RowsState::Cached(rows) => {
                 let before = rows.bytes();
                 let written = rows.write(part, value);
                 self.bytes = self.bytes + rows.bytes() - before;
@@ -129,33 +134,33 @@ impl Cache {
             return None;
         }
         let id = CustomerId::new(customer).ok()?;
-        self.entries.insert(customer.into(), Entry { rows: Rows::ToRead, touched_at: self.now });
+        self.entries.insert(customer.into(), StandbyEntry { rows: RowsState::ToRead, touched_at: self.now });
         Some(id)
     }
 
-    /// Says that the rows of a customer are being read from the store; `false` if they are not to be.
+    /// Marks the customer's rows as being read from the store. Returns `false` if the read is no longer needed.
     pub(super) fn begin_read(&mut self, customer: &str) -> bool {
         match self.entries.get_mut(customer) {
-            Some(Entry { rows: rows @ Rows::ToRead, .. }) => {
-                *rows = Rows::Awaited { from: Source::Store, later: Vec::new() };
+            Some(StandbyEntry { rows: rows @ RowsState::ToRead, .. }) => {
+                *rows = RowsState::Awaited { from: RowsSource::Store, later: Vec::new() };
                 true
             }
             _ => false,
         }
     }
 
-    /// Awaits the rows of a customer from the actor who decided in that epoch.
+    /// Expects the customer's rows to be handed off when this node's leadership in `epoch` ends.
     pub(super) fn await_hand_off(&mut self, customer: &str, touched_at: MachineTime, epoch: Epoch) {
         self.remove(customer);
-        let rows = Rows::Awaited { from: Source::HandOff(epoch), later: Vec::new() };
-        self.entries.insert(customer.into(), Entry { rows, touched_at });
+        let rows = RowsState::Awaited { from: RowsSource::HandOff(epoch), later: Vec::new() };
+        self.entries.insert(customer.into(), StandbyEntry { rows, touched_at });
     }
 
-    /// Takes rows that were awaited from there, and removes the customer if there are none. Whoever was removed meanwhile is not there, or
-    /// awaits newer ones because they were admitted again.
-    pub(super) fn fill(&mut self, customer: &str, source: Source, rows: Option<CustomerRows>) {
+    /// Stores fetched rows, or removes the customer if `rows` is `None`. Does nothing unless rows from `source` are
+    /// awaited, because the customer may have been removed, or admitted again, meanwhile.
+    pub(super) fn fill(&mut self, customer: &str, source: RowsSource, rows: Option<CustomerRows>) {
         let Some(entry) = self.entries.get_mut(customer) else { return };
-        let Rows::Awaited { from, later } = &mut entry.rows else { return };
+        let RowsState::Awaited { from, later } = &mut entry.rows else { return };
         if *from != source {
             return;
         }
@@ -167,37 +172,39 @@ impl Cache {
         if let Some(rows) = rows {
             self.cached += 1;
             self.bytes += rows.bytes();
-            entry.rows = Rows::Cached(rows);
+            entry.rows = RowsState::Cached(rows);
         } else {
             self.remove(customer);
         }
     }
 
-    /// Removes whoever is still to be read from the store.
+    /// Removes the customers whose read from the store has not finished.
     pub(super) fn cancel_reads(&mut self) {
-        let is_to_read = |rows: &Rows| matches!(rows, Rows::ToRead | Rows::Awaited { from: Source::Store, .. });
+        let is_to_read =
+            |rows: &RowsState| matches!(rows, RowsState::ToRead | RowsState::Awaited { from: RowsSource::Store, .. });
         self.entries.retain(|_, entry| !is_to_read(&entry.rows));
     }
 
-    /// Removes whoever awaits a hand-off.
+    /// Removes the customers whose hand-off has not arrived.
     pub(super) fn cancel_hand_off(&mut self) {
-        let awaits = |rows: &Rows| matches!(rows, Rows::Awaited { from: Source::HandOff(_), .. });
+        let awaits = |rows: &RowsState| matches!(rows, RowsState::Awaited { from: RowsSource::HandOff(_), .. });
         self.entries.retain(|_, entry| !awaits(&entry.rows));
     }
 
-    /// Evicts customers who are idle, and those idle for longest while all take too much memory.
+    /// Evicts customers who have been idle for `idle_max`. Above the memory limit, it also evicts those idle for
+    /// longest.
     pub(super) fn evict(&mut self, now: MachineTime, idle_max: Duration) {
         self.now = now;
-        let to_free = self.share.note(self.bytes);
+        let to_free = self.share.report_usage(self.bytes);
         if to_free == 0 && now.since(self.swept_at) < SWEEP_EVERY {
             return;
         }
         self.swept_at = now;
-        let evicted_from = if to_free > 0 { idle_max.min(self.idle_to_free(to_free)) } else { idle_max };
+        let evicted_from = if to_free > 0 { idle_max.min(self.idle_threshold(to_free)) } else { idle_max };
         let Self { entries, cached, bytes, .. } = self;
         entries.retain(|_, entry| {
             let stays = now.since(entry.touched_at) < evicted_from;
-            if !stays && let Rows::Cached(rows) = &entry.rows {
+            if !stays && let RowsState::Cached(rows) = &entry.rows {
                 *cached -= 1;
                 *bytes -= rows.bytes();
             }
@@ -205,38 +212,38 @@ impl Cache {
         });
     }
 
-    /// For how long those are idle, at least, who take so much.
-    fn idle_to_free(&self, bytes: usize) -> Duration {
+    /// Returns the idle time from which customers must be evicted to free `bytes`.
+    fn idle_threshold(&self, bytes: usize) -> Duration {
         let cached = self.entries.values().filter_map(|entry| match &entry.rows {
-            Rows::Cached(rows) => Some((entry.touched_at, rows.bytes())),
-            Rows::ToRead | Rows::Awaited { .. } => None,
+            RowsState::Cached(rows) => Some((entry.touched_at, rows.bytes())),
+            RowsState::ToRead | RowsState::Awaited { .. } => None,
         });
         let mut by_age: Vec<(MachineTime, usize)> = cached.collect();
         by_age.sort_unstable();
         let mut freed = 0;
-        let last = by_age.iter().find(|(_, taken)| {
-            freed += taken;
+        let last = by_age.iter().find(|(_, size)| {
+            freed += size;
             freed >= bytes
         });
         last.map_or(Duration::ZERO, |(touched_at, _)| self.now.since(*touched_at))
     }
 
-    /// Removes a customer, and gives their rows if they were cached.
+    /// Removes a customer, and returns their rows if those were cached.
     pub(super) fn remove(&mut self, customer: &str) -> Option<CustomerRows> {
-        let Rows::Cached(rows) = self.entries.remove(customer)?.rows else { return None };
+        let RowsState::Cached(rows) = self.entries.remove(customer)?.rows else { return None };
         self.cached -= 1;
         self.bytes -= rows.bytes();
         Some(rows)
     }
 
-    /// Removes everybody.
+    /// Removes all customers.
     pub(super) fn clear(&mut self) {
         self.outdated = mem::take(&mut self.entries);
         self.cached = 0;
         self.bytes = 0;
     }
 
-    /// Gives what is to be freed once nobody waits for the cache.
+    /// Returns the cleared entries, for the caller to drop after releasing the lock.
     pub(super) fn take_outdated(&mut self) -> Entries {
         mem::take(&mut self.outdated)
     }

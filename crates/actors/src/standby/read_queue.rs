@@ -1,30 +1,29 @@
-//! The customers whose rows a warm standby is to read from the store.
+//! The customers that a warm standby (a follower's cache of customers) has yet to read from the store.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
 use baton_model::text_id::CustomerId;
 
-/// They are read in the order of their rows, around and around: so most blocks of the store are looked into once for several of them.
+/// A set of ids that is drained in key order, wrapping around, so that one read of a storage block serves several
+/// customers.
 #[derive(Default)]
 pub(super) struct ReadQueue {
-    /// Some may have been evicted since.
+    /// May include customers who have since been evicted from the cache.
     ids: BTreeSet<CustomerId>,
     last: Option<CustomerId>,
 }
 
 impl ReadQueue {
-    /// Whether nobody is to be read.
     pub(super) fn is_empty(&self) -> bool {
         self.ids.is_empty()
     }
 
-    /// Adds somebody.
     pub(super) fn push(&mut self, id: CustomerId) {
         self.ids.insert(id);
     }
 
-    /// Whose rows come after those that were read last, or the first of all.
+    /// Takes the id that follows the last one taken, or wraps around to the first.
     pub(super) fn pop(&mut self) -> Option<CustomerId> {
         let after = self.last.as_ref().map_or(Bound::Unbounded, Bound::Excluded);
         let mut later = self.ids.range::<CustomerId, _>((after, Bound::Unbounded));
@@ -34,7 +33,6 @@ impl ReadQueue {
         Some(next)
     }
 
-    /// Nobody is to be read any more.
     pub(super) fn clear(&mut self) {
         self.ids = BTreeSet::new();
     }

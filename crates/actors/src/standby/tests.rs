@@ -1,24 +1,27 @@
-//! Who is read, cached and evicted.
+//! Tests of which customers a `WarmStandby`, the cache of a follower, reads, keeps and evicts.
+//!
+//! An applied row admits its customer. Their older rows then come from a read, which the tests complete by hand, or
+//! from a *hand-off* of the state that this node had as leader.
 
 use bytes::Bytes;
 
 use super::*;
-use crate::memory::Share;
+use crate::memory::MemoryShare;
 
 const CUSTOMERS_MAX: usize = 3;
 
-/// That of a preferred successor.
+/// Returns a standby without a memory limit that admits `CUSTOMERS_MAX` customers.
 fn standby() -> WarmStandby {
-    standby_within(Arc::new(CustomerMemory::new(usize::MAX)))
+    standby_with_memory(Arc::new(CustomerMemory::new(usize::MAX)))
 }
 
-fn standby_within(memory: Arc<CustomerMemory>) -> WarmStandby {
+fn standby_with_memory(memory: Arc<CustomerMemory>) -> WarmStandby {
     let standby = WarmStandby::new(memory);
     standby.state().cache.admit_up_to(CUSTOMERS_MAX);
     standby
 }
 
-/// The first section of a customer.
+/// Returns a write to the first section of the customer's state.
 fn row(customer: &str) -> RowWrite {
     RowWrite { key: format!("\u{10}\0\0{customer}\0\u{1}").into(), value: Some(Bytes::from_static(b"x")) }
 }
@@ -27,40 +30,40 @@ fn id(customer: &str) -> CustomerId {
     CustomerId::new(customer).unwrap()
 }
 
-/// What was read of them before anything else came.
-fn read(ids: Vec<CustomerId>) -> Vec<(Result<CustomerRows, ReadError>, CustomerId)> {
+/// Returns the result of a read that found no older rows for `ids`.
+fn empty_reads(ids: Vec<CustomerId>) -> Vec<(Result<CustomerRows, ReadError>, CustomerId)> {
     ids.into_iter().map(|id| (Ok(CustomerRows::default()), id)).collect()
 }
 
 #[test]
-fn whoever_changes_while_they_are_read_is_cached_as_they_are_then() {
-    let (standby, same) = (standby(), standby());
+fn writes_during_a_read_are_replayed() {
+    let (standby, reference) = (standby(), standby());
     standby.applied(&[row("ana")]);
     let ids = standby.next_to_read().unwrap();
     standby.applied(&[RowWrite { value: Some(Bytes::from_static(b"longer")), ..row("ana") }, row("ana")]);
-    standby.state().take_read(read(ids));
+    standby.state().finish_read(empty_reads(ids));
     assert_eq!((standby.size().cached, standby.next_to_read()), (1, None));
 
-    same.applied(&[row("ana")]);
-    let ids = same.next_to_read().unwrap();
-    same.state().take_read(read(ids));
-    same.applied(&[row("ana")]);
-    assert_eq!(standby.size(), same.size());
+    reference.applied(&[row("ana")]);
+    let ids = reference.next_to_read().unwrap();
+    reference.state().finish_read(empty_reads(ids));
+    reference.applied(&[row("ana")]);
+    assert_eq!(standby.size(), reference.size());
 }
 
 #[test]
-fn who_went_while_they_were_read_is_not_taken_for_who_came_back() {
+fn a_stale_read_is_ignored_after_readmission() {
     let standby = standby();
     standby.applied(&[row("ana")]);
     let ids = standby.next_to_read().unwrap();
     assert!(standby.take(&id("ana")).is_none());
     standby.applied(&[row("ana")]);
-    standby.state().take_read(read(ids));
+    standby.state().finish_read(empty_reads(ids));
     assert_eq!(standby.size().cached, 0, "what was read is older than the last row");
 }
 
 #[test]
-fn whose_rows_lie_beside_each_other_are_read_together_and_everybody_has_a_turn() {
+fn customers_are_read_in_key_order_with_wraparound() {
     let standby = standby();
     standby.state().cache.admit_up_to(5);
     standby.state().read_at_once = 2;
@@ -72,40 +75,41 @@ fn whose_rows_lie_beside_each_other_are_read_together_and_everybody_has_a_turn()
 }
 
 #[test]
-fn no_more_are_cached_than_may_be_active() {
+fn admission_stops_at_the_customer_limit() {
     let standby = standby();
     standby.applied(&["a", "b", "c", "d", "a"].map(row));
     assert_eq!(standby.next_to_read().unwrap().len(), CUSTOMERS_MAX);
     standby.replaced();
-    assert_eq!(standby.size(), Size { cached: 0, to_read: 0, bytes: 0 });
+    assert_eq!(standby.size(), StandbySize { cached: 0, to_read: 0, bytes: 0 });
 }
 
 #[test]
-fn the_longest_idle_go_when_all_take_too_much_and_everybody_when_they_are_idle() {
+fn customers_are_evicted_under_memory_pressure_and_when_idle() {
     const MEMORY: usize = 1 << 20;
     let memory = Arc::new(CustomerMemory::new(MEMORY));
-    let standby = standby_within(Arc::clone(&memory));
+    let standby = standby_with_memory(Arc::clone(&memory));
     let evict = |seconds, idle_max| standby.state().cache.evict(MachineTime(Duration::from_secs(seconds)), idle_max);
     for second in 0..3 {
         evict(second, Duration::MAX);
         standby.applied(&[row(&second.to_string())]);
     }
     let ids = standby.next_to_read().unwrap();
-    standby.state().take_read(read(ids));
-    let of_each = standby.size().bytes / 3;
-    let mut active = Share::new(memory);
-    active.note(MEMORY - 2 * of_each);
+    standby.state().finish_read(empty_reads(ids));
+    let bytes_each = standby.size().bytes / 3;
+    let mut active = MemoryShare::new(memory);
+    active.report_usage(MEMORY - 2 * bytes_each);
     evict(2, Duration::MAX);
-    assert_eq!(standby.size(), Size { cached: 2, to_read: 0, bytes: 2 * of_each });
+    assert_eq!(standby.size(), StandbySize { cached: 2, to_read: 0, bytes: 2 * bytes_each });
     assert!(standby.take(&id("0")).is_none());
     evict(60, Duration::from_secs(30));
-    assert_eq!(standby.size(), Size { cached: 0, to_read: 0, bytes: 0 });
+    assert_eq!(standby.size(), StandbySize { cached: 0, to_read: 0, bytes: 0 });
 }
 
 #[test]
-fn a_hand_off_is_taken_once_it_is_awaited_with_what_was_applied_since() {
+fn only_an_awaited_hand_off_is_cached_and_later_writes_are_replayed() {
     let standby = standby();
-    let hand_off = |customer, epoch| standby.take_hand_off(&id(customer), Epoch(epoch), Some(CustomerRows::default()));
+    let hand_off =
+        |customer, epoch| standby.accept_hand_off(&id(customer), Epoch(epoch), Some(CustomerRows::default()));
     standby.await_hand_off([id("ana"), id("ben")].iter().map(|id| (id, MachineTime::default())), Epoch(2));
     standby.applied(&[row("ana")]);
     hand_off("ana", 1);

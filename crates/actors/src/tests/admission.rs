@@ -1,108 +1,116 @@
-//! A send gets its provider slot first and its permit second.
+//! Tests that a send (an outbound message) gets a provider slot before its *permit*, the committed decision that allows
+//! one attempt. A send is `released` while it waits, and `attempting` once it has a permit.
+//!
+//! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
+//! given as (customer, event id), whose journey sends one message immediately and another after a day.
 
 use baton_customer::CustomerCommand;
 use baton_model::profile::SendingPause;
 use baton_model::text_id::Owner;
 
-use super::world::{DOCUMENTS, SLOTS, START, World, a_while, config, named};
+use super::fixture::{DOCUMENTS, Fixture, SLOTS, START, config, named_event, sleep_briefly};
 
-/// A shard whose provider has that many slots, on a channel that is at most once.
-fn with_slots(slots: usize, documents: &str) -> World {
-    let world = World::with(config(), &documents.replace("type: webhook", "type: webhook\nat_most_once: true"));
-    world.courier.slots.forget_permits(SLOTS - slots);
-    world
+/// Returns a shard with an at-most-once channel whose provider has `slots` free slots.
+fn with_slots(slots: usize, documents: &str) -> Fixture {
+    let fixture = Fixture::with(config(), &documents.replace("type: webhook", "type: webhook\nat_most_once: true"));
+    fixture.courier.slots.forget_permits(SLOTS - slots);
+    fixture
 }
 
-fn state(world: &World, customer: &str) -> &'static str {
-    world.stored(customer).unwrap().sections().ledger.sends().iter().next().unwrap().state.name()
+/// Returns the stored state of the customer's first send.
+fn send_state(fixture: &Fixture, customer: &str) -> &'static str {
+    fixture.stored_customer(customer).unwrap().sections().ledger.sends().iter().next().unwrap().state.name()
 }
 
 #[test]
 fn a_send_that_waits_for_a_slot_writes_nothing_and_survives_a_leader_change() {
-    let world = with_slots(0, DOCUMENTS);
-    world.ingest(&[("ana", "m1")]);
-    a_while();
-    world.change_leader();
-    world.clock.step_to("2024-01-08T09:10:00Z");
-    a_while();
-    assert_eq!((state(&world, "ana"), world.inputs("ana")), ("released", 1));
-    world.courier.slots.add_permits(1);
-    assert_eq!(world.until_attempts(1)[0].attempt, 1);
-    world.until_settled();
-    assert_eq!(state(&world, "ana"), "accepted");
+    let fixture = with_slots(0, DOCUMENTS);
+    fixture.ingest(&[("ana", "m1")]);
+    sleep_briefly();
+    fixture.change_leader();
+    fixture.clock.step_to("2024-01-08T09:10:00Z");
+    sleep_briefly();
+    assert_eq!((send_state(&fixture, "ana"), fixture.input_count("ana")), ("released", 1));
+    fixture.courier.slots.add_permits(1);
+    assert_eq!(fixture.until_attempts(1)[0].attempt, 1);
+    fixture.until_settled();
+    assert_eq!(send_state(&fixture, "ana"), "accepted");
 }
 
 #[test]
 fn no_more_sends_have_a_permit_than_the_provider_has_slots() {
-    let world = with_slots(2, DOCUMENTS);
+    let fixture = with_slots(2, DOCUMENTS);
     let customers = ["a", "b", "c", "d", "e", "f"];
-    world.courier.open(false);
-    world.ingest(&customers.map(|customer| (customer, "m1")));
-    world.until_attempts(2);
-    a_while();
-    let mut states = customers.map(|customer| state(&world, customer));
+    fixture.courier.responding(false);
+    fixture.ingest(&customers.map(|customer| (customer, "m1")));
+    fixture.until_attempts(2);
+    sleep_briefly();
+    let mut states = customers.map(|customer| send_state(&fixture, customer));
     states.sort_unstable();
     assert_eq!(states, ["attempting", "attempting", "released", "released", "released", "released"]);
-    world.courier.open(true);
-    world.until_attempts(customers.len());
-    world.until_settled();
-    assert_eq!(customers.map(|customer| state(&world, customer)), ["accepted"; 6]);
+    fixture.courier.responding(true);
+    fixture.until_attempts(customers.len());
+    fixture.until_settled();
+    assert_eq!(customers.map(|customer| send_state(&fixture, customer)), ["accepted"; 6]);
 }
 
 #[test]
 fn an_outcome_and_the_next_permit_share_a_commit() {
-    let world = with_slots(1, DOCUMENTS);
+    let fixture = with_slots(1, DOCUMENTS);
     let customers = ["a", "b", "c"];
-    world.courier.open(false);
-    world.ingest(&customers.map(|customer| (customer, "m1")));
-    world.until_attempts(1);
-    a_while();
-    world.replica.hold();
-    world.courier.open(true);
-    a_while();
-    assert_eq!(world.courier.log().len(), 1, "no request before its permit is committed");
-    world.replica.apply_held();
-    world.until_attempts(2);
-    let mut states = customers.map(|customer| state(&world, customer));
+    fixture.courier.responding(false);
+    fixture.ingest(&customers.map(|customer| (customer, "m1")));
+    fixture.until_attempts(1);
+    sleep_briefly();
+    fixture.replica.pause_applying();
+    fixture.courier.responding(true);
+    sleep_briefly();
+    assert_eq!(fixture.courier.log().len(), 1, "no request before its permit is committed");
+    fixture.replica.apply_buffered();
+    fixture.until_attempts(2);
+    let mut states = customers.map(|customer| send_state(&fixture, customer));
     states.sort_unstable();
     assert_eq!(states, ["accepted", "attempting", "released"]);
-    world.replica.release();
+    fixture.replica.resume_applying();
 }
 
 #[test]
 fn a_send_that_is_cancelled_while_it_waits_is_not_attempted_and_frees_its_slot() {
-    let world = with_slots(0, &DOCUMENTS.replace("steps:", "exit: [{event: Left, reason: left}]\nsteps:"));
-    world.ingest(&[("ana", "m1"), ("bob", "m1")]);
-    world.ingest_all(vec![named("ana", "m2", "Left")]);
-    world.courier.slots.add_permits(1);
-    world.until_attempts(1);
-    world.until_settled();
-    assert_eq!((state(&world, "ana"), state(&world, "bob"), world.courier.log().len()), ("cancelled", "accepted", 1));
-    world.until("the slot is free", || world.courier.slots.available_permits() == 1);
+    let fixture = with_slots(0, &DOCUMENTS.replace("steps:", "exit: [{event: Left, reason: left}]\nsteps:"));
+    fixture.ingest(&[("ana", "m1"), ("bob", "m1")]);
+    fixture.ingest_all(vec![named_event("ana", "m2", "Left")]);
+    fixture.courier.slots.add_permits(1);
+    fixture.until_attempts(1);
+    fixture.until_settled();
+    assert_eq!(
+        (send_state(&fixture, "ana"), send_state(&fixture, "bob"), fixture.courier.log().len()),
+        ("cancelled", "accepted", 1)
+    );
+    fixture.until("the slot is free", || fixture.courier.slots.available_permits() == 1);
 }
 
 #[test]
 fn a_customer_who_is_paused_while_a_send_waits_does_not_get_it() {
-    let world = with_slots(0, DOCUMENTS);
-    world.ingest(&[("ana", "m1")]);
+    let fixture = with_slots(0, DOCUMENTS);
+    fixture.ingest(&[("ana", "m1")]);
     let pause = SendingPause {
         by: Owner::new("eve").unwrap(),
         reason: "a call".to_owned(),
         since: START.parse().unwrap(),
         until: None,
     };
-    world.wait(world.shard.command("ana".parse().unwrap(), CustomerCommand::Pause(pause))).unwrap();
-    world.courier.slots.add_permits(1);
-    a_while();
-    assert_eq!((state(&world, "ana"), world.courier.log().len()), ("deferred", 0));
+    fixture.wait(fixture.shard.command("ana".parse().unwrap(), CustomerCommand::Pause(pause))).unwrap();
+    fixture.courier.slots.add_permits(1);
+    sleep_briefly();
+    assert_eq!((send_state(&fixture, "ana"), fixture.courier.log().len()), ("deferred", 0));
 }
 
 #[test]
 fn a_send_expires_although_no_slot_ever_becomes_free() {
-    let world = with_slots(0, DOCUMENTS);
-    world.ingest(&[("ana", "m1")]);
-    a_while();
-    world.clock.step_to("2024-03-08T09:00:00Z");
-    world.until("it has expired", || state(&world, "ana") == "expired");
-    assert!(world.courier.log().is_empty());
+    let fixture = with_slots(0, DOCUMENTS);
+    fixture.ingest(&[("ana", "m1")]);
+    sleep_briefly();
+    fixture.clock.step_to("2024-03-08T09:00:00Z");
+    fixture.until("it has expired", || send_state(&fixture, "ana") == "expired");
+    assert!(fixture.courier.log().is_empty());
 }

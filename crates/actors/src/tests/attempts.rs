@@ -1,5 +1,9 @@
-//! What an attempt came to is known for good: whatever happens to the epoch, the customer and the send meanwhile, no message is sent
-//! again that was accepted.
+//! Tests that the outcome of a delivery attempt is never lost, so that an accepted message is not sent again. An
+//! *epoch* is one activation of the shard by a leader, a *permit* is the decision that allows an attempt, and an
+//! attempt is *settled* once its outcome is applied.
+//!
+//! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
+//! given as (customer, event id), whose journey sends one message immediately and another after a day.
 
 use std::time::Duration;
 
@@ -13,107 +17,107 @@ use baton_ports::channel::Outcome;
 use baton_ports::events::EventAnswer;
 use baton_ports::replica::Leadership;
 
-use super::replica::Fare;
-use super::world::{DOCUMENTS, World, a_while, compile, config};
-use crate::{ActorsConfig, Bound};
+use super::fixture::{DOCUMENTS, Fixture, compile, config, sleep_briefly};
+use super::replica::BatchFault;
+use crate::{ActorsConfig, ShardLimit};
 
-/// The delay after the message, and a split in its place.
+/// The step after the first message in `DOCUMENTS`. One test replaces it with `SPLIT`.
 const WAIT: &str = "{id: wait, delay: {for: 1d}}";
 const SPLIT: &str = "{id: split, split: {experiment: e, variants: \
     [{id: a, weight: 0.5, then: later}, {id: b, weight: 0.5, then: later}]}}";
 
-fn eager() -> ActorsConfig {
+fn fast_retries() -> ActorsConfig {
     ActorsConfig { retry_wait: Duration::from_millis(1), ..config() }
 }
 
-/// Lets ana be written to, and gives the attempt no end.
-fn attempted(world: &World) {
-    world.courier.open(false);
-    world.ingest(&[("ana", "m1")]);
-    world.until_attempts(1);
+/// Starts the delivery of a message to ana, and keeps the provider from responding.
+fn start_blocked_attempt(fixture: &Fixture) {
+    fixture.courier.responding(false);
+    fixture.ingest(&[("ana", "m1")]);
+    fixture.until_attempts(1);
 }
 
-/// Lets attempts end. One was made, and it counts.
+/// Lets the provider respond, and checks that ana's message was attempted once and is recorded as accepted.
 #[track_caller]
-fn check_sent_once(world: &World) {
-    a_while();
-    world.courier.open(true);
-    world.until_settled();
-    a_while();
-    assert_eq!(world.courier.log().len(), 1, "{:?}", world.courier.log());
-    assert_eq!(states(world, "ana"), ["accepted"]);
+fn check_sent_once(fixture: &Fixture) {
+    sleep_briefly();
+    fixture.courier.responding(true);
+    fixture.until_settled();
+    sleep_briefly();
+    assert_eq!(fixture.courier.log().len(), 1, "{:?}", fixture.courier.log());
+    assert_eq!(send_states(fixture, "ana"), ["accepted"]);
 }
 
-fn states(world: &World, customer: &str) -> Vec<&'static str> {
-    let customer = world.stored(customer).unwrap();
+fn send_states(fixture: &Fixture, customer: &str) -> Vec<&'static str> {
+    let customer = fixture.stored_customer(customer).unwrap();
     customer.sections().ledger.sends().iter().map(|send| send.state.name()).collect()
 }
 
-fn change_epoch(world: &World) {
-    let old = world.shard.status().epoch;
-    world.replica.tell(Leadership::Leading { term: old.0 + 1 });
-    world.until_epoch_after(old);
+fn change_epoch(fixture: &Fixture) {
+    let old = fixture.shard.status().epoch;
+    fixture.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
+    fixture.until_epoch_after(old);
 }
 
-fn command(world: &World, command: CustomerCommand) {
-    world.wait(world.shard.command(CustomerId::new("ana").unwrap(), command)).unwrap();
+fn command(fixture: &Fixture, command: CustomerCommand) {
+    fixture.wait(fixture.shard.command(CustomerId::new("ana").unwrap(), command)).unwrap();
 }
 
 #[test]
 fn an_attempt_outlives_its_epoch() {
-    let world = World::with(eager(), DOCUMENTS);
-    attempted(&world);
-    change_epoch(&world);
-    check_sent_once(&world);
+    let fixture = Fixture::with(fast_retries(), DOCUMENTS);
+    start_blocked_attempt(&fixture);
+    change_epoch(&fixture);
+    check_sent_once(&fixture);
 }
 
 #[test]
-fn an_attempt_that_ends_while_nobody_decides_is_settled_by_the_next_epoch() {
-    let world = World::with(eager(), DOCUMENTS);
-    attempted(&world);
-    world.replica.tell(Leadership::Following { leader: None });
-    world.until("nobody decides", || !world.shard.status().leading);
-    world.courier.open(true);
-    a_while();
-    change_epoch(&world);
-    check_sent_once(&world);
+fn an_attempt_that_ends_without_a_leader_is_settled_by_the_next_epoch() {
+    let fixture = Fixture::with(fast_retries(), DOCUMENTS);
+    start_blocked_attempt(&fixture);
+    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.until("nobody decides", || !fixture.shard.status().leading);
+    fixture.courier.responding(true);
+    sleep_briefly();
+    change_epoch(&fixture);
+    check_sent_once(&fixture);
 }
 
 #[test]
-fn an_outcome_whose_batch_was_lost_is_told_again() {
-    for fare in [Fare::NotAppended, Fare::AppliedUnheard, Fare::LostUnheard] {
-        let world = World::with(eager(), DOCUMENTS);
-        attempted(&world);
-        world.replica.fares([fare]);
-        check_sent_once(&world);
+fn an_outcome_whose_batch_was_lost_is_reported_again() {
+    for fault in [BatchFault::NotAppended, BatchFault::AppliedUnconfirmed, BatchFault::LostUnconfirmed] {
+        let fixture = Fixture::with(fast_retries(), DOCUMENTS);
+        start_blocked_attempt(&fixture);
+        fixture.replica.inject_faults([fault]);
+        check_sent_once(&fixture);
     }
 }
 
 #[test]
-fn a_customer_who_has_no_time_hears_of_the_outcome_later() {
-    let world = World::with(ActorsConfig { customer_queue_max: 1, ..eager() }, DOCUMENTS);
-    attempted(&world);
-    // In the new epoch she is read again, and that takes its time.
-    change_epoch(&world);
-    a_while();
-    world.replica.hold_reads();
-    let waiting = world.call(&[("ana", "m2"), ("ana", "m3"), ("ana", "m4"), ("ana", "m5")]);
-    world.until("her mailbox is full", || world.observer.refused(Bound::CustomerQueue) > 0);
-    let refused = world.observer.refused(Bound::CustomerQueue);
-    world.courier.open(true);
-    world.until("she cannot listen", || world.observer.refused(Bound::CustomerQueue) > refused);
-    world.replica.release_reads();
-    world.wait(waiting).unwrap();
-    world.until_settled();
-    a_while();
-    let first = world.courier.log()[0].send_id;
-    assert_eq!(world.courier.log().iter().filter(|delivery| delivery.send_id == first).count(), 1);
+fn a_busy_customer_receives_the_outcome_later() {
+    let fixture = Fixture::with(ActorsConfig { customer_queue_max: 1, ..fast_retries() }, DOCUMENTS);
+    start_blocked_attempt(&fixture);
+    // The new epoch must load ana again. Blocking that read fills her mailbox.
+    change_epoch(&fixture);
+    sleep_briefly();
+    fixture.replica.pause_reads();
+    let waiting = fixture.spawn_ingest(&[("ana", "m2"), ("ana", "m3"), ("ana", "m4"), ("ana", "m5")]);
+    fixture.until("her mailbox is full", || fixture.observer.refused(ShardLimit::CustomerQueue) > 0);
+    let refused = fixture.observer.refused(ShardLimit::CustomerQueue);
+    fixture.courier.responding(true);
+    fixture.until("she cannot listen", || fixture.observer.refused(ShardLimit::CustomerQueue) > refused);
+    fixture.replica.resume_reads();
+    fixture.wait(waiting).unwrap();
+    fixture.until_settled();
+    sleep_briefly();
+    let first = fixture.courier.log()[0].send_id;
+    assert_eq!(fixture.courier.log().iter().filter(|delivery| delivery.send_id == first).count(), 1);
 }
 
 #[test]
 fn a_message_is_not_sent_again_because_the_next_step_panics() {
     let split = DOCUMENTS.replace(WAIT, SPLIT);
-    let world = World::with(eager(), &split);
+    let fixture = Fixture::with(fast_retries(), &split);
     let mut damaged = compile(&split, DefinitionsVersion(2));
     let journey = damaged.journeys.get_mut(&JourneyId::new("greetings").unwrap()).unwrap();
     let mut without_variants = journey.as_ref().clone();
@@ -123,14 +127,14 @@ fn a_message_is_not_sent_again_because_the_next_step_panics() {
         }
     }
     *journey = without_variants.into();
-    world.publish_compiled(damaged);
-    attempted(&world);
-    check_sent_once(&world);
-    change_epoch(&world);
-    check_sent_once(&world);
-    world.publish(&split, DefinitionsVersion(3));
-    world.ingest(&[("ana", "m2")]);
-    let ana = world.stored("ana").unwrap();
+    fixture.publish_compiled(damaged);
+    start_blocked_attempt(&fixture);
+    check_sent_once(&fixture);
+    change_epoch(&fixture);
+    check_sent_once(&fixture);
+    fixture.publish(&split, DefinitionsVersion(3));
+    fixture.ingest(&[("ana", "m2")]);
+    let ana = fixture.stored_customer("ana").unwrap();
     let waiting = ana.sections().enrolments.live.values().map(|live| live.position.waiting.clone()).collect::<Vec<_>>();
     assert!(
         waiting.iter().all(|waiting| matches!(waiting, WaitState::Faulted { .. })),
@@ -139,134 +143,142 @@ fn a_message_is_not_sent_again_because_the_next_step_panics() {
 }
 
 #[test]
-fn a_send_that_is_held_and_goes_on_has_one_attempt_at_a_time() {
-    let world = World::with(eager(), DOCUMENTS);
-    attempted(&world);
+fn pausing_and_resuming_starts_no_second_attempt() {
+    let fixture = Fixture::with(fast_retries(), DOCUMENTS);
+    start_blocked_attempt(&fixture);
     let by = Owner::new("eve").unwrap();
     let since = "2024-01-08T09:00:00Z".parse().unwrap();
     command(
-        &world,
+        &fixture,
         CustomerCommand::Pause(SendingPause { by: by.clone(), reason: "a talk".to_owned(), since, until: None }),
     );
-    command(&world, CustomerCommand::Resume { by, reason: "it is over".to_owned() });
-    check_sent_once(&world);
+    command(&fixture, CustomerCommand::Resume { by, reason: "it is over".to_owned() });
+    check_sent_once(&fixture);
 }
 
 #[test]
-fn a_permit_that_is_applied_when_its_epoch_is_over_was_no_attempt() {
+fn a_permit_applied_after_its_epoch_does_not_count_as_an_attempt() {
     let once = DOCUMENTS.replace("type: webhook", "type: webhook\nat_most_once: true");
-    for fare in [Fare::Offered, Fare::AppliedUnheard] {
-        let world = World::with(eager(), &once);
-        world.replica.hold();
-        let proposals = world.replica.proposals();
-        let call = world.call(&[("ana", "m1")]);
-        world.until("the message is released with its permit", || world.replica.proposals() > proposals);
-        let old = world.shard.status().epoch;
-        world.replica.fares([fare]);
-        world.replica.tell(Leadership::Leading { term: old.0 + 1 });
-        a_while();
-        world.replica.release();
-        world.wait(call).unwrap();
-        let attempts = world.until_attempts(1);
-        world.until_settled();
-        assert_eq!((attempts[0].attempt, states(&world, "ana")), (1, vec!["accepted"]), "{fare:?}");
+    for fault in [BatchFault::Healthy, BatchFault::AppliedUnconfirmed] {
+        let fixture = Fixture::with(fast_retries(), &once);
+        fixture.replica.pause_applying();
+        let proposals = fixture.replica.proposals();
+        let call = fixture.spawn_ingest(&[("ana", "m1")]);
+        fixture.until("the message is released with its permit", || fixture.replica.proposals() > proposals);
+        let old = fixture.shard.status().epoch;
+        fixture.replica.inject_faults([fault]);
+        fixture.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
+        sleep_briefly();
+        fixture.replica.resume_applying();
+        fixture.wait(call).unwrap();
+        let attempts = fixture.until_attempts(1);
+        fixture.until_settled();
+        assert_eq!((attempts[0].attempt, send_states(&fixture, "ana")), (1, vec!["accepted"]), "{fault:?}");
     }
 }
 
 #[test]
-fn a_rest_begins_no_attempt_and_lets_the_others_end() {
-    let world = World::with(eager(), DOCUMENTS);
-    attempted(&world);
-    let rest = world.wait(world.shard.rest(Duration::from_millis(20))).unwrap();
-    assert!(!rest.all_ended, "a provider takes its time");
-    assert!(matches!(world.ingest(&[("bob", "m1")])[..], [EventAnswer::Accepted(_)]), "events are taken all the same");
-    let shard = world.shard.clone();
-    let second = world.spawn(async move { shard.rest(Duration::from_mins(1)).await.unwrap() });
-    a_while();
+fn a_delivery_pause_blocks_new_attempts_and_lets_running_ones_finish() {
+    let fixture = Fixture::with(fast_retries(), DOCUMENTS);
+    start_blocked_attempt(&fixture);
+    let pause = fixture.wait(fixture.shard.pause_delivery(Duration::from_millis(20))).unwrap();
+    assert!(!pause.all_settled, "a provider takes its time");
+    assert!(
+        matches!(fixture.ingest(&[("bob", "m1")])[..], [EventAnswer::Accepted(_)]),
+        "events are taken all the same"
+    );
+    let shard = fixture.shard.clone();
+    let second = fixture.spawn(async move { shard.pause_delivery(Duration::from_mins(1)).await.unwrap() });
+    sleep_briefly();
     assert!(!second.is_finished());
-    world.courier.open(true);
-    let second = world.wait(second).unwrap();
-    assert!(second.all_ended);
-    assert_eq!(states(&world, "ana"), ["accepted"]);
-    drop(rest);
-    a_while();
-    assert_eq!(world.courier.log().len(), 1, "somebody still wants the rest");
+    fixture.courier.responding(true);
+    let second = fixture.wait(second).unwrap();
+    assert!(second.all_settled);
+    assert_eq!(send_states(&fixture, "ana"), ["accepted"]);
+    drop(pause);
+    sleep_briefly();
+    assert_eq!(fixture.courier.log().len(), 1, "somebody still wants the rest");
     drop(second);
-    world.until_attempts(2);
-    world.until_settled();
+    fixture.until_attempts(2);
+    fixture.until_settled();
 }
 
 #[test]
-fn an_attempt_that_failed_while_nobody_decided_is_made_again() {
-    let world = World::with(eager(), DOCUMENTS);
-    world.courier.outcomes([Outcome::RetryLater { reason: "busy".to_owned(), after: None }]);
-    attempted(&world);
-    change_epoch(&world);
-    world.courier.open(true);
-    let attempts = world.until_attempts(2);
+fn an_attempt_that_fails_after_its_epoch_is_retried() {
+    let fixture = Fixture::with(fast_retries(), DOCUMENTS);
+    fixture.courier.next_outcomes([Outcome::RetryLater { reason: "busy".to_owned(), after: None }]);
+    start_blocked_attempt(&fixture);
+    change_epoch(&fixture);
+    fixture.courier.responding(true);
+    let attempts = fixture.until_attempts(2);
     assert_eq!((attempts[0].send_id, attempts[1].attempt), (attempts[1].send_id, 2));
-    world.until_settled();
-    assert_eq!(states(&world, "ana"), ["accepted"]);
+    fixture.until_settled();
+    assert_eq!(send_states(&fixture, "ana"), ["accepted"]);
 }
 
-/// A world whose replica another node has led, and what that node holds of the message to ana.
-fn taken_over() -> (World, Vec<HeldAttempt>) {
-    let world = World::with(eager(), DOCUMENTS);
-    let before = World::with(eager(), DOCUMENTS);
-    attempted(&before);
-    for each in [&world, &before] {
-        each.replica.tell(Leadership::Following { leader: None });
+/// Returns a follower whose previous leader was delivering a message to ana, and that leader's unsettled attempts. The
+/// other replicas report the attempt as in flight twice, and then as finished.
+fn with_remote_attempt() -> (Fixture, Vec<HeldAttempt>) {
+    let fixture = Fixture::with(fast_retries(), DOCUMENTS);
+    let old_leader = Fixture::with(fast_retries(), DOCUMENTS);
+    start_blocked_attempt(&old_leader);
+    for each in [&fixture, &old_leader] {
+        each.replica.set_leadership(Leadership::Following { leader: None });
         each.until("somebody else leads", || !each.shard.status().leading);
     }
-    for batch in before.replica.batches() {
-        world.replica.write(&batch.writes);
+    for batch in old_leader.replica.batches() {
+        fixture.replica.write(&batch.writes);
     }
-    let epoch = Epoch(before.shard.status().epoch.0 + 1);
-    let held = before.wait(before.shard.held_attempts(epoch)).unwrap();
-    before.courier.open(true);
-    before.until("it has ended there", || {
-        before.wait(before.shard.held_attempts(epoch)).unwrap().iter().all(|held| held.end.is_some())
+    let epoch = Epoch(old_leader.shard.status().epoch.0 + 1);
+    let unsettled = old_leader.wait(old_leader.shard.unsettled_attempts(epoch)).unwrap();
+    old_leader.courier.responding(true);
+    old_leader.until("it has ended there", || {
+        old_leader
+            .wait(old_leader.shard.unsettled_attempts(epoch))
+            .unwrap()
+            .iter()
+            .all(|unsettled| unsettled.end.is_some())
     });
-    let ended = before.wait(before.shard.held_attempts(epoch)).unwrap();
+    let ended = old_leader.wait(old_leader.shard.unsettled_attempts(epoch)).unwrap();
     let elsewhere = |attempts| HeldElsewhere { attempts, is_all: true };
-    world.others.answer([elsewhere(held.clone()), elsewhere(held.clone()), elsewhere(ended)]);
-    (world, held)
+    fixture.other_replicas.respond_with([elsewhere(unsettled.clone()), elsewhere(unsettled.clone()), elsewhere(ended)]);
+    (fixture, unsettled)
 }
 
 #[test]
-fn what_another_node_attempts_is_waited_for_and_not_attempted_again() {
-    let (world, held) = taken_over();
-    assert!(matches!(held[..], [HeldAttempt { end: None, .. }]), "{held:?}");
-    world.replica.tell(Leadership::Leading { term: 9 });
-    world.until("it hears of the end", || world.others.asked() >= 4);
-    world.until_settled();
-    assert!(world.courier.log().is_empty());
-    assert_eq!(states(&world, "ana"), ["accepted"]);
-    world.ingest(&[("bob", "m1")]);
-    world.until_attempts(1);
+fn a_remote_attempt_is_awaited_and_not_repeated() {
+    let (fixture, unsettled) = with_remote_attempt();
+    assert!(matches!(unsettled[..], [HeldAttempt { end: None, .. }]), "{unsettled:?}");
+    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.until("it hears of the end", || fixture.other_replicas.query_count() >= 4);
+    fixture.until_settled();
+    assert!(fixture.courier.log().is_empty());
+    assert_eq!(send_states(&fixture, "ana"), ["accepted"]);
+    fixture.ingest(&[("bob", "m1")]);
+    fixture.until_attempts(1);
 }
 
 #[test]
-fn what_a_node_attempted_that_is_gone_is_attempted_again() {
-    let (world, held) = taken_over();
+fn a_lost_remote_attempt_is_repeated() {
+    let (fixture, unsettled) = with_remote_attempt();
     let gone = HeldElsewhere { attempts: Vec::new(), is_all: true };
-    world.others.answer([HeldElsewhere { attempts: held, is_all: true }, gone]);
-    world.replica.tell(Leadership::Leading { term: 9 });
-    let attempts = world.until_attempts(1);
+    fixture.other_replicas.respond_with([HeldElsewhere { attempts: unsettled, is_all: true }, gone]);
+    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    let attempts = fixture.until_attempts(1);
     assert_eq!(attempts[0].attempt, 2, "the first may have gone out");
-    world.until_settled();
+    fixture.until_settled();
 }
 
 #[test]
-fn nothing_is_attempted_before_the_others_have_answered_or_are_silent_for_long() {
-    let (world, _) = taken_over();
+fn delivery_waits_for_the_other_replicas_to_respond() {
+    let (fixture, _) = with_remote_attempt();
     let silent = HeldElsewhere::default();
     let nothing = HeldElsewhere { attempts: Vec::new(), is_all: true };
-    world.others.answer([silent.clone(), silent, nothing]);
-    let asked = world.others.asked();
-    world.replica.tell(Leadership::Leading { term: 9 });
-    world.until("somebody is asked again", || world.others.asked() > asked + 1);
-    assert!(world.courier.log().is_empty());
-    world.until_attempts(1);
-    assert!(world.others.asked() > asked + 2);
+    fixture.other_replicas.respond_with([silent.clone(), silent, nothing]);
+    let queries = fixture.other_replicas.query_count();
+    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.until("somebody is asked again", || fixture.other_replicas.query_count() > queries + 1);
+    assert!(fixture.courier.log().is_empty());
+    fixture.until_attempts(1);
+    assert!(fixture.other_replicas.query_count() > queries + 2);
 }

@@ -1,4 +1,7 @@
-//! Events of a parked customer that their sender cannot keep.
+//! Tests that a shard stores the events of a *parked* customer if their sender cannot retry, and decides them after a
+//! resume or a publish. A customer is parked (suspended) after three failed decisions.
+//!
+//! `damaged_fixture` runs one shard with a journey that panics, and `park` triggers that panic three times.
 
 use std::ops::Range;
 
@@ -9,22 +12,23 @@ use baton_ports::events::{EventAnswer, RetryReason, WhenParked};
 use baton_storage::records;
 use jiff::Timestamp;
 
-use super::parking::{damaged_world, damaged_world_of, park, resume, risk};
-use super::world::{DOCUMENTS, World, named};
+use super::fixture::{DOCUMENTS, Fixture, named_event};
+use super::parking::{damaged_fixture, damaged_fixture_with, park, resume, trigger_panic};
 use crate::shard::retry;
 
-fn store(world: &World, customer: &str, numbers: Range<usize>) -> Vec<EventAnswer> {
-    let events = numbers.map(|number| named(customer, &number.to_string(), "Seen")).collect();
-    world.wait(world.shard.ingest(events, WhenParked::Store))
+/// Sends `Seen` events with `numbers` as their ids, to be stored if the customer is parked.
+fn ingest_or_store(fixture: &Fixture, customer: &str, numbers: Range<usize>) -> Vec<EventAnswer> {
+    let events = numbers.map(|number| named_event(customer, &number.to_string(), "Seen")).collect();
+    fixture.wait(fixture.shard.ingest(events, WhenParked::Store))
 }
 
 fn are_accepted(answers: &[EventAnswer]) -> bool {
     answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_)))
 }
 
-/// The number and the time of each such event that a customer has decided, oldest first.
-fn decided(world: &World, customer: &str) -> Vec<(usize, Timestamp)> {
-    let inputs = records::inputs(&world.replica.rows(), &customer.parse().unwrap(), u64::MAX, usize::MAX).unwrap();
+/// Returns the id and time of each numbered event in the customer's history, oldest first.
+fn decided_events(fixture: &Fixture, customer: &str) -> Vec<(usize, Timestamp)> {
+    let inputs = records::inputs(&fixture.replica.rows(), &customer.parse().unwrap(), u64::MAX, usize::MAX).unwrap();
     let events = inputs.into_iter().rev().filter_map(|row| match row.input {
         HistoryInput::Event { event, .. } => Some((event.message_id.as_str().parse().ok()?, event.occurred_at)),
         _ => None,
@@ -32,62 +36,68 @@ fn decided(world: &World, customer: &str) -> Vec<(usize, Timestamp)> {
     events.collect()
 }
 
-fn until_released(world: &World) {
-    world.until("no event waits", || records::backlogs(&world.replica.rows()).unwrap().is_empty());
+fn until_released(fixture: &Fixture) {
+    fixture.until("no event waits", || records::backlogs(&fixture.replica.rows()).unwrap().is_empty());
 }
 
 #[test]
-fn they_are_taken_outlive_a_leader_and_are_decided_in_order_once_each() {
-    let world = damaged_world();
-    park(&world, "ana");
-    assert!(are_accepted(&store(&world, "ana", 0..50)) && are_accepted(&store(&world, "bob", 0..1)));
-    world.change_leader();
-    assert!(are_accepted(&store(&world, "ana", 40..100)));
-    assert_eq!((decided(&world, "ana").len(), decided(&world, "bob").len()), (0, 1));
-    assert!(matches!(risk(&world, "ana", "r4"), EventAnswer::Retry { .. }), "who can wait overtakes nobody");
+fn stored_events_survive_a_leader_change_and_are_decided_once_in_order() {
+    let fixture = damaged_fixture();
+    park(&fixture, "ana");
+    assert!(
+        are_accepted(&ingest_or_store(&fixture, "ana", 0..50)) && are_accepted(&ingest_or_store(&fixture, "bob", 0..1))
+    );
+    fixture.change_leader();
+    assert!(are_accepted(&ingest_or_store(&fixture, "ana", 40..100)));
+    assert_eq!((decided_events(&fixture, "ana").len(), decided_events(&fixture, "bob").len()), (0, 1));
+    assert!(matches!(trigger_panic(&fixture, "ana", "r4"), EventAnswer::Retry { .. }), "who can wait overtakes nobody");
 
-    resume(&world, "ana").unwrap();
-    assert!(are_accepted(&store(&world, "ana", 100..120)));
-    until_released(&world);
-    assert!(decided(&world, "ana").into_iter().map(|(number, _)| number).eq(0..120));
+    resume(&fixture, "ana").unwrap();
+    assert!(are_accepted(&ingest_or_store(&fixture, "ana", 100..120)));
+    until_released(&fixture);
+    assert!(decided_events(&fixture, "ana").into_iter().map(|(number, _)| number).eq(0..120));
 }
 
 #[test]
-fn a_publish_releases_them_with_the_time_at_which_they_came() {
-    let world = damaged_world();
-    park(&world, "ana");
-    world.clock.step_to("2024-01-08T10:00:00Z");
-    assert!(are_accepted(&store(&world, "ana", 0..1)));
-    world.clock.step_to("2024-01-08T15:00:00Z");
-    world.publish(DOCUMENTS, DefinitionsVersion(3));
-    until_released(&world);
-    assert_eq!(decided(&world, "ana"), [(0, "2024-01-08T10:00:00Z".parse().unwrap())]);
+fn a_publish_releases_stored_events_with_their_arrival_time() {
+    let fixture = damaged_fixture();
+    park(&fixture, "ana");
+    fixture.clock.step_to("2024-01-08T10:00:00Z");
+    assert!(are_accepted(&ingest_or_store(&fixture, "ana", 0..1)));
+    fixture.clock.step_to("2024-01-08T15:00:00Z");
+    fixture.publish(DOCUMENTS, DefinitionsVersion(3));
+    until_released(&fixture);
+    assert_eq!(decided_events(&fixture, "ana"), [(0, "2024-01-08T10:00:00Z".parse().unwrap())]);
 }
 
 #[test]
-fn none_is_stored_while_a_node_cannot_read_that() {
-    let world = damaged_world();
-    world.set_format(DataFormat::KEYS);
-    park(&world, "ana");
-    assert_eq!(store(&world, "ana", 0..1), [retry(RetryReason::CustomerParked)]);
+fn events_are_not_stored_until_the_format_allows() {
+    let fixture = damaged_fixture();
+    fixture.set_format(DataFormat::KEYS);
+    park(&fixture, "ana");
+    assert_eq!(ingest_or_store(&fixture, "ana", 0..1), [retry(RetryReason::CustomerParked)]);
 }
 
 #[test]
-fn they_come_before_a_timer_that_was_due_after_them() {
+fn stored_events_are_decided_before_later_timers() {
     let leaving = DOCUMENTS.replace("steps:", "exit: [{event: Seen, reason: seen}]\nsteps:");
-    let world = damaged_world_of(&leaving);
+    let fixture = damaged_fixture_with(&leaving);
     for customer in ["early", "late"] {
-        world.ingest(&[(customer, "m1")]);
-        world.until_settled();
-        park(&world, customer);
+        fixture.ingest(&[(customer, "m1")]);
+        fixture.until_settled();
+        park(&fixture, customer);
     }
-    assert!(are_accepted(&store(&world, "early", 0..1)));
-    world.clock.step_to("2024-01-10T09:00:00Z");
-    assert!(are_accepted(&store(&world, "late", 0..1)));
-    world.publish(&leaving, DefinitionsVersion(3));
-    until_released(&world);
-    world.until_settled();
-    let decided = |customer| world.stored(customer).unwrap().sections().ledger.sends().iter().count();
-    assert_eq!((decided("early"), decided("late")), (1, 2), "only one of them was still enrolled when the delay ended");
-    assert_eq!(world.courier.log().len(), 2, "the stored exit cancels the other's message before it is attempted");
+    assert!(are_accepted(&ingest_or_store(&fixture, "early", 0..1)));
+    fixture.clock.step_to("2024-01-10T09:00:00Z");
+    assert!(are_accepted(&ingest_or_store(&fixture, "late", 0..1)));
+    fixture.publish(&leaving, DefinitionsVersion(3));
+    until_released(&fixture);
+    fixture.until_settled();
+    let send_count = |customer| fixture.stored_customer(customer).unwrap().sections().ledger.sends().iter().count();
+    assert_eq!(
+        (send_count("early"), send_count("late")),
+        (1, 2),
+        "only one of them was still enrolled when the delay ended"
+    );
+    assert_eq!(fixture.courier.log().len(), 2, "the stored exit cancels the other's message before it is attempted");
 }

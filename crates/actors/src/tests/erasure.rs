@@ -1,4 +1,12 @@
-//! A recorded erasure completes under any leader, and nothing sends a message to the customer or brings them back.
+//! Tests that a recorded erasure completes under any leader, and that nothing sends a message to the customer or
+//! restores them.
+//!
+//! An erasure replaces a customer's rows with a *tombstone*. An *expiry* is an erasure by retention, and an *alias* is
+//! an id that was merged into another customer. The *warm standby* is a follower's cache of customers, to which a
+//! former leader *hands off* its own.
+//!
+//! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
+//! given as (customer, event id), whose journey sends one message immediately and another after a day.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,9 +26,9 @@ use baton_shard_protocol::entry::{Batch, RowWrite};
 use baton_storage::records::{self, erasures};
 use futures::future::join;
 
-use super::parking::{damaged_world, park};
-use super::replica::Fare;
-use super::world::{DOCUMENTS, Plain, START, World, config, named, sign_up};
+use super::fixture::{DOCUMENTS, FakeServices, Fixture, START, config, named_event, sign_up};
+use super::parking::{damaged_fixture, park};
+use super::replica::BatchFault;
 use crate::shard::retry;
 use crate::{ActorsConfig, CommandError};
 
@@ -49,7 +57,8 @@ const FINN: &str = "finn";
 
 const NEXT_DAY: &str = "2024-01-09T09:00:01Z";
 
-/// The kinds of rows that an erasure removes. Provider ids and statistics are not among them.
+/// The kinds of rows (first byte of the key) that an erasure deletes: the customer's state, history, pending work and
+/// index entries. Provider ids and statistics are not among them.
 const REMOVED_KINDS: [u8; 12] = [0x10, 0x11, 0x12, 0x14, 0x20, 0x21, 0x22, 0x23, 0x30, 0x31, 0x34, 0x37];
 
 /// The kind of the row that records an erasure in progress.
@@ -61,7 +70,7 @@ fn id(customer: &str) -> CustomerId {
 
 fn tombstone(customer: &str) -> Tombstone {
     Tombstone {
-        id: Plain::default().erasure_id(&id(customer)).unwrap(),
+        id: FakeServices::default().erasure_id(&id(customer)).unwrap(),
         erased_at: START.parse().unwrap(),
         by: "dpo".parse().unwrap(),
         reason: "ticket 7".to_owned(),
@@ -75,93 +84,96 @@ fn tombstone(customer: &str) -> Tombstone {
 }
 
 #[track_caller]
-fn erase(world: &World) {
-    assert_eq!(world.wait(world.shard.erase(id(FINN), None, tombstone(FINN))), Ok(()));
+fn erase(fixture: &Fixture) {
+    assert_eq!(fixture.wait(fixture.shard.erase(id(FINN), None, tombstone(FINN))), Ok(()));
 }
 
 /// Requests the erasure, and applies nothing until `meanwhile` has ended. The shard receives the request first.
 #[track_caller]
-fn erase_during(world: &World, meanwhile: impl Future<Output = ()>) -> Result<(), CommandError> {
-    world.replica.hold();
+fn erase_during(fixture: &Fixture, meanwhile: impl Future<Output = ()>) -> Result<(), CommandError> {
+    fixture.replica.pause_applying();
     let then_release = async {
         meanwhile.await;
-        world.replica.release();
+        fixture.replica.resume_applying();
     };
-    world.wait(join(world.shard.erase(id(FINN), None, tombstone(FINN)), then_release)).0
+    fixture.wait(join(fixture.shard.erase(id(FINN), None, tombstone(FINN)), then_release)).0
 }
 
+/// Ingests events, and checks that all are accepted.
 #[track_caller]
-fn accept(world: &World, events: Vec<IngestEvent>) {
-    let answers = world.wait(world.shard.ingest(events, WhenParked::Store));
+fn accept(fixture: &Fixture, events: Vec<IngestEvent>) {
+    let answers = fixture.wait(fixture.shard.ingest(events, WhenParked::Store));
     assert!(answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))), "{answers:?}");
 }
 
-fn follow(world: &World) {
-    world.replica.tell(Leadership::Following { leader: None });
-    world.until("another node leads", || !world.shard.status().leading);
+fn become_follower(fixture: &Fixture) {
+    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.until("another node leads", || !fixture.shard.status().leading);
     // The status is published before the warm standby opens. This response comes after both.
-    assert!(!world.wait(world.shard.adopt(DefinitionsVersion(1))));
+    assert!(!fixture.wait(fixture.shard.adopt(DefinitionsVersion(1))));
 }
 
-fn lead(world: &World) {
-    world.replica.tell(Leadership::Leading { term: 9 });
-    world.until("the shard decides", || world.shard.status().leading);
+fn become_leader(fixture: &Fixture) {
+    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.until("the shard decides", || fixture.shard.status().leading);
 }
 
 /// Applies the batches of another leader.
-fn apply(world: &World, batches: &[Batch]) {
+fn apply(fixture: &Fixture, batches: &[Batch]) {
     for batch in batches {
-        world.replica.write(&batch.writes);
+        fixture.replica.write(&batch.writes);
     }
 }
 
-fn names(bytes: &[u8], customer: &str) -> bool {
+fn contains_id(bytes: &[u8], customer: &str) -> bool {
     bytes.windows(customer.len()).any(|part| part == customer.as_bytes())
 }
 
-/// Those of [`REMOVED_KINDS`] in which a key or a value names the customer.
-fn stored_kinds(world: &World, customer: &str) -> BTreeSet<u8> {
-    let rows = world.replica.rows().0.into_iter();
-    let naming = rows.filter(|(key, value)| names(key, customer) || names(value, customer));
+/// Returns those [`REMOVED_KINDS`] that have a row whose key or value contains the customer's id.
+fn stored_kinds(fixture: &Fixture, customer: &str) -> BTreeSet<u8> {
+    let rows = fixture.replica.rows().0.into_iter();
+    let naming = rows.filter(|(key, value)| contains_id(key, customer) || contains_id(value, customer));
     naming.map(|(key, _)| key[0]).filter(|kind| REMOVED_KINDS.contains(kind)).collect()
 }
 
-/// The kinds of the rows that name the customer and were written (not deleted) after the first `known` batches.
-fn written_kinds(world: &World, known: usize, customer: &str) -> BTreeSet<u8> {
-    let writes = world.replica.batches().into_iter().skip(known).flat_map(|batch| batch.writes);
+/// Returns the kinds of the rows that contain the customer's id and were written (not deleted) after the first
+/// `earlier_batches` batches.
+fn written_kinds(fixture: &Fixture, earlier_batches: usize, customer: &str) -> BTreeSet<u8> {
+    let writes = fixture.replica.batches().into_iter().skip(earlier_batches).flat_map(|batch| batch.writes);
     let kind = |RowWrite { key, value }| {
         let value = value?;
-        (names(&key, customer) || names(&value, customer)).then(|| key[0])
+        (contains_id(&key, customer) || contains_id(&value, customer)).then(|| key[0])
     };
     writes.filter_map(kind).collect()
 }
 
 /// Waits until the customer's rows are gone and their events are rejected. No event may be accepted before that.
 #[track_caller]
-fn until_erased(world: &World) {
-    world.until("no row names the customer", || stored_kinds(world, FINN).is_empty());
-    world.until("an event is rejected as erased", || match world.ingest(&[(FINN, "late")]).remove(0) {
+fn until_erased(fixture: &Fixture) {
+    fixture.until("no row names the customer", || stored_kinds(fixture, FINN).is_empty());
+    fixture.until("an event is rejected as erased", || match fixture.ingest(&[(FINN, "late")]).remove(0) {
         EventAnswer::Rejected { reason, .. } if reason.code == ReasonCode::Erased => true,
         EventAnswer::Retry { .. } => false,
         other => panic!("the event of an erased customer got {other:?}"),
     });
 }
 
-/// The batches of a customer with a timer, a pending send, index rows, and a history that takes two batches to remove.
+/// Returns batches that create a customer with a timer, a pending message, index rows, and a history that takes two
+/// batches to delete.
 fn long_history(documents: &str) -> Vec<Batch> {
-    let world = World::with(config(), documents);
-    world.until("the documents are adopted", || !world.shard.status().adopting);
+    let fixture = Fixture::with(config(), documents);
+    fixture.until("the documents are adopted", || !fixture.shard.status().adopting);
     let mut first = sign_up(FINN, "m1");
     first.event.traits = Fields::from_iter([("email".to_owned(), "home@example.org".into())]);
-    accept(&world, vec![first]);
-    world.until_settled();
-    let _rest = world.wait(world.shard.rest(Duration::ZERO)).unwrap();
-    accept(&world, vec![named(FINN, "m2", "Asked")]);
+    accept(&fixture, vec![first]);
+    fixture.until_settled();
+    let _pause = fixture.wait(fixture.shard.pause_delivery(Duration::ZERO)).unwrap();
+    accept(&fixture, vec![named_event(FINN, "m2", "Asked")]);
     for start in (0..1_100).step_by(50) {
-        accept(&world, (start..start + 50).map(|number| named(FINN, &format!("s{number}"), "Seen")).collect());
+        accept(&fixture, (start..start + 50).map(|number| named_event(FINN, &format!("s{number}"), "Seen")).collect());
     }
-    assert_eq!(Vec::from_iter(stored_kinds(&world, FINN)), [0x10, 0x11, 0x12, 0x14, 0x20, 0x21, 0x30, 0x31, 0x34]);
-    world.replica.batches()
+    assert_eq!(Vec::from_iter(stored_kinds(&fixture, FINN)), [0x10, 0x11, 0x12, 0x14, 0x20, 0x21, 0x30, 0x31, 0x34]);
+    fixture.replica.batches()
 }
 
 #[test]
@@ -173,88 +185,92 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
         let proposal_timeout = Duration::from_mins(1);
         let one_by_one =
             ActorsConfig { batch_decisions_max: 1, proposals_in_flight_max: 1, proposal_timeout, ..config() };
-        let world = World::with(one_by_one, &documents);
-        follow(&world);
-        apply(&world, &history);
-        // The pending send waits until the shard has the request.
-        let rest = world.wait(world.shard.rest(Duration::ZERO)).unwrap();
-        lead(&world);
-        let epoch = world.shard.status().epoch;
-        let known = world.replica.batches().len();
+        let fixture = Fixture::with(one_by_one, &documents);
+        become_follower(&fixture);
+        apply(&fixture, &history);
+        // Pause delivery, so that the pending message is not sent before the erasure is requested.
+        let pause = fixture.wait(fixture.shard.pause_delivery(Duration::ZERO)).unwrap();
+        become_leader(&fixture);
+        let epoch = fixture.shard.status().epoch;
+        let earlier_batches = fixture.replica.batches().len();
 
-        world.replica.fares(std::iter::repeat_n(Fare::Offered, before).chain([Fare::AppliedUnheard]));
+        fixture
+            .replica
+            .inject_faults(std::iter::repeat_n(BatchFault::Healthy, before).chain([BatchFault::AppliedUnconfirmed]));
         let make_everything_due = async {
-            let answers = world.shard.ingest(vec![sign_up(FINN, "m3")], WhenParked::Store).await;
+            let answers = fixture.shard.ingest(vec![sign_up(FINN, "m3")], WhenParked::Store).await;
             assert_eq!(answers, [retry(RetryReason::CustomerBusy)]);
-            world.clock.step_to(NEXT_DAY);
-            drop(rest);
+            fixture.clock.step_to(NEXT_DAY);
+            drop(pause);
         };
-        assert_eq!(erase_during(&world, make_everything_due), Err(CommandError::Unknown), "after {step}");
-        world.until_epoch_after(epoch);
-        until_erased(&world);
+        assert_eq!(erase_during(&fixture, make_everything_due), Err(CommandError::Unknown), "after {step}");
+        fixture.until_epoch_after(epoch);
+        until_erased(&fixture);
 
-        let batches = world.replica.batches();
-        let interrupted: Vec<_> = batches[known..].iter().filter(|batch| batch.epoch == epoch).collect();
+        let batches = fixture.replica.batches();
+        let interrupted: Vec<_> = batches[earlier_batches..].iter().filter(|batch| batch.epoch == epoch).collect();
         assert_eq!(interrupted.len(), before + 1, "after {step}");
         let was_complete =
             interrupted[before].writes.iter().any(|row| row.key[0] == PENDING_KIND && row.value.is_none());
         assert_eq!(was_complete, before + 1 == STEPS.len(), "after {step}");
-        // A permit or a timer would have written an input.
-        let written = written_kinds(&world, known, FINN).into_iter().filter(|kind| REMOVED_KINDS.contains(kind));
+        // A delivery attempt or a fired timer would have written a history row.
+        let written =
+            written_kinds(&fixture, earlier_batches, FINN).into_iter().filter(|kind| REMOVED_KINDS.contains(kind));
         assert_eq!(written.collect::<Vec<_>>(), [PENDING_KIND], "after {step}");
-        assert!(world.courier.log().is_empty(), "after {step}");
-        check_counts(&world);
+        assert!(fixture.courier.log().is_empty(), "after {step}");
+        check_counts(&fixture);
     }
 }
 
 #[test]
 fn an_expiry_spares_a_customer_who_has_become_active_since_the_scan() {
-    let world = World::with(config(), DOCUMENTS);
+    let fixture = Fixture::with(config(), DOCUMENTS);
     let expiry = Some(RetentionExpiry { cutoff: START.parse().unwrap(), is_first: true });
-    accept(&world, vec![sign_up(FINN, "m1")]);
-    let before = stored_kinds(&world, FINN);
+    accept(&fixture, vec![sign_up(FINN, "m1")]);
+    let before = stored_kinds(&fixture, FINN);
 
-    // An erasure that somebody requests meanwhile must not count as done.
-    world.replica.hold();
+    // An erasure that is requested during the expiry must not be reported as done.
+    fixture.replica.pause_applying();
     let requested = async {
-        let refused = world.shard.erase(id(FINN), None, tombstone(FINN)).await;
-        world.replica.release();
+        let refused = fixture.shard.erase(id(FINN), None, tombstone(FINN)).await;
+        fixture.replica.resume_applying();
         refused
     };
-    let expiring = world.shard.erase(id(FINN), None, Tombstone { expiry, ..tombstone(FINN) });
-    assert_eq!(world.wait(join(expiring, requested)), (Ok(()), Err(CommandError::Retry(RetryReason::CustomerBusy))));
-    let after = stored_kinds(&world, FINN);
+    let expiring = fixture.shard.erase(id(FINN), None, Tombstone { expiry, ..tombstone(FINN) });
+    assert_eq!(fixture.wait(join(expiring, requested)), (Ok(()), Err(CommandError::Retry(RetryReason::CustomerBusy))));
+    let after = stored_kinds(&fixture, FINN);
     assert!(after.contains(&0x10) && !after.contains(&PENDING_KIND), "{before:?} became {after:?}");
-    accept(&world, vec![named(FINN, "m2", "Seen")]);
+    accept(&fixture, vec![named_event(FINN, "m2", "Seen")]);
 }
 
 #[test]
 fn an_erasure_is_refused_for_an_id_that_has_become_an_alias() {
-    let world = World::with(config(), DOCUMENTS);
-    accept(&world, vec![named(FINN, "m1", "Seen")]);
+    let fixture = Fixture::with(config(), DOCUMENTS);
+    accept(&fixture, vec![named_event(FINN, "m1", "Seen")]);
     let at = START.parse().unwrap();
     let cause = MergeCause::Event { is_live: true };
     let claim = MergeClaim { secondary: id(FINN), number: InputNumber(1), at, cause };
     let seal = CustomerCommand::Merge(Box::new(MergeStep::Seal { into: id("gwen"), claim, is_forced: false }));
-    let erase = |alias_of| world.shard.erase(id(FINN), alias_of, tombstone(FINN));
+    let erase = |alias_of| fixture.shard.erase(id(FINN), alias_of, tombstone(FINN));
     let refused = Err(CommandError::Retry(RetryReason::CustomerBusy));
 
-    world.replica.hold();
+    fixture.replica.pause_applying();
     let meanwhile = async {
         let answer = erase(None).await;
-        world.replica.release();
+        fixture.replica.resume_applying();
         answer
     };
-    assert_eq!(world.wait(join(world.shard.command(id(FINN), seal), meanwhile)).1, refused);
-    assert_eq!(world.wait(erase(None)), refused);
-    assert_eq!(world.wait(erase(Some(id("gwen")))), Ok(()));
+    assert_eq!(fixture.wait(join(fixture.shard.command(id(FINN), seal), meanwhile)).1, refused);
+    assert_eq!(fixture.wait(erase(None)), refused);
+    assert_eq!(fixture.wait(erase(Some(id("gwen")))), Ok(()));
 }
 
-/// The erased customer was the only one, and has left the statistics and the segment exactly once.
+/// Checks that the erased customer, who was the only one, was subtracted from the statistics and the segment exactly
+/// once.
 #[track_caller]
-fn check_counts(world: &World) {
-    let rows = world.replica.rows();
-    let library = world.library.read().unwrap();
+fn check_counts(fixture: &Fixture) {
+    let rows = fixture.replica.rows();
+    let library = fixture.library.read().unwrap();
     assert_eq!(records::recount(&rows, |customer| customer.gauges(&library)).unwrap().lacking, None);
     assert_eq!(records::segment_sizes(&rows).unwrap().into_values().collect::<Vec<_>>(), [0]);
 }
@@ -262,139 +278,152 @@ fn check_counts(world: &World) {
 #[test]
 fn a_parked_customer_is_erased_with_their_stored_events() {
     for is_found_at_activation in [false, true] {
-        let world = damaged_world();
-        park(&world, FINN);
-        accept(&world, vec![named(FINN, "s1", "Seen"), named(FINN, "s2", "Seen")]);
-        assert!(stored_kinds(&world, FINN).is_superset(&BTreeSet::from([0x22, 0x37])));
+        let fixture = damaged_fixture();
+        park(&fixture, FINN);
+        accept(&fixture, vec![named_event(FINN, "s1", "Seen"), named_event(FINN, "s2", "Seen")]);
+        assert!(stored_kinds(&fixture, FINN).is_superset(&BTreeSet::from([0x22, 0x37])));
         if is_found_at_activation {
-            follow(&world);
-            world.replica.write(&[erasures::pending_write(&id(FINN), &tombstone(FINN))]);
-            lead(&world);
+            become_follower(&fixture);
+            fixture.replica.write(&[erasures::pending_write(&id(FINN), &tombstone(FINN))]);
+            become_leader(&fixture);
         } else {
-            erase(&world);
+            erase(&fixture);
         }
-        until_erased(&world);
+        until_erased(&fixture);
     }
 }
 
 #[test]
 fn an_outcome_that_arrives_after_the_erasure_writes_no_row() {
     const PROVIDER_ID_KIND: u8 = 0x35;
-    let world = World::new();
-    world.courier.open(false);
-    world.courier.outcomes(["p1", "p2"].map(|id| Outcome::Accepted { provider_message_id: Some(id.to_owned()) }));
-    world.ingest(&[(FINN, "m1"), ("bob", "m1")]);
-    world.until_attempts(2);
-    erase(&world);
-    let known = world.replica.batches().len();
+    let fixture = Fixture::new();
+    fixture.courier.responding(false);
+    fixture
+        .courier
+        .next_outcomes(["p1", "p2"].map(|id| Outcome::Accepted { provider_message_id: Some(id.to_owned()) }));
+    fixture.ingest(&[(FINN, "m1"), ("bob", "m1")]);
+    fixture.until_attempts(2);
+    erase(&fixture);
+    let earlier_batches = fixture.replica.batches().len();
 
-    world.courier.open(true);
-    assert!(world.wait(world.shard.rest(Duration::from_mins(1))).unwrap().all_ended);
-    assert!(written_kinds(&world, known, "bob").contains(&PROVIDER_ID_KIND), "an outcome usually writes a provider id");
-    assert_eq!(written_kinds(&world, known, FINN), BTreeSet::new());
-    until_erased(&world);
+    fixture.courier.responding(true);
+    assert!(fixture.wait(fixture.shard.pause_delivery(Duration::from_mins(1))).unwrap().all_settled);
+    assert!(
+        written_kinds(&fixture, earlier_batches, "bob").contains(&PROVIDER_ID_KIND),
+        "an outcome usually writes a provider id"
+    );
+    assert_eq!(written_kinds(&fixture, earlier_batches, FINN), BTreeSet::new());
+    until_erased(&fixture);
 }
 
 #[test]
 fn erasures_that_a_restore_has_written_come_before_overdue_timers() {
-    let world = World::new();
-    // More than a shard erases at once, so the timers of most come up while their erasures wait.
+    let fixture = Fixture::new();
+    // More customers than a shard erases at once, so most of their timers become due while their erasures are queued.
     let erased: Vec<String> = (0..40).map(|number| format!("{FINN}-{number}")).collect();
-    accept(&world, erased.iter().map(String::as_str).chain(["bob"]).map(|customer| sign_up(customer, "m1")).collect());
-    world.until_settled();
-    follow(&world);
+    accept(
+        &fixture,
+        erased.iter().map(String::as_str).chain(["bob"]).map(|customer| sign_up(customer, "m1")).collect(),
+    );
+    fixture.until_settled();
+    become_follower(&fixture);
     for customer in &erased {
-        world.replica.write(&[erasures::pending_write(&id(customer), &tombstone(customer))]);
+        fixture.replica.write(&[erasures::pending_write(&id(customer), &tombstone(customer))]);
     }
-    let attempts = world.courier.log().len();
-    let known = world.replica.batches().len();
-    world.clock.step_to(NEXT_DAY);
+    let attempts = fixture.courier.log().len();
+    let earlier_batches = fixture.replica.batches().len();
+    fixture.clock.step_to(NEXT_DAY);
 
-    lead(&world);
-    world.until("no row names any of them", || stored_kinds(&world, FINN).is_empty());
-    let log = world.until_attempts(attempts + 1);
+    become_leader(&fixture);
+    fixture.until("no row names any of them", || stored_kinds(&fixture, FINN).is_empty());
+    let log = fixture.until_attempts(attempts + 1);
     assert_eq!(log[attempts..].iter().map(|attempt| attempt.customer_id.as_str()).collect::<Vec<_>>(), ["bob"]);
-    assert!(written_kinds(&world, known, FINN).iter().all(|kind| !REMOVED_KINDS.contains(kind)), "a timer has fired");
-    assert_eq!(erasures::tombstones(&world.replica.rows(), None).count(), erased.len());
+    assert!(
+        written_kinds(&fixture, earlier_batches, FINN).iter().all(|kind| !REMOVED_KINDS.contains(kind)),
+        "a timer has fired"
+    );
+    assert_eq!(erasures::tombstones(&fixture.replica.rows(), None).count(), erased.len());
 }
 
 #[test]
 fn a_customer_is_allowed_again_only_once_the_erasure_is_complete() {
-    let world = World::new();
-    world.ingest(&[(FINN, "m1")]);
-    world.until_settled();
+    let fixture = Fixture::new();
+    fixture.ingest(&[(FINN, "m1")]);
+    fixture.until_settled();
     let allow = || {
-        world.shard.command(id(FINN), CustomerCommand::Allow { at: START.parse().unwrap(), by: "eve".parse().unwrap() })
+        fixture
+            .shard
+            .command(id(FINN), CustomerCommand::Allow { at: START.parse().unwrap(), by: "eve".parse().unwrap() })
     };
     let too_early = async { assert_eq!(allow().await, Err(CommandError::Retry(RetryReason::CustomerBusy))) };
-    assert_eq!(erase_during(&world, too_early), Ok(()));
-    until_erased(&world);
+    assert_eq!(erase_during(&fixture, too_early), Ok(()));
+    until_erased(&fixture);
 
-    world.wait(allow()).unwrap();
+    fixture.wait(allow()).unwrap();
     // The next leader has only the tombstone.
-    world.change_leader();
-    accept(&world, vec![sign_up(FINN, "m1")]);
-    let attempts = world.until_attempts(2);
+    fixture.change_leader();
+    accept(&fixture, vec![sign_up(FINN, "m1")]);
+    let attempts = fixture.until_attempts(2);
     assert_ne!(attempts[0].send_id, attempts[1].send_id, "a provider could discard a send id that it has seen");
 }
 
-/// A leader with two customers whose messages are settled.
-fn with_finn_and_bob() -> World {
-    let world = World::new();
-    accept(&world, vec![sign_up(FINN, "m1"), sign_up("bob", "m1")]);
-    world.until_settled();
-    world
+/// Returns a leader with two customers whose first messages have been delivered.
+fn with_finn_and_bob() -> Fixture {
+    let fixture = Fixture::new();
+    accept(&fixture, vec![sign_up(FINN, "m1"), sign_up("bob", "m1")]);
+    fixture.until_settled();
+    fixture
 }
 
-/// The batches with which another node would erase the customer after it has taken over.
-fn erasure_by_successor(world: &World) -> Vec<Batch> {
-    let successor = World::new();
-    follow(&successor);
-    apply(&successor, &world.replica.batches());
-    lead(&successor);
+/// Returns the batches with which another node would erase the customer after taking over.
+fn erasure_by_successor(fixture: &Fixture) -> Vec<Batch> {
+    let successor = Fixture::new();
+    become_follower(&successor);
+    apply(&successor, &fixture.replica.batches());
+    become_leader(&successor);
     erase(&successor);
     successor.replica.batches()
 }
 
 /// Checks that the warm standby has only the other customer, and that the erasure holds once this node leads.
 #[track_caller]
-fn check_not_cached(world: &World) {
-    world.until("only bob is cached", || {
-        let status = world.shard.status();
+fn check_not_cached(fixture: &Fixture) {
+    fixture.until("only bob is cached", || {
+        let status = fixture.shard.status();
         (status.standby_customers, status.customers_to_read) == (1, 0)
     });
-    lead(world);
-    until_erased(world);
+    become_leader(fixture);
+    until_erased(fixture);
 }
 
 #[test]
 fn a_warm_standby_drops_a_customer_who_is_erased() {
-    let world = World::new();
+    let fixture = Fixture::new();
     let leader = with_finn_and_bob();
-    world.replica.is_to_lead();
-    follow(&world);
-    apply(&world, &leader.replica.batches());
-    world.until("both are cached", || world.shard.status().standby_customers == 2);
-    apply(&world, &erasure_by_successor(&leader));
-    check_not_cached(&world);
+    fixture.replica.join_succession();
+    become_follower(&fixture);
+    apply(&fixture, &leader.replica.batches());
+    fixture.until("both are cached", || fixture.shard.status().standby_customers == 2);
+    apply(&fixture, &erasure_by_successor(&leader));
+    check_not_cached(&fixture);
 }
 
 #[test]
 fn the_actor_of_an_erased_customer_hands_nothing_off() {
-    let world = with_finn_and_bob();
-    erase(&world);
-    world.transfer_leadership(async { world.replica.stands_by() }).unwrap();
-    check_not_cached(&world);
+    let fixture = with_finn_and_bob();
+    erase(&fixture);
+    fixture.transfer_leadership(async { fixture.replica.become_standby() }).unwrap();
+    check_not_cached(&fixture);
 }
 
 #[test]
 fn a_hand_off_that_arrives_after_the_erasure_is_dropped() {
-    let world = with_finn_and_bob();
-    let erasure = erasure_by_successor(&world);
+    let fixture = with_finn_and_bob();
+    let erasure = erasure_by_successor(&fixture);
     let transfer = async {
-        apply(&world, &erasure);
-        world.replica.stands_by();
+        apply(&fixture, &erasure);
+        fixture.replica.become_standby();
     };
-    world.transfer_leadership(transfer).unwrap();
-    check_not_cached(&world);
+    fixture.transfer_leadership(transfer).unwrap();
+    check_not_cached(&fixture);
 }

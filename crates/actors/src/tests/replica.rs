@@ -1,4 +1,5 @@
-//! A replica in memory: entries go through the real gate, in the order of their proposal, and fare as the test says.
+//! An in-memory replica for tests. Entries are applied in proposal order through the real `EpochGate`, which rejects
+//! batches of earlier leaders. Tests can pause the replica and inject faults.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
@@ -16,25 +17,25 @@ use futures::future::BoxFuture;
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 
-/// What becomes of a batch.
+/// The fault to inject into one proposed batch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Fare {
-    /// The gate decides.
-    Offered,
-    /// It is never appended.
+pub(super) enum BatchFault {
+    /// No fault: the gate accepts or refuses the batch.
+    Healthy,
+    /// The batch is never appended, and the proposer learns that.
     NotAppended,
-    /// It is applied, and whoever proposed it does not learn of it.
-    AppliedUnheard,
-    /// It is lost, and whoever proposed it does not learn of it.
-    LostUnheard,
+    /// The batch is applied, but the proposer gets an unknown outcome.
+    AppliedUnconfirmed,
+    /// The batch is lost, and the proposer gets an unknown outcome.
+    LostUnconfirmed,
 }
 
 /// More changes of leadership than any test makes at once.
 const CHANGES_MAX: usize = 64;
 
-/// The replica.
+/// A replica without Raft or a disk. It starts as the leader.
 #[derive(Default)]
-pub(super) struct TestReplica {
+pub(super) struct FakeReplica {
     state: Mutex<State>,
 }
 
@@ -44,31 +45,31 @@ struct State {
     index: u64,
     rows: BTreeMap<Bytes, Bytes>,
     batches: Vec<Batch>,
-    fares: VecDeque<Fare>,
-    held: Option<VecDeque<(Entry, Ending)>>,
+    faults: VecDeque<BatchFault>,
+    buffered: Option<VecDeque<(Entry, ResultSender)>>,
     proposals: usize,
     unreadable: bool,
-    held_reads: Option<Vec<(ReadJob, oneshot::Sender<()>)>>,
+    buffered_reads: Option<Vec<(ReadJob, oneshot::Sender<()>)>>,
     leadership: Vec<mpsc::Sender<Leadership>>,
     is_in_succession: bool,
     listener: Option<Arc<dyn ApplyListener>>,
 }
 
-type Ending = oneshot::Sender<Result<Applied, ProposeError>>;
+type ResultSender = oneshot::Sender<Result<Applied, ProposeError>>;
 
 impl State {
     fn apply(&mut self, entry: Entry) -> Result<Applied, ProposeError> {
         self.index += 1;
         match entry {
             Entry::Activate(_) | Entry::Seal { .. } | Entry::Unseal => Ok(self.gate.apply(self.index, &entry)),
-            Entry::Batch(batch) => match self.fares.pop_front().unwrap_or(Fare::Offered) {
-                Fare::Offered => Ok(self.admit(batch)),
-                Fare::NotAppended => Err(ProposeError::NotLeading { leader: None }),
-                Fare::AppliedUnheard => {
+            Entry::Batch(batch) => match self.faults.pop_front().unwrap_or(BatchFault::Healthy) {
+                BatchFault::Healthy => Ok(self.admit(batch)),
+                BatchFault::NotAppended => Err(ProposeError::NotLeading { leader: None }),
+                BatchFault::AppliedUnconfirmed => {
                     self.admit(batch);
-                    Err(unheard())
+                    Err(outcome_unknown())
                 }
-                Fare::LostUnheard => Err(unheard()),
+                BatchFault::LostUnconfirmed => Err(outcome_unknown()),
             },
         }
     }
@@ -95,121 +96,121 @@ impl State {
     }
 }
 
-fn unheard() -> ProposeError {
+fn outcome_unknown() -> ProposeError {
     ProposeError::Unknown { reason: "the answer was lost".to_owned() }
 }
 
-impl TestReplica {
+impl FakeReplica {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap()
     }
 
-    /// The next batches fare so.
-    pub(super) fn fares(&self, fares: impl IntoIterator<Item = Fare>) {
-        self.state().fares.extend(fares);
+    /// Queues one fault for each of the next batches.
+    pub(super) fn inject_faults(&self, faults: impl IntoIterator<Item = BatchFault>) {
+        self.state().faults.extend(faults);
     }
 
-    /// From now on nothing is applied.
-    pub(super) fn hold(&self) {
-        self.state().held.get_or_insert_default();
+    /// Buffers proposals from now on, instead of applying them.
+    pub(super) fn pause_applying(&self) {
+        self.state().buffered.get_or_insert_default();
     }
 
-    /// Applies what was held, and goes on holding what comes.
-    pub(super) fn apply_held(&self) {
+    /// Applies the buffered proposals, and stays paused.
+    pub(super) fn apply_buffered(&self) {
         let state = &mut *self.state();
-        for (entry, ending) in state.held.replace(VecDeque::new()).unwrap_or_default() {
-            let _ = ending.send(state.apply(entry));
+        for (entry, sender) in state.buffered.replace(VecDeque::new()).unwrap_or_default() {
+            let _ = sender.send(state.apply(entry));
         }
     }
 
-    /// Applies what was held, and no longer holds.
-    pub(super) fn release(&self) {
+    /// Applies the buffered proposals, and ends the pause.
+    pub(super) fn resume_applying(&self) {
         let state = &mut *self.state();
-        for (entry, ending) in state.held.take().unwrap_or_default() {
-            let _ = ending.send(state.apply(entry));
+        for (entry, sender) in state.buffered.take().unwrap_or_default() {
+            let _ = sender.send(state.apply(entry));
         }
     }
 
-    /// Tells who leads.
-    pub(super) fn tell(&self, leadership: Leadership) {
-        self.state().leadership.retain_mut(|told| told.try_send(leadership).is_ok());
+    /// Notifies the shard of a leadership change.
+    pub(super) fn set_leadership(&self, leadership: Leadership) {
+        self.state().leadership.retain_mut(|sender| sender.try_send(leadership).is_ok());
     }
 
-    /// From now on this replica is to lead, or to stand in for the one that is.
-    pub(super) fn is_to_lead(&self) {
+    /// Makes this replica the preferred leader or the next in line, so that it caches customers while it follows.
+    pub(super) fn join_succession(&self) {
         self.state().is_in_succession = true;
     }
 
-    /// From now on another replica leads, and this one is its preferred successor.
-    pub(super) fn stands_by(&self) {
-        self.is_to_lead();
-        self.tell(Leadership::Following { leader: None });
+    /// Makes this replica a follower that is next in line to lead.
+    pub(super) fn become_standby(&self) {
+        self.join_succession();
+        self.set_leadership(Leadership::Following { leader: None });
     }
 
-    /// Another leader has begun to decide, and nobody here has heard of it.
-    pub(super) fn is_overtaken(&self) {
+    /// Applies another leader's activation, without notifying the shard.
+    pub(super) fn activate_other_leader(&self) {
         let state = &mut *self.state();
         let activate = Activate { node: NodeId(2), at: state.gate.at, above: Epoch(0) };
         state.apply(Entry::Activate(activate)).unwrap();
     }
 
-    /// Applies what another leader has written.
+    /// Applies rows as if another leader had written them.
     pub(super) fn write(&self, rows: &[RowWrite]) {
         self.state().write(rows);
     }
 
-    /// From now on no read comes to an end.
-    pub(super) fn hold_reads(&self) {
-        self.state().held_reads.get_or_insert_default();
+    /// Buffers reads from now on, instead of running them.
+    pub(super) fn pause_reads(&self) {
+        self.state().buffered_reads.get_or_insert_default();
     }
 
-    /// Reads what was held, and no longer holds.
-    pub(super) fn release_reads(&self) {
-        let held = self.state().held_reads.take().unwrap_or_default();
-        for (job, ending) in held {
+    /// Runs the buffered reads, and ends the pause.
+    pub(super) fn resume_reads(&self) {
+        let buffered = self.state().buffered_reads.take().unwrap_or_default();
+        for (job, sender) in buffered {
             job(&self.rows());
-            let _ = ending.send(());
+            let _ = sender.send(());
         }
     }
 
-    /// Whether reads fail from now on.
-    pub(super) fn unreadable(&self, unreadable: bool) {
+    /// Sets whether reads fail.
+    pub(super) fn set_unreadable(&self, unreadable: bool) {
         self.state().unreadable = unreadable;
     }
 
-    /// Entries proposed so far.
+    /// Returns the number of entries proposed so far, including activations.
     pub(super) fn proposals(&self) -> usize {
         self.state().proposals
     }
 
-    /// The batches that were taken.
+    /// Returns the batches that the gate accepted.
     pub(super) fn batches(&self) -> Vec<Batch> {
         self.state().batches.clone()
     }
 
-    /// The rows as they are now.
-    pub(super) fn rows(&self) -> Snapshot {
-        Snapshot(self.state().rows.clone())
+    /// Returns a copy of the current rows.
+    pub(super) fn rows(&self) -> FakeRecords {
+        FakeRecords(self.state().rows.clone())
     }
 }
 
-impl Replica for TestReplica {
+impl Replica for FakeReplica {
     fn propose(&self, entry: Entry) -> BoxFuture<'static, Result<Applied, ProposeError>> {
         let state = &mut *self.state();
         state.proposals += 1;
-        if state.held.is_none() {
+        if state.buffered.is_none() {
             return futures::future::ready(state.apply(entry)).boxed();
         }
-        let (ending, ended) = oneshot::channel();
-        state.held.as_mut().unwrap().push_back((entry, ending));
-        ended.map(|ended| ended.unwrap_or_else(|_| Err(unheard()))).boxed()
+        let (sender, result) = oneshot::channel();
+        state.buffered.as_mut().unwrap().push_back((entry, sender));
+        result.map(|result| result.unwrap_or_else(|_| Err(outcome_unknown()))).boxed()
     }
 
     fn leadership(&self) -> BoxStream<'static, Leadership> {
-        let (mut told, tells) = mpsc::channel(CHANGES_MAX);
-        told.try_send(Leadership::Leading { term: 1 }).unwrap();
-        self.state().leadership.push(told);
-        tells.boxed()
+        let (mut sender, changes) = mpsc::channel(CHANGES_MAX);
+        sender.try_send(Leadership::Leading { term: 1 }).unwrap();
+        self.state().leadership.push(sender);
+        changes.boxed()
     }
 
     fn confirm_leadership(&self) -> BoxFuture<'static, Result<(), ProposeError>> {
@@ -225,10 +226,12 @@ impl Replica for TestReplica {
             let failed = ReadFailed { reason: "the disk is gone".to_owned() };
             return futures::future::ready(Err(failed)).boxed();
         }
-        if let Some(held) = &mut self.state().held_reads {
-            let (ending, ended) = oneshot::channel();
-            held.push((job, ending));
-            return ended.map(|ended| ended.map_err(|_| ReadFailed { reason: "it was given up".to_owned() })).boxed();
+        if let Some(buffered) = &mut self.state().buffered_reads {
+            let (sender, result) = oneshot::channel();
+            buffered.push((job, sender));
+            return result
+                .map(|result| result.map_err(|_| ReadFailed { reason: "it was given up".to_owned() }))
+                .boxed();
         }
         job(&self.rows());
         futures::future::ready(Ok(())).boxed()
@@ -259,11 +262,11 @@ impl Replica for TestReplica {
     }
 }
 
-/// Rows at one instant.
+/// A snapshot of the replica's rows.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Snapshot(pub(super) BTreeMap<Bytes, Bytes>);
+pub(super) struct FakeRecords(pub(super) BTreeMap<Bytes, Bytes>);
 
-impl Records for Snapshot {
+impl Records for FakeRecords {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
         Ok(self.0.get(key).cloned())
     }

@@ -1,7 +1,7 @@
 //! What a message says. Texts are not stored: they are rendered again from the inputs that were stored with the permit. For a message that
 //! was sent below format 8, those are found by replaying the customer's history.
 
-use baton_actors::rendering;
+use baton_actors::render_request;
 use baton_customer::replay::{ReplayedPermit, replay_permit};
 use baton_customer::{Customer, DecisionSettings, DeliveryPermit, HttpCall, RenderInputs, was_attempted};
 use baton_journey::definitions::Definitions;
@@ -148,7 +148,7 @@ impl MessageService {
             let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
             let request = RenderRequest {
                 unsubscribe,
-                ..rendering(customer, kind, permitted, &self.definitions.newest(), |form| {
+                ..render_request(customer, kind, permitted, &self.definitions.newest(), |form| {
                     self.links.form_of_a_test(form)
                 })
             };

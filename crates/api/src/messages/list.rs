@@ -1,6 +1,6 @@
 //! Lists of sends: those of one customer, the newest first, or those of all, shard by shard.
 
-use baton_actors::Waiting;
+use baton_actors::WaitingSendGroup;
 use baton_governance::Ledger;
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
@@ -267,8 +267,9 @@ fn place_by_time(view: &SendView) -> MessagePlace {
 }
 
 /// Why a send waits for admission. That is not stored, so it is taken from what the queues here last reported.
-pub(crate) fn why_waiting(waiting: &[Waiting], send: &SendRecord, now: Timestamp) -> Option<AttemptSummary> {
-    let is_its = |it: &&Waiting| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
+pub(crate) fn why_waiting(waiting: &[WaitingSendGroup], send: &SendRecord, now: Timestamp) -> Option<AttemptSummary> {
+    let is_its =
+        |it: &&WaitingSendGroup| it.channel.as_ref() == Some(&send.kind.channel) && it.category == send.kind.category;
     let obstacle = &waiting.iter().find(is_its).filter(|_| matches!(send.state, SendState::Released { .. }))?.obstacle;
     let provider = obstacle.provider.clone().unwrap_or_default();
     let answer = obstacle.reason.clone();

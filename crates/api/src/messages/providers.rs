@@ -45,7 +45,7 @@ impl MessageService {
                 channels,
                 failing_since_time: failing.iter().find(|it| it.provider == name).map(|it| instant::to_pb(it.since)),
                 waiting: queues.clone().map(|queue| queue.sends as u64).sum(),
-                waiting_seconds: queues.map(|queue| queue.oldest.as_secs()).max().unwrap_or(0),
+                waiting_seconds: queues.map(|queue| queue.longest_wait.as_secs()).max().unwrap_or(0),
                 attempts: activity.attempts,
                 is_file: self
                     .config

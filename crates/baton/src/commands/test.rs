@@ -119,7 +119,7 @@ fn render(customer: &CustomerId, mut permitted: DeliveryPermit, library: &Librar
     let kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
     let unsubscribe = permitted.topic.as_ref().map(|_| format!("{PUBLIC_URL}/unsubscribe/test"));
     let has_items = documents.templates.get(&permitted.template).is_some_and(Template::has_items);
-    let request = baton_actors::rendering(customer, kind, permitted, library, |form| {
+    let request = baton_actors::render_request(customer, kind, permitted, library, |form| {
         Some(format!("{PUBLIC_URL}{}test", of_form(form)))
     });
     let request = RenderRequest { unsubscribe, ..request };

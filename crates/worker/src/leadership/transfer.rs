@@ -24,7 +24,7 @@ pub(super) async fn transfer(
     if !served.handle.status().leading {
         return transfer_undecided(served, successor).await;
     }
-    let Some(rest) = served.handle.rest(attempts_end_within).await else {
+    let Some(rest) = served.handle.pause_delivery(attempts_end_within).await else {
         tracing::info!(%shard, "leadership transfer skipped: the shard is too busy");
         return false;
     };

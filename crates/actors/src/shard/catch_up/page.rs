@@ -1,4 +1,5 @@
-//! The next customers who have to catch up: those with stored events, and those with an overdue timer or send.
+//! Finds the customers who have to catch up after a restore: those with stored events, and those with an overdue timer
+//! or message.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -14,23 +15,25 @@ use super::CUSTOMERS_AT_ONCE;
 /// The most customers that one read looks at, so that it does not occupy a storage thread for long.
 const SCANNED_MAX: usize = 4_096;
 
-pub(super) struct Page {
-    /// Each with their stored events, in the order of arrival.
+/// One page of customers who have to catch up.
+pub(super) struct CatchUpPage {
+    /// Each customer's stored events, in order of arrival.
     pub(super) customers: BTreeMap<CustomerId, Vec<Deferred>>,
     /// The next page begins after this customer; `None` on the last page.
     pub(super) last: Option<CustomerId>,
 }
 
-impl Page {
-    /// Reads customers after `after`, up to `limit` at most. `stored` has all those in that range who have stored events.
+impl CatchUpPage {
+    /// Reads a page that starts after the id `after` and ends at the id `limit` or earlier. `stored` lists the
+    /// customers in that range who have stored events, with the events' sequence numbers.
     pub(super) fn read(
         rows: &dyn Records,
         (after, limit): (Option<CustomerId>, Option<CustomerId>),
         stored: Vec<(CustomerId, Range<u64>)>,
         is_behind: &dyn Fn(&Customer) -> bool,
     ) -> Result<Self, ReadError> {
-        let Behind { customers, last } = match overdue(rows, after.as_ref(), limit.as_ref(), is_behind) {
-            // A customer who cannot be read must not stop the others, so all those nearby are asked.
+        let Behind { customers, last } = match find_overdue(rows, after.as_ref(), limit.as_ref(), is_behind) {
+            // An unreadable customer must not block the others, so include the next customers without checking them.
             Err(ReadError::Row { .. }) => {
                 records::behind(rows, DefinitionsVersion(u64::MAX), after.as_ref(), CUSTOMERS_AT_ONCE)?
             }
@@ -48,7 +51,7 @@ impl Page {
     }
 }
 
-fn overdue(
+fn find_overdue(
     rows: &dyn Records,
     after: Option<&CustomerId>,
     limit: Option<&CustomerId>,

@@ -1,7 +1,9 @@
-//! The admissions of one epoch, from the moment a provider has room for a send until the end of its attempt is applied.
+//! Tracks *admissions*: the slots that providers have reserved for sends (outbound messages). A slot is held at most
+//! until the outcome of the attempt is applied.
 //!
-//! Only a customer knows which providers a send can use, so its actor checks the admission right before it decides about the permit. A
-//! send without one leaves its plan here, and waits in the outbox.
+//! Only the customer knows a send's *plan* (its providers and deadline), so the customer's actor checks the admission
+//! just before it decides the *permit* that allows an attempt. A send that is not admitted leaves its plan here, and
+//! waits in the outbox.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -12,22 +14,25 @@ use baton_model::queue::DeliveryRoute;
 use baton_ports::clock::MachineTime;
 use baton_ports::courier::{Admission, Courier};
 
-/// Shared by a shard and its customers. `None` once the epoch is over: actors that are still ending must not keep a provider's slots.
+/// The admission state of each send, shared by a shard and its customers. It is `None` once the shard has stopped
+/// deciding, so that customers that are still being dropped hold no slots.
 pub(crate) struct Admissions(RefCell<Option<BTreeMap<SendId, Stage>>>);
 
+/// The admission state of one send.
 enum Stage {
-    /// No provider has room for it.
+    /// No provider has a free slot for the send.
     Waiting(DeliveryPlan),
-    Admitted(Admitted),
-    /// Its request has ended. The slot stays taken until that is applied, so that no more sends are in doubt than there are slots.
-    Spent(Admitted),
+    Admitted(AdmittedSend),
+    /// The request of an at-most-once send has ended. Its slot stays reserved until the outcome is applied, so that a
+    /// crash leaves no more unknown outcomes than there are slots.
+    Spent(AdmittedSend),
 }
 
-/// A send that may have a permit.
-pub(crate) struct Admitted {
+/// A send that has a provider slot, and so may get a permit.
+pub(crate) struct AdmittedSend {
     pub(crate) route: DeliveryRoute,
     pub(crate) admission: Box<dyn Admission>,
-    /// When its customer decided about the permit.
+    /// When the customer decided the permit.
     pub(crate) decided_at: MachineTime,
 }
 
@@ -38,69 +43,69 @@ impl Default for Admissions {
 }
 
 impl Admissions {
-    /// Whether a send is admitted on its route, or can be at once. If not, its plan is kept.
+    /// Returns whether the send has a slot on its route, or gets one immediately. If not, its plan is kept.
     pub(crate) fn admit(&self, send: SendId, plan: DeliveryPlan, courier: &dyn Courier, now: MachineTime) -> bool {
-        let fits = |admitted: &Admitted| {
+        let fits = |admitted: &AdmittedSend| {
             let DeliveryRoute { category, channel, providers, platform, .. } = &admitted.route;
             let route = &plan.route;
             (category, channel, providers, platform)
                 == (&route.category, &route.channel, &route.providers, &route.platform)
         };
-        let held = self.take_admitted(send).filter(fits).map(|admitted| admitted.admission);
-        let Some(admission) = held.or_else(|| courier.try_admit(&plan.route)) else {
-            self.wait(send, plan);
+        let existing = self.take_admitted(send).filter(fits).map(|admitted| admitted.admission);
+        let Some(admission) = existing.or_else(|| courier.try_admit(&plan.route)) else {
+            self.keep_plan(send, plan);
             return false;
         };
-        self.grant(send, Admitted { route: plan.route, admission, decided_at: now })
+        self.grant(send, AdmittedSend { route: plan.route, admission, decided_at: now })
     }
 
-    /// Keeps an admission for a send; `false` if the epoch is over.
-    pub(crate) fn grant(&self, send: SendId, admitted: Admitted) -> bool {
-        self.0.borrow_mut().as_mut().map(|all| all.insert(send, Stage::Admitted(admitted))).is_some()
+    /// Stores a send's admission. Returns `false` after [`Self::close`].
+    pub(crate) fn grant(&self, send: SendId, admitted: AdmittedSend) -> bool {
+        self.0.borrow_mut().as_mut().map(|stages| stages.insert(send, Stage::Admitted(admitted))).is_some()
     }
 
-    /// Keeps the plan of a send that is to wait, unless an attempt at it is under way.
-    pub(crate) fn wait(&self, send: SendId, plan: DeliveryPlan) {
-        if let Some(all) = self.0.borrow_mut().as_mut() {
-            all.entry(send).or_insert(Stage::Waiting(plan));
+    /// Stores the plan of a send that must wait, unless the send is already tracked.
+    pub(crate) fn keep_plan(&self, send: SendId, plan: DeliveryPlan) {
+        if let Some(stages) = self.0.borrow_mut().as_mut() {
+            stages.entry(send).or_insert(Stage::Waiting(plan));
         }
     }
 
-    /// Keeps a slot taken until the send is [forgotten](Self::forget).
-    pub(crate) fn spend(&self, send: SendId, admitted: Admitted) {
-        if let Some(all) = self.0.borrow_mut().as_mut() {
-            all.insert(send, Stage::Spent(admitted));
+    /// Keeps the slot of a finished request reserved until the send is [forgotten](Self::forget).
+    pub(crate) fn mark_spent(&self, send: SendId, admitted: AdmittedSend) {
+        if let Some(stages) = self.0.borrow_mut().as_mut() {
+            stages.insert(send, Stage::Spent(admitted));
         }
     }
 
-    /// Whether a slot stays taken until the end of this send's attempt is applied.
+    /// Returns whether the send's request has ended and its slot is still reserved.
     pub(crate) fn is_spent(&self, send: SendId) -> bool {
-        self.0.borrow().as_ref().is_some_and(|all| matches!(all.get(&send), Some(Stage::Spent(_))))
+        self.0.borrow().as_ref().is_some_and(|stages| matches!(stages.get(&send), Some(Stage::Spent(_))))
     }
 
-    /// Looks at the admission of a send whose request has ended.
-    pub(crate) fn with_spent<T>(&self, send: SendId, look: impl FnOnce(&Admitted) -> Option<T>) -> Option<T> {
-        if let Stage::Spent(admitted) = self.0.borrow().as_ref()?.get(&send)? { look(admitted) } else { None }
+    /// Calls `inspect` with the send's admission, if that is spent.
+    pub(crate) fn with_spent<T>(&self, send: SendId, inspect: impl FnOnce(&AdmittedSend) -> Option<T>) -> Option<T> {
+        if let Stage::Spent(admitted) = self.0.borrow().as_ref()?.get(&send)? { inspect(admitted) } else { None }
     }
 
-    /// The plan of a send that is to wait.
+    /// Removes and returns the plan of a send that waits for a slot.
     pub(crate) fn take_plan(&self, send: SendId) -> Option<DeliveryPlan> {
-        let mut all = self.0.borrow_mut();
-        let all = all.as_mut().filter(|all| matches!(all.get(&send), Some(Stage::Waiting(_))))?;
-        if let Stage::Waiting(plan) = all.remove(&send)? { Some(plan) } else { None }
+        let mut stages = self.0.borrow_mut();
+        let stages = stages.as_mut().filter(|stages| matches!(stages.get(&send), Some(Stage::Waiting(_))))?;
+        if let Stage::Waiting(plan) = stages.remove(&send)? { Some(plan) } else { None }
     }
 
-    /// The admission of a send. Whatever else is kept of it is forgotten.
-    pub(crate) fn take_admitted(&self, send: SendId) -> Option<Admitted> {
+    /// Removes the send in any state, and returns its admission if that is unused.
+    pub(crate) fn take_admitted(&self, send: SendId) -> Option<AdmittedSend> {
         if let Stage::Admitted(admitted) = self.0.borrow_mut().as_mut()?.remove(&send)? { Some(admitted) } else { None }
     }
 
-    /// Frees what a send holds.
+    /// Removes the send, and frees its slot.
     pub(crate) fn forget(&self, send: SendId) {
         self.take_admitted(send);
     }
 
-    /// Frees everything: the epoch is over.
+    /// Frees all slots, and rejects further admissions.
     pub(crate) fn close(&self) {
         self.0.take();
     }

@@ -1,4 +1,7 @@
-//! One attempt: the message is rendered, and one provider asked; or its items are read, which comes first. What came of it goes to `settling.rs`.
+//! Runs one delivery attempt of a send (an outbound message), and classifies its outcome for the customer.
+//!
+//! An attempt needs a *permit*, the customer's committed decision to allow it. It renders the message and calls one
+//! provider. If the message needs catalog items, a preliminary attempt with the number 0 only reads those.
 
 mod job;
 
@@ -14,111 +17,120 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
 use baton_telemetry::trace::Span;
 
-use self::job::Job;
-use super::admissions::Admitted;
+use self::job::AttemptJob;
+use super::admissions::AdmittedSend;
 use super::outbox::WaitingSend;
-use super::settling::AttemptEnd;
+use super::settling::FinishedAttempt;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 
 impl ShardActor {
-    /// Makes the attempt that was permitted. While the test clock is stepped, the admission comes after the permit.
+    /// Spawns a permitted attempt. `admitted` is its provider slot; while the test clock is stepped, the attempt gets a
+    /// slot itself.
     pub(super) fn attempt(
         &mut self,
         context: &Rc<ShardContext>,
         mut waiting: WaitingSend,
         permitted: Box<DeliveryPermit>,
-        admitted: Option<Admitted>,
+        admitted: Option<AdmittedSend>,
         ctx: &mut Context<Self>,
     ) {
         let attempt = permitted.attempt;
         let is_unrepeatable = permitted.record_first;
-        let job = Job {
+        let job = AttemptJob {
             ports: self.ports.clone(),
             epoch: context.epoch,
             customer: waiting.customer.clone(),
-            kind: kind(context.library.borrow().current(), &permitted.channel),
+            kind: channel_kind(context.library.borrow().current(), &permitted.channel),
             permit_times: admitted.as_ref().map(|admitted| (admitted.decided_at, context.machine_now())),
-            is_stepped: self.walk.is_some(),
+            is_clock_stepped: self.clock_step.is_some(),
         };
-        waiting.permit = self.walk.is_some().then(|| permitted.clone());
+        waiting.permit = self.clock_step.is_some().then(|| permitted.clone());
         let mut span = waiting.trace.client(if permitted.lacks_items { "read items" } else { "send" });
         span.set("baton.journey", &permitted.journey);
         span.set("baton.channel", &permitted.channel);
-        let made = self.ports.runtime.spawn(span.trace().scope(async move {
+        let running = self.ports.runtime.spawn(span.trace().scope(async move {
             let mut admitted = admitted;
             let attempted = job.run(*permitted, admitted.as_mut().map(|admitted| &mut admitted.admission)).await;
-            attempted.end(span);
+            attempted.end_span(span);
             (attempted, admitted)
         }));
-        let task = self.deliveries.cohort.join(made).into_actor(self);
+        let task = self.deliveries.cohort.join(running).into_actor(self);
         let context = Rc::clone(context);
         ctx.spawn(task.map(move |result, actor, ctx| {
             let (attempted, admitted) =
-                result.unwrap_or_else(|error| (AttemptOutcome::InDoubt(lost(&error)).into(), None));
-            match admitted.filter(|_| actor.walk.is_none()) {
-                Some(admitted) if is_unrepeatable => context.admissions.spend(waiting.send, admitted),
+                result.unwrap_or_else(|error| (AttemptOutcome::InDoubt(join_error_reason(&error)).into(), None));
+            match admitted.filter(|_| actor.clock_step.is_none()) {
+                Some(admitted) if is_unrepeatable => context.admissions.mark_spent(waiting.send, admitted),
                 // After a crash this send is attempted again, so it need not keep its slot.
-                Some(admitted) => actor.pass_on(&context, &admitted, ctx),
+                Some(admitted) => actor.pass_on_slot(&context, &admitted, ctx),
                 None => {}
             }
-            actor.attempted(attempt, waiting, attempted, ctx);
+            actor.on_attempt_finished(attempt, waiting, attempted, ctx);
         }));
     }
 
-    fn attempted(&mut self, attempt: Attempt, mut waiting: WaitingSend, attempted: Attempted, ctx: &mut Context<Self>) {
-        let Attempted { outcome, asked, provider, after } = attempted;
-        waiting.waits_for = provider.or(waiting.waits_for);
-        let is_asked = !matches!(outcome, AttemptOutcome::NotAsked(_));
+    fn on_attempt_finished(
+        &mut self,
+        attempt: Attempt,
+        mut waiting: WaitingSend,
+        attempted: AttemptResult,
+        ctx: &mut Context<Self>,
+    ) {
+        let AttemptResult { outcome, provider_reply, provider, retry_after } = attempted;
+        waiting.last_provider = provider.or(waiting.last_provider);
+        let was_provider_called = !matches!(outcome, AttemptOutcome::NotAsked(_));
         let outcome = match outcome {
             outcome if outcome.is_over_budget() => outcome,
-            // A stepped clock stands still until every send of its instant has ended, so there this must come to an end, too. One that began
-            // before gives its permit back first.
-            AttemptOutcome::NotAsked(reason) if self.walk.is_some() && waiting.permit.is_some() => {
+            // A stepped test clock waits until every send of its instant has finished, so this must count towards the
+            // limit on attempts. An attempt that began before the step has no stored permit, and returns it to the
+            // customer first.
+            AttemptOutcome::NotAsked(reason) if self.clock_step.is_some() && waiting.permit.is_some() => {
                 AttemptOutcome::Failed(reason)
             }
             outcome => outcome,
         };
-        waiting.count(&outcome);
-        let last = waiting.attempts >= self.config.attempts_max;
-        let repeats = |permitted: &DeliveryPermit| !last && (!is_asked || !permitted.record_first);
+        waiting.count_attempt(&outcome);
+        let is_last = waiting.attempts >= self.config.attempts_max;
+        let may_repeat = |permitted: &DeliveryPermit| !is_last && (!was_provider_called || !permitted.record_first);
         let outcome = match outcome {
-            // While the test clock is stepped only the last outcome counts: how often it was tried is machine time. So the permit stays.
+            // While the test clock is stepped, only the last outcome is recorded, because the number of tries depends
+            // on real time. The retry reuses the permit.
             AttemptOutcome::Failed(_) | AttemptOutcome::InDoubt(_)
-                if self.walk.is_some() && waiting.permit.as_deref().is_some_and(repeats) =>
+                if self.clock_step.is_some() && waiting.permit.as_deref().is_some_and(may_repeat) =>
             {
                 self.deliveries.attempts.borrow_mut().give_up(waiting.send);
-                self.retry_later(waiting, after);
-                self.continue_walk(ctx);
+                self.retry_later(waiting, retry_after);
+                self.continue_clock_step(ctx);
                 return;
             }
-            // Its history says once that its items cannot be read.
-            AttemptOutcome::NotAsked(_) if attempt.number == 0 && waiting.turned_away > 1 => {
+            // Only the first failure to read the items is recorded in the customer's history.
+            AttemptOutcome::NotAsked(_) if attempt.number == 0 && waiting.not_attempted_streak > 1 => {
                 self.deliveries.attempts.borrow_mut().give_up(waiting.send);
-                return self.retry_later(waiting, after);
+                return self.retry_later(waiting, retry_after);
             }
-            AttemptOutcome::Failed(reason) | AttemptOutcome::InDoubt(reason) if last => {
-                AttemptOutcome::Exhausted { reason, in_doubt: waiting.in_doubt }
+            AttemptOutcome::Failed(reason) | AttemptOutcome::InDoubt(reason) if is_last => {
+                AttemptOutcome::Exhausted { reason, in_doubt: waiting.maybe_delivered }
             }
             outcome => outcome,
         };
         waiting.permit = None;
-        self.keep_outcome(AttemptEnd::new(attempt, outcome, asked, waiting, after), ctx);
+        self.settle_attempt(FinishedAttempt::new(attempt, outcome, provider_reply, waiting, retry_after), ctx);
     }
 }
 
-/// How an attempt ended, who was asked, and how long they want us to wait.
-struct Attempted {
+/// The outcome of an attempt, with the provider's response and the wait that it requested.
+struct AttemptResult {
     outcome: AttemptOutcome,
-    asked: Asked,
-    /// Who was asked, or could not be.
+    provider_reply: Asked,
+    /// The provider that was called, or was unavailable.
     provider: Option<String>,
-    after: Option<Duration>,
+    retry_after: Option<Duration>,
 }
 
-impl Attempted {
+impl AttemptResult {
     /// Ends the span of the attempt. It omits the reason, which can quote the recipient's address.
-    fn end(&self, mut span: Span) {
+    fn end_span(&self, mut span: Span) {
         if let Some(provider) = &self.provider {
             span.set("baton.provider", provider);
         }
@@ -134,16 +146,16 @@ impl Attempted {
     }
 }
 
-impl From<AttemptOutcome> for Attempted {
+impl From<AttemptOutcome> for AttemptResult {
     fn from(outcome: AttemptOutcome) -> Self {
-        Self { outcome, asked: Asked::default(), provider: None, after: None }
+        Self { outcome, provider_reply: Asked::default(), provider: None, retry_after: None }
     }
 }
 
-fn lost(error: &tokio::task::JoinError) -> Reason {
+fn join_error_reason(error: &tokio::task::JoinError) -> Reason {
     Reason::new(ReasonCode::Internal, format!("the delivery attempt did not complete: {error}"))
 }
 
-fn kind(documents: &Definitions, channel: &ChannelId) -> Option<ChannelKind> {
+fn channel_kind(documents: &Definitions, channel: &ChannelId) -> Option<ChannelKind> {
     documents.taxonomy.channels.get(channel).map(|channel| channel.kind)
 }

@@ -1,8 +1,11 @@
-//! Attempts of earlier leaders. Leadership may be lost while a provider takes its time, and the answer comes to the node that asked. So
-//! whoever begins to decide asks the others for it, and attempts nothing that may have gone out before it knows.
+//! Takes over the delivery attempts of earlier leaders.
 //!
-//! A node that does not answer has died, as far as anybody can tell: what it attempted is attempted again. Attempts of other nodes take no
-//! room in a named queue.
+//! A node can lose leadership while it waits for a provider, and only that node gets the response. So at the start of
+//! an epoch (a leader's activation of the shard), the leader queries the other replicas for attempts whose outcome is
+//! not committed. It attempts no send (outbound message) before it has their responses.
+//!
+//! A node that does not respond is presumed dead, and its sends are attempted again. Remote attempts are counted under
+//! [`QueueId::Unnamed`], so they use no capacity of a channel's queue.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -18,59 +21,59 @@ use baton_storage::records;
 use tokio::sync::oneshot;
 
 use super::outbox::WaitingSend;
-use super::settling::AttemptEnd;
+use super::settling::FinishedAttempt;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 
-/// How often the others are asked while attempts of theirs are in flight, or somebody is silent.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(200);
+/// How often the other replicas are polled while they have attempts in flight, or one has not responded.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Who is silent for so long has died. Meanwhile no message of the shard goes out.
-const SILENCE_MAX: Duration = Duration::from_secs(1);
+/// A replica that does not respond for this long is presumed dead. The shard sends no message meanwhile.
+const RESPONSE_WAIT_MAX: Duration = Duration::from_secs(1);
 
-/// An attempt is waited for as long as its node reports it in flight, and for so long after that node has fallen silent.
-const SILENT_ATTEMPT_MAX: Duration = Duration::from_secs(15);
+/// How long the shard still waits for a remote attempt after its node has stopped responding.
+const UNREACHABLE_ATTEMPT_WAIT_MAX: Duration = Duration::from_secs(15);
 
-/// What an epoch has to do with attempts of earlier ones on other nodes.
+/// The leader's knowledge of attempts that other nodes began in earlier epochs.
 #[derive(Default)]
-pub(super) struct Inheritance {
-    /// The others were asked for the first time, and not all have answered: until then no send is attempted.
+pub(super) struct InheritedAttempts {
+    /// Whether responses to the first query are still missing. No send is attempted meanwhile.
     is_unknown: bool,
-    /// Sends that another node attempts, and when it last said so.
+    /// The sends that another node is attempting, each with the time of its last report.
     elsewhere: BTreeMap<SendId, MachineTime>,
-    /// Sends of which an end was taken over.
-    taken: BTreeSet<SendId>,
+    /// The sends whose outcome this node has taken over from another.
+    adopted: BTreeSet<SendId>,
 }
 
-impl Inheritance {
-    /// Whether it is known which sends others have attempted.
+impl InheritedAttempts {
+    /// Returns whether the first query of the other replicas has completed.
     pub(super) fn is_known(&self) -> bool {
         !self.is_unknown
     }
 
-    /// Whether another node attempts the send.
+    /// Returns whether another node is attempting the send.
     pub(super) fn is_attempted_elsewhere(&self, send: SendId) -> bool {
         self.elsewhere.contains_key(&send)
     }
 }
 
-/// Asks for the attempts of this node, for somebody who decides in that epoch.
+/// Requests this node's attempts whose outcome is not committed, on behalf of the leader of `epoch`.
 #[derive(Message)]
 #[rtype(result = "()")]
-pub(crate) struct TellAttempts {
+pub(crate) struct ListUnsettledAttempts {
     pub(crate) epoch: Epoch,
     pub(crate) done: oneshot::Sender<Vec<HeldAttempt>>,
 }
 
-impl Handler<TellAttempts> for ShardActor {
+impl Handler<ListUnsettledAttempts> for ShardActor {
     type Result = ();
 
-    fn handle(&mut self, TellAttempts { epoch, done }: TellAttempts, ctx: &mut Context<Self>) {
-        if self.leading().is_some_and(|context| context.epoch < epoch) {
-            // Else another attempt could begin after the answer.
-            self.end_epoch("a newer epoch was opened", ctx);
+    fn handle(&mut self, ListUnsettledAttempts { epoch, done }: ListUnsettledAttempts, ctx: &mut Context<Self>) {
+        if self.leading_context().is_some_and(|context| context.epoch < epoch) {
+            // Otherwise another attempt could begin here after the response.
+            self.abort_epoch("a newer epoch was opened", ctx);
         }
-        let held = |(send, end): (SendId, Option<&AttemptEnd>)| HeldAttempt {
+        let unsettled = |(send, end): (SendId, Option<&FinishedAttempt>)| HeldAttempt {
             send,
             end: end.map(|end| HeldEnd {
                 customer: end.waiting.customer.clone(),
@@ -78,110 +81,120 @@ impl Handler<TellAttempts> for ShardActor {
                 number: end.attempt.number,
                 failed: end.attempt.failed,
                 outcome: records::outcome(&end.outcome),
-                provider: end.asked.provider.clone(),
-                answer: end.asked.answer.clone(),
+                provider: end.provider_reply.provider.clone(),
+                answer: end.provider_reply.answer.clone(),
             }),
         };
-        // Whoever asked may have given up; then they ask again.
-        let _ = done.send(self.deliveries.attempts.borrow().all().map(held).collect());
+        // If the caller has given up, it polls again.
+        let _ = done.send(self.deliveries.attempts.borrow().all().map(unsettled).collect());
     }
 }
 
 impl ShardActor {
-    /// Asks the others for their attempts, and then attempts what is in the outbox.
+    /// Queries the other replicas for their attempts, and then starts to deliver the outbox.
     pub(in crate::shard) fn inherit_attempts(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        self.deliveries.inheritance.is_unknown = true;
-        self.ask_for_attempts(context, context.machine_now(), ctx);
+        self.deliveries.inherited.is_unknown = true;
+        self.poll_remote_attempts(context, context.machine_now(), ctx);
     }
 
-    /// The epoch is over: whoever opens the next one asks anew.
-    pub(in crate::shard) fn end_inheritance(&mut self) {
-        for send in std::mem::take(&mut self.deliveries.inheritance).elsewhere.into_keys() {
+    /// Forgets the remote attempts at the end of an epoch. The next epoch queries them again.
+    pub(in crate::shard) fn clear_inherited_attempts(&mut self) {
+        for send in std::mem::take(&mut self.deliveries.inherited).elsewhere.into_keys() {
             self.deliveries.attempts.borrow_mut().give_up(send);
         }
     }
 
-    fn ask_for_attempts(&mut self, context: &Rc<ShardContext>, since: MachineTime, ctx: &mut Context<Self>) {
-        let held = self.ports.runtime.spawn(self.ports.others.held_attempts(context.epoch)).into_actor(self);
-        let asked_in = Rc::clone(context);
-        ctx.spawn(held.map(move |held, actor, ctx| {
-            if !actor.leads_with(&asked_in) {
+    fn poll_remote_attempts(&mut self, context: &Rc<ShardContext>, since: MachineTime, ctx: &mut Context<Self>) {
+        let unsettled =
+            self.ports.runtime.spawn(self.ports.other_replicas.held_attempts(context.epoch)).into_actor(self);
+        let polled_in = Rc::clone(context);
+        ctx.spawn(unsettled.map(move |unsettled, actor, ctx| {
+            if !actor.is_current_epoch(&polled_in) {
                 return;
             }
-            let held = held.unwrap_or_default();
-            let waited = asked_in.machine_now().since(since);
-            if held.is_all || actor.deliveries.inheritance.is_known() || waited >= SILENCE_MAX {
-                actor.take_held(&asked_in, held, ctx);
+            let unsettled = unsettled.unwrap_or_default();
+            let waited = polled_in.machine_now().since(since);
+            if unsettled.is_all || actor.deliveries.inherited.is_known() || waited >= RESPONSE_WAIT_MAX {
+                actor.merge_remote_attempts(&polled_in, unsettled, ctx);
             }
-            if !actor.deliveries.inheritance.is_known() || !actor.deliveries.inheritance.elsewhere.is_empty() {
-                ctx.run_later(ASK_AGAIN_AFTER, move |actor, ctx| {
-                    if actor.leads_with(&asked_in) {
-                        actor.ask_for_attempts(&asked_in, since, ctx);
+            if !actor.deliveries.inherited.is_known() || !actor.deliveries.inherited.elsewhere.is_empty() {
+                ctx.run_later(POLL_INTERVAL, move |actor, ctx| {
+                    if actor.is_current_epoch(&polled_in) {
+                        actor.poll_remote_attempts(&polled_in, since, ctx);
                     }
                 });
             }
         }));
     }
 
-    /// Takes what the others said. Attempts that are in flight are waited for.
-    fn take_held(&mut self, context: &Rc<ShardContext>, held: HeldElsewhere, ctx: &mut Context<Self>) {
-        let HeldElsewhere { attempts, is_all } = held;
+    /// Processes the replicas' responses: waits for their attempts in flight, and takes over the outcomes of finished
+    /// ones.
+    fn merge_remote_attempts(&mut self, context: &Rc<ShardContext>, unsettled: HeldElsewhere, ctx: &mut Context<Self>) {
+        let HeldElsewhere { attempts, is_all } = unsettled;
         let now = context.machine_now();
-        let in_flight = attempts.iter().filter(|held| held.end.is_none()).map(|held| (held.send, now));
-        let before = std::mem::replace(&mut self.deliveries.inheritance.elsewhere, in_flight.collect());
-        for send in self.deliveries.inheritance.elsewhere.keys() {
-            // Where there is an end of an earlier attempt, that is told first.
+        let in_flight =
+            attempts.iter().filter(|unsettled| unsettled.end.is_none()).map(|unsettled| (unsettled.send, now));
+        let before = std::mem::replace(&mut self.deliveries.inherited.elsewhere, in_flight.collect());
+        for send in self.deliveries.inherited.elsewhere.keys() {
+            // This fails if an earlier attempt's outcome is pending here. That outcome is reported first.
             let _ = self.deliveries.attempts.borrow_mut().begin(*send, QueueId::Unnamed);
         }
-        let ends = self.newest_ends(attempts, now);
-        let is_over = |(send, _): &(SendId, MachineTime)| !self.deliveries.inheritance.is_attempted_elsewhere(*send);
+        let finished = self.best_finished_attempts(attempts, now);
+        let is_over = |(send, _): &(SendId, MachineTime)| !self.deliveries.inherited.is_attempted_elsewhere(*send);
         let (ended, gone): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            before.into_iter().filter(is_over).partition(|(send, _)| ends.contains_key(send));
+            before.into_iter().filter(is_over).partition(|(send, _)| finished.contains_key(send));
         for (send, reported_at) in gone {
-            if !is_all && now.since(reported_at) < SILENT_ATTEMPT_MAX {
-                // Somebody is silent who spoke of it before.
-                self.deliveries.inheritance.elsewhere.insert(send, reported_at);
+            if !is_all && now.since(reported_at) < UNREACHABLE_ATTEMPT_WAIT_MAX {
+                // The node that reported this attempt may be the one that did not respond, so keep waiting.
+                self.deliveries.inherited.elsewhere.insert(send, reported_at);
             } else {
                 self.deliveries.attempts.borrow_mut().give_up(send);
                 self.deliveries.outbox.forget(send, true);
             }
         }
-        self.deliveries.inheritance.is_unknown = false;
-        for (send, end) in ends {
-            if !self.deliveries.inheritance.taken.contains(&send)
-                && (ended.contains_key(&send) || self.is_newest_end(send, &end))
+        self.deliveries.inherited.is_unknown = false;
+        for (send, end) in finished {
+            if !self.deliveries.inherited.adopted.contains(&send)
+                && (ended.contains_key(&send) || self.supersedes_local_attempt(send, &end))
             {
-                self.deliveries.inheritance.taken.insert(send);
-                self.keep_outcome(end, ctx);
+                self.deliveries.inherited.adopted.insert(send);
+                self.settle_attempt(end, ctx);
             }
         }
-        self.tell_outcomes(context, ctx);
+        self.report_outcomes(context, ctx);
         self.refill_outbox(context, ctx);
     }
 
-    /// Whether this node has made no attempt at the send, or only earlier ones.
-    fn is_newest_end(&self, send: SendId, end: &AttemptEnd) -> bool {
+    /// Returns whether this node has no attempt of the send, in which case it registers one, or only an unreported
+    /// outcome that ranks below `end`.
+    fn supersedes_local_attempt(&self, send: SendId, end: &FinishedAttempt) -> bool {
         let mut attempts = self.deliveries.attempts.borrow_mut();
         attempts.begin(send, QueueId::Unnamed)
             || attempts.untold().any(|(known, own)| known == send && own.rank() < end.rank())
     }
 
-    /// How the attempts ended that nobody makes again by now. Several nodes may know an end of one send.
-    fn newest_ends(&self, attempts: Vec<HeldAttempt>, now: MachineTime) -> BTreeMap<SendId, AttemptEnd> {
-        let mut newest = BTreeMap::<SendId, AttemptEnd>::new();
+    /// Returns the highest-ranking outcome of each send that no other node is still attempting. Several nodes may
+    /// report the same send.
+    fn best_finished_attempts(
+        &self,
+        attempts: Vec<HeldAttempt>,
+        now: MachineTime,
+    ) -> BTreeMap<SendId, FinishedAttempt> {
+        let mut newest = BTreeMap::<SendId, FinishedAttempt>::new();
         for HeldAttempt { send, end } in attempts {
-            let Some(end) = end.filter(|_| !self.deliveries.inheritance.is_attempted_elsewhere(send)) else { continue };
+            let Some(end) = end.filter(|_| !self.deliveries.inherited.is_attempted_elsewhere(send)) else { continue };
             let HeldEnd { customer, epoch, number, failed, outcome, provider, answer } = end;
             match records::read_outcome(&outcome) {
                 Ok(outcome) => {
                     let waiting = WaitingSend::new(send, customer, now);
-                    let asked = Asked { provider, answer, extra_parts: 0 };
-                    let end = AttemptEnd::new(Attempt { epoch, number, failed }, outcome, asked, waiting, None);
+                    let provider_reply = Asked { provider, answer, extra_parts: 0 };
+                    let end =
+                        FinishedAttempt::new(Attempt { epoch, number, failed }, outcome, provider_reply, waiting, None);
                     if newest.get(&send).is_none_or(|known| known.rank() < end.rank()) {
                         newest.insert(send, end);
                     }
                 }
-                // Then nobody knows of it: it is attempted again.
+                // The outcome is lost, so the send is attempted again.
                 Err(error) => {
                     tracing::error!(shard = %self.shard, %send, %error, "the outcome of a delivery attempt could not be read");
                 }

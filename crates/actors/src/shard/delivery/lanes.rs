@@ -1,4 +1,8 @@
-//! Sends that wait for a provider. They wait in memory, in a lane for each route, and nothing is written until one is admitted.
+//! Gets provider capacity for waiting sends (outbound messages).
+//!
+//! Sends with the same route to providers wait in memory, in a *lane*. Nothing is written until a send gets an
+//! *admission*, a slot at a provider. The shard then requests its *permit*, the customer's decision that allows one
+//! attempt.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -8,27 +12,28 @@ use baton_model::ids::SendId;
 use baton_model::queue::{DeliveryRoute, QueueId};
 use baton_ports::courier::Admission;
 
-use super::admissions::Admitted;
-use crate::ports::Waiting;
+use super::admissions::AdmittedSend;
+use crate::ports::WaitingSendGroup;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
 
-/// How long a lane keeps its place in a provider's line. Only a very low rate or a long `Retry-After` takes longer; then it asks again.
-const PATIENCE: Duration = Duration::from_hours(2);
+/// How long a lane waits for an admission before it requests one again. Only a very low rate limit or a long
+/// `Retry-After` takes longer.
+const ADMISSION_WAIT_MAX: Duration = Duration::from_hours(2);
 
-/// How often a lane asks while its providers are paused or not configured.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+/// How often a lane requests an admission while its providers are paused or not configured.
+const RETRY_AFTER: Duration = Duration::from_millis(250);
 
-/// An admission for the first send of a lane.
+/// A lane, and the slot that a finished attempt passes on to its first send.
 type Successor = (QueueId, DeliveryRoute, Box<dyn Admission>);
 
 impl ShardActor {
-    /// Asks for permits for the sends that a provider has room for, and has the other lanes wait for room.
+    /// Requests permits for the sends that a provider admits immediately, and makes the other lanes wait for admission.
     pub(super) fn admit_lanes(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        for (queue, route) in self.deliveries.outbox.lanes_except(&self.deliveries.in_line) {
-            while self.wanted(&queue, &route) > 0 {
+        for (queue, route) in self.deliveries.outbox.lanes_except(&self.deliveries.awaiting_admission) {
+            while self.startable_sends(&queue, &route) > 0 {
                 let Some(admission) = self.ports.courier.try_admit(&route) else {
-                    self.join_line(queue, route, ctx);
+                    self.await_admission(queue, route, ctx);
                     break;
                 };
                 self.use_admission(context, (&queue, &route), admission, ctx);
@@ -36,9 +41,10 @@ impl ShardActor {
         }
     }
 
-    /// Passes the slot of an at-most-once send on, now that its outcome is in the chain. No log then has the next permit without that
-    /// outcome, so one commit serves both, and no more sends are in doubt than there are slots.
-    pub(in crate::shard) fn pass_on_spent(
+    /// Passes on the slot of an at-most-once send, once its outcome is queued for the log. The next permit follows that
+    /// outcome in the log, so both can share a commit, and a crash still leaves no more unknown outcomes than there are
+    /// slots.
+    pub(in crate::shard) fn pass_on_spent_slot(
         &mut self,
         context: &Rc<ShardContext>,
         send: SendId,
@@ -49,50 +55,56 @@ impl ShardActor {
     }
 
     /// Passes the slot of a send whose request has ended to the next in its lane.
-    pub(super) fn pass_on(&mut self, context: &Rc<ShardContext>, admitted: &Admitted, ctx: &mut Context<Self>) {
+    pub(super) fn pass_on_slot(
+        &mut self,
+        context: &Rc<ShardContext>,
+        admitted: &AdmittedSend,
+        ctx: &mut Context<Self>,
+    ) {
         self.use_successor(context, self.successor(admitted), ctx);
     }
 
-    fn successor(&self, Admitted { route, admission, .. }: &Admitted) -> Option<Successor> {
+    fn successor(&self, AdmittedSend { route, admission, .. }: &AdmittedSend) -> Option<Successor> {
         let queue = QueueId::Named(route.category, route.channel.clone());
-        let is_wanted = self.walk.is_none() && self.deciding().is_some() && self.wanted(&queue, route) > 0;
+        let is_wanted =
+            self.clock_step.is_none() && self.deciding_context().is_some() && self.startable_sends(&queue, route) > 0;
         Some((queue, route.clone(), is_wanted.then(|| admission.successor(route))??))
     }
 
     fn use_successor(&mut self, context: &Rc<ShardContext>, next: Option<Successor>, ctx: &mut Context<Self>) {
-        if let Some((queue, route, admission)) = next.filter(|_| self.leads_with(context)) {
+        if let Some((queue, route, admission)) = next.filter(|_| self.is_current_epoch(context)) {
             self.use_admission(context, (&queue, &route), admission, ctx);
         }
     }
 
-    /// What waits for providers, for health and metrics.
-    pub(in crate::shard) fn waiting_sends(&self) -> Vec<Waiting> {
+    /// Returns the sends that wait for providers, for health checks and metrics.
+    pub(in crate::shard) fn waiting_sends(&self) -> Vec<WaitingSendGroup> {
         let now = self.ports.clock.machine_now();
-        self.deliveries.outbox.waiting(now, |route| self.ports.courier.obstacle(route))
+        self.deliveries.outbox.waiting_groups(now, |route| self.ports.courier.obstacle(route))
     }
 
-    /// How many sends of a lane could begin an attempt now.
-    fn wanted(&self, queue: &QueueId, route: &DeliveryRoute) -> usize {
+    /// Returns how many sends of a lane could begin an attempt now.
+    fn startable_sends(&self, queue: &QueueId, route: &DeliveryRoute) -> usize {
         self.deliveries.outbox.lane_len(queue, route).min(self.free_attempts(queue))
     }
 
-    fn join_line(&mut self, queue: QueueId, route: DeliveryRoute, ctx: &mut Context<Self>) {
-        let admit = self.ports.courier.admit(route.clone(), self.wanted(&queue, &route), PATIENCE);
+    fn await_admission(&mut self, queue: QueueId, route: DeliveryRoute, ctx: &mut Context<Self>) {
+        let admit = self.ports.courier.admit(route.clone(), self.startable_sends(&queue, &route), ADMISSION_WAIT_MAX);
         let admitted = async move {
             let admissions = admit.await;
             if admissions.is_empty() {
-                tokio::time::sleep(ASK_AGAIN_AFTER).await;
+                tokio::time::sleep(RETRY_AFTER).await;
             }
             admissions
         };
         let lane = (queue, route);
-        self.deliveries.in_line.insert(lane.clone());
+        self.deliveries.awaiting_admission.insert(lane.clone());
         ctx.spawn(admitted.into_actor(self).map(move |admissions, actor, ctx| {
-            actor.deliveries.in_line.remove(&lane);
-            // Of whatever epoch: an admission belongs to none. What is not needed any more is dropped.
-            let Some(context) = actor.deciding() else { return };
+            actor.deliveries.awaiting_admission.remove(&lane);
+            // Admissions stay valid even if the shard was activated again meanwhile. Surplus ones are dropped.
+            let Some(context) = actor.deciding_context() else { return };
             for admission in admissions {
-                if actor.wanted(&lane.0, &lane.1) > 0 {
+                if actor.startable_sends(&lane.0, &lane.1) > 0 {
                     actor.use_admission(&context, (&lane.0, &lane.1), admission, ctx);
                 }
             }
@@ -100,7 +112,7 @@ impl ShardActor {
         }));
     }
 
-    /// Gives an admission to the first send of a lane, and asks for its permit.
+    /// Gives an admission to the first send of a lane, and requests its permit.
     fn use_admission(
         &mut self,
         context: &Rc<ShardContext>,
@@ -108,13 +120,13 @@ impl ShardActor {
         admission: Box<dyn Admission>,
         ctx: &mut Context<Self>,
     ) {
-        let Some(waiting) = self.deliveries.outbox.next_in_lane(queue, route) else { return };
+        let Some(waiting) = self.deliveries.outbox.pop_from_lane(queue, route) else { return };
         if !self.deliveries.attempts.borrow_mut().begin(waiting.send, queue.clone()) {
             return;
         }
         context
             .admissions
-            .grant(waiting.send, Admitted { route: route.clone(), admission, decided_at: context.machine_now() });
-        self.ask_permit(context, waiting, ctx);
+            .grant(waiting.send, AdmittedSend { route: route.clone(), admission, decided_at: context.machine_now() });
+        self.request_permit(context, waiting, ctx);
     }
 }

@@ -1,8 +1,9 @@
-//! The sends of a shard that wait for an attempt, in memory; every one of them is a row on disk.
+//! The in-memory part of a shard's outbox: the *sends* (outbound messages) that decisions have released for delivery.
+//! Each is also a row on disk.
 //!
-//! There is a queue for each channel and category, and queues share nothing: each has its order, its room in memory and its attempts in
-//! flight. When more wait in one than may be held here, the rest of it is read from the rows once it has room. A send waits in the queue
-//! that its row names, or it would not be found there again.
+//! Each channel and category has its own queue, with its own order, memory limit and attempts in flight. Within a
+//! queue, sends that wait for the same providers form a *lane*. Sends that do not fit in memory are read from disk once
+//! their queue has room. A send must stay in the queue that its row names, or such a read would not find it.
 
 mod queue;
 
@@ -21,77 +22,77 @@ use baton_storage::records::Queued;
 use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
 
-use crate::ports::Waiting;
-use queue::Queue;
+use crate::ports::WaitingSendGroup;
+use queue::OutboxQueue;
 
 /// A send that waits for an attempt.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct WaitingSend {
     pub(crate) send: SendId,
     pub(crate) customer: CustomerId,
-    /// When it came here, in machine time.
+    /// When the send entered this node's memory.
     pub(crate) since: MachineTime,
-    /// Attempts that ended without a result, since it came here.
+    /// The number of attempts made since then.
     pub(crate) attempts: u32,
-    /// One of them may have been delivered.
-    pub(crate) in_doubt: bool,
-    /// How often in a row no provider could be asked.
-    pub(crate) turned_away: u32,
-    /// The provider that failed it last, or that nobody could ask.
-    pub(crate) waits_for: Option<String>,
-    /// It has one already: while the test clock is stepped, further attempts are made with it.
+    /// Whether one of those attempts had an unknown outcome.
+    pub(crate) maybe_delivered: bool,
+    /// How many consecutive tries ended without a provider considering the message.
+    pub(crate) not_attempted_streak: u32,
+    /// The provider that last failed or was unavailable.
+    pub(crate) last_provider: Option<String>,
+    /// The customer's permission for an earlier attempt, which retries reuse while the test clock is stepped.
     pub(crate) permit: Option<Box<DeliveryPermit>>,
-    /// The trace of the decision that released it. It is not stored.
+    /// The trace of the decision that released the send. It is not stored.
     pub(crate) trace: Trace,
-    /// The release that it waits by.
-    release: u64,
+    /// Orders the send within its queue, and identifies stale entries if the send is withdrawn and released again.
+    release_number: u64,
 }
 
 impl WaitingSend {
-    /// A send of which nothing is known but that it waits.
+    /// Creates a send without attempts.
     pub(crate) fn new(send: SendId, customer: CustomerId, since: MachineTime) -> Self {
         Self {
             send,
             customer,
             since,
             attempts: 0,
-            in_doubt: false,
-            turned_away: 0,
-            waits_for: None,
+            maybe_delivered: false,
+            not_attempted_streak: 0,
+            last_provider: None,
             permit: None,
             trace: Trace::default(),
-            release: 0,
+            release_number: 0,
         }
     }
 
-    /// Counts an attempt that has ended. One for which nobody was asked says nothing about the send.
-    pub(crate) fn count(&mut self, outcome: &AttemptOutcome) {
+    /// Counts a finished attempt. One that no provider considered does not add to `attempts`.
+    pub(crate) fn count_attempt(&mut self, outcome: &AttemptOutcome) {
         if let AttemptOutcome::NotAsked(_) = outcome {
-            self.turned_away += 1;
+            self.not_attempted_streak += 1;
         } else if !outcome.returns_permit() {
             self.attempts += 1;
-            self.in_doubt |= matches!(outcome, AttemptOutcome::InDoubt(_));
-            self.turned_away = 0;
+            self.maybe_delivered |= matches!(outcome, AttemptOutcome::InDoubt(_));
+            self.not_attempted_streak = 0;
         }
     }
 }
 
 /// The outbox of one shard.
 pub(crate) struct Outbox {
-    /// The sends of one queue that may be here.
+    /// The most sends of one queue in memory.
     queued_max: usize,
-    /// Those that have a send here.
-    queues: BTreeMap<QueueId, Queue>,
-    /// Those of which rows may be on disk that are not here.
+    /// The queues that have a send in memory.
+    queues: BTreeMap<QueueId, OutboxQueue>,
+    /// The queues that may have further sends on disk.
     unread: QueueSet,
-    /// Those whose rows are being read.
+    /// The queues whose rows are being read.
     reading: QueueSet,
     /// Wakes the shard for the next retry.
     pub(crate) alarm: Option<SpawnHandle>,
 }
 
 impl Outbox {
-    /// An empty one that holds so many sends of each queue.
+    /// Creates an empty outbox that keeps up to `queued_max` sends of each queue in memory.
     pub(crate) fn new(queued_max: usize) -> Self {
         Self {
             queued_max,
@@ -102,63 +103,64 @@ impl Outbox {
         }
     }
 
-    /// A send was released. One that is known already stays where it is, and one that `is_attempted` waits until that is over: see
-    /// [`Outbox::retry_at`].
+    /// Adds a released send, unless it is already present. If `is_attempted`, it becomes ready only through
+    /// [`Outbox::retry_at`], after that attempt.
     pub(crate) fn release(&mut self, queue: QueueId, waiting: WaitingSend, is_attempted: bool) {
-        if self.queues.values().any(|known| known.has(waiting.send)) {
+        if self.queues.values().any(|known| known.contains(waiting.send)) {
             return;
         }
-        if self.len_of(&queue) >= self.queued_max {
+        if self.queue_len(&queue) >= self.queued_max {
             self.unread.insert(queue);
         } else {
             self.queues.entry(queue).or_default().release(waiting, is_attempted);
         }
     }
 
-    /// The same for a send that was not admitted at once.
+    /// Adds a released send directly to its lane, because no provider admitted it immediately.
     pub(crate) fn release_to_lane(&mut self, queue: QueueId, waiting: WaitingSend, plan: DeliveryPlan) {
-        if !self.queues.values().any(|known| known.has(waiting.send)) {
+        if !self.queues.values().any(|known| known.contains(waiting.send)) {
             self.release(queue, waiting.clone(), true);
-            self.line_up(waiting, plan);
+            self.join_lane(waiting, plan);
         }
     }
 
-    /// A send waits for admission, unless it was withdrawn meanwhile.
-    pub(crate) fn line_up(&mut self, waiting: WaitingSend, plan: DeliveryPlan) {
-        if let Some(queue) = self.queues.values_mut().find(|queue| queue.has(waiting.send)) {
-            let route = DeliveryRoute { was_turned_away: waiting.turned_away > 0, ..plan.route };
-            queue.line_up(waiting, route, plan.deadline);
+    /// Puts a send into the lane of its route, unless it was withdrawn meanwhile.
+    pub(crate) fn join_lane(&mut self, waiting: WaitingSend, plan: DeliveryPlan) {
+        if let Some(queue) = self.queues.values_mut().find(|queue| queue.contains(waiting.send)) {
+            let route = DeliveryRoute { was_turned_away: waiting.not_attempted_streak > 0, ..plan.route };
+            queue.join_lane(waiting, route, plan.deadline);
         }
     }
 
-    /// The lanes that are not among those, the most urgent category first.
-    pub(crate) fn lanes_except(&self, those: &BTreeSet<(QueueId, DeliveryRoute)>) -> Vec<(QueueId, DeliveryRoute)> {
+    /// Returns the lanes that are not in `excluded`, the most urgent category first.
+    pub(crate) fn lanes_except(&self, excluded: &BTreeSet<(QueueId, DeliveryRoute)>) -> Vec<(QueueId, DeliveryRoute)> {
         let lanes = self.queues.iter().rev().flat_map(|(id, queue)| queue.lanes().map(move |(route, ..)| (id, route)));
-        let others = lanes.filter(|lane| those.iter().all(|(id, route)| (id, route) != *lane));
+        let others = lanes.filter(|lane| excluded.iter().all(|(id, route)| (id, route) != *lane));
         others.map(|(id, route)| (id.clone(), route.clone())).collect()
     }
 
-    /// How many sends wait in a lane.
+    /// Returns the number of sends in a lane.
     pub(crate) fn lane_len(&self, queue: &QueueId, route: &DeliveryRoute) -> usize {
         self.queues.get(queue).map_or(0, |queue| queue.lane_len(route))
     }
 
-    /// The first send of a lane.
-    pub(crate) fn next_in_lane(&mut self, queue: &QueueId, route: &DeliveryRoute) -> Option<WaitingSend> {
-        self.queues.get_mut(queue)?.next_in_lane(route)
+    /// Takes the first send of a lane.
+    pub(crate) fn pop_from_lane(&mut self, queue: &QueueId, route: &DeliveryRoute) -> Option<WaitingSend> {
+        self.queues.get_mut(queue)?.pop_from_lane(route)
     }
 
-    /// Has the customers of sends in lanes asked again whose deadline is before `now`: those sends expire.
+    /// Takes the sends whose deadline is before `now` out of their lanes and makes them ready, so that their customers
+    /// expire them.
     pub(crate) fn expire(&mut self, now: Timestamp) {
         self.queues.values_mut().for_each(|queue| queue.leave_lanes(now));
     }
 
-    /// Has the customers of all sends in lanes asked again: their routes may have changed.
+    /// Takes all sends out of their lanes and makes them ready, so that their customers determine their routes again.
     pub(crate) fn leave_lanes(&mut self) {
         self.expire(Timestamp::MAX);
     }
 
-    /// A send left the outbox.
+    /// Removes a send.
     pub(crate) fn withdraw(&mut self, send: SendId) {
         self.queues.retain(|_, queue| {
             queue.withdraw(send);
@@ -166,18 +168,18 @@ impl Outbox {
         });
     }
 
-    /// The queues that may have a send to attempt at `now`, the most urgent category first.
+    /// Returns the queues that may have a send to attempt at `now`, the most urgent category first.
     pub(crate) fn ready(&self, now: MachineTime) -> Vec<QueueId> {
         let ready = self.queues.iter().rev().filter(|(_, queue)| queue.has_ready() || queue.is_retry_due(now));
         ready.map(|(id, _)| id.clone()).collect()
     }
 
-    /// The next send of a queue to attempt at `now`, if one is ready.
-    pub(crate) fn next(&mut self, queue: &QueueId, now: MachineTime) -> Option<WaitingSend> {
-        self.queues.get_mut(queue)?.next(now)
+    /// Takes the next send of `queue` that is ready at `now`.
+    pub(crate) fn pop_ready(&mut self, queue: &QueueId, now: MachineTime) -> Option<WaitingSend> {
+        self.queues.get_mut(queue)?.pop_ready(now)
     }
 
-    /// The queues in which sends may wait for their turn, here or on disk.
+    /// Returns the queues that may have sends waiting for their turn, in memory or on disk.
     pub(crate) fn backed_up(&self) -> QueueSet {
         let mut backed_up = self.unread.union(&self.reading);
         for (id, _) in self.queues.iter().filter(|(_, queue)| queue.is_backed_up()) {
@@ -186,42 +188,46 @@ impl Outbox {
         backed_up
     }
 
-    /// An attempt ended without a result: the send waits until `at`, unless it was withdrawn meanwhile.
+    /// Schedules another attempt at `at`, unless the send was withdrawn meanwhile.
     pub(crate) fn retry_at(&mut self, waiting: WaitingSend, at: MachineTime) {
-        if let Some(queue) = self.queues.values_mut().find(|queue| queue.has(waiting.send)) {
+        if let Some(queue) = self.queues.values_mut().find(|queue| queue.contains(waiting.send)) {
             queue.retry_at(waiting, at);
         }
     }
 
-    /// A send is over here. If its row may still be there, it is read again.
-    pub(crate) fn forget(&mut self, send: SendId, may_be_there: bool) {
+    /// Removes a send from memory. If `row_may_exist`, the outbox is read from disk again.
+    pub(crate) fn forget(&mut self, send: SendId, row_may_exist: bool) {
         self.withdraw(send);
-        if may_be_there {
+        if row_may_exist {
             self.mark_unread();
         }
     }
 
-    /// The sends that are here.
+    /// Returns the sends in memory.
     pub(crate) fn sends(&self) -> impl Iterator<Item = SendId> {
-        self.queues.values().flat_map(Queue::sends)
+        self.queues.values().flat_map(OutboxQueue::sends)
     }
 
-    /// What waits in each lane, and for another attempt at each provider.
-    pub(crate) fn waiting(&self, now: MachineTime, obstacle: impl Fn(&DeliveryRoute) -> Obstacle) -> Vec<Waiting> {
+    /// Summarises the sends in each lane, and the retries that wait for each provider.
+    pub(crate) fn waiting_groups(
+        &self,
+        now: MachineTime,
+        obstacle: impl Fn(&DeliveryRoute) -> Obstacle,
+    ) -> Vec<WaitingSendGroup> {
         let mut all = Vec::new();
         for (id, queue) in &self.queues {
             for (route, first, sends) in queue.lanes() {
-                all.push(Waiting {
+                all.push(WaitingSendGroup {
                     obstacle: obstacle(route),
                     channel: Some(route.channel.clone()),
                     category: route.category,
                     sends,
-                    oldest: now.since(first.since),
+                    longest_wait: now.since(first.since),
                 });
             }
             let mut retries = BTreeMap::<&str, (usize, MachineTime)>::new();
             for retry in queue.retries() {
-                let Some(provider) = &retry.waits_for else { continue };
+                let Some(provider) = &retry.last_provider else { continue };
                 let (sends, since) = retries.entry(provider).or_insert((0, retry.since));
                 *sends = *sends + 1;
                 *since = retry.since.min(*since);
@@ -233,23 +239,24 @@ impl Outbox {
             };
             all.extend(retries.into_iter().map(|(provider, (sends, since))| {
                 let obstacle = Obstacle { provider: Some(provider.to_owned()), reason: String::new() };
-                Waiting { obstacle, channel: None, category, sends, oldest: now.since(since) }
+                WaitingSendGroup { obstacle, channel: None, category, sends, longest_wait: now.since(since) }
             }));
         }
         all
     }
 
-    /// When the first retry of each queue is due.
+    /// Returns when the first retry of each queue is due.
     pub(crate) fn next_retries(&self) -> impl Iterator<Item = MachineTime> {
-        self.queues.values().filter_map(Queue::next_retry)
+        self.queues.values().filter_map(OutboxQueue::next_retry)
     }
 
-    /// Says that rows of any queue may be on disk that are not here.
+    /// Records that any queue may have further sends on disk.
     pub(crate) fn mark_unread(&mut self) {
         self.unread = QueueSet::All;
     }
 
-    /// The queues whose rows are to be read now, if any: some may not be here, and there is room. Answer with [`Outbox::take_rows`].
+    /// Returns the queues to read from disk now, if any have unread sends and room for them. Pass the rows to
+    /// [`Outbox::finish_reading`].
     pub(crate) fn begin_reading(&mut self) -> Option<QueueSet> {
         if self.is_reading() {
             return None;
@@ -257,8 +264,9 @@ impl Outbox {
         let (reading, unread) = match std::mem::take(&mut self.unread) {
             QueueSet::All => (QueueSet::All, QueueSet::default()),
             QueueSet::Only(unread) => {
-                let (roomy, crowded) = unread.into_iter().partition(|queue| self.len_of(queue) * 2 < self.queued_max);
-                (QueueSet::Only(roomy), QueueSet::Only(crowded))
+                let (with_room, without_room) =
+                    unread.into_iter().partition(|queue| self.queue_len(queue) * 2 < self.queued_max);
+                (QueueSet::Only(with_room), QueueSet::Only(without_room))
             }
         };
         self.reading = reading;
@@ -266,8 +274,8 @@ impl Outbox {
         self.is_reading().then(|| self.reading.clone())
     }
 
-    /// Takes in rows that were read. Where they are as many as a queue holds, some may be left behind.
-    pub(crate) fn take_rows(&mut self, rows: Queued, since: MachineTime, is_attempted: impl Fn(SendId) -> bool) {
+    /// Adds the rows that were read. A queue whose read hit the limit is marked as unread again.
+    pub(crate) fn finish_reading(&mut self, rows: Queued, since: MachineTime, is_attempted: impl Fn(SendId) -> bool) {
         self.reading = QueueSet::default();
         for (queue, sends) in rows {
             if sends.len() >= self.queued_max {
@@ -279,33 +287,33 @@ impl Outbox {
         }
     }
 
-    /// Whether rows are being read.
+    /// Returns whether rows are being read.
     pub(crate) fn is_reading(&self) -> bool {
         !self.reading.is_empty()
     }
 
-    /// How many sends are here.
+    /// Returns the number of sends in memory.
     pub(crate) fn len(&self) -> usize {
-        self.queues.values().map(Queue::len).sum()
+        self.queues.values().map(OutboxQueue::len).sum()
     }
 
-    /// Whether nothing waits, is attempted, or is being read.
-    pub(crate) fn is_quiet(&self) -> bool {
+    /// Returns whether no send is in memory, unread or being read.
+    pub(crate) fn is_idle(&self) -> bool {
         self.queues.is_empty() && self.reading.is_empty() && self.unread.is_empty()
     }
 
-    /// Since when the send waits that came first.
+    /// Returns when the oldest waiting send arrived.
     pub(crate) fn oldest(&self) -> Option<MachineTime> {
-        self.queues.values().filter_map(Queue::oldest).min()
+        self.queues.values().filter_map(OutboxQueue::oldest).min()
     }
 
-    /// Forgets everything: the epoch has ended.
+    /// Empties the in-memory outbox when the shard stops deciding.
     pub(crate) fn clear(&mut self) {
         *self = Self::new(self.queued_max);
     }
 
-    fn len_of(&self, queue: &QueueId) -> usize {
-        self.queues.get(queue).map_or(0, Queue::len)
+    fn queue_len(&self, queue: &QueueId) -> usize {
+        self.queues.get(queue).map_or(0, OutboxQueue::len)
     }
 }
 

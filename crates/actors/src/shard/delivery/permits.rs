@@ -1,4 +1,5 @@
-//! Permits: each attempt at a send is allowed by a decision of its customer, and begins once that is applied.
+//! Requests *permits*. A permit is a customer's decision that allows one delivery attempt of a send (an outbound
+//! message). The attempt begins only once that decision is applied.
 
 use std::rc::Rc;
 
@@ -10,19 +11,20 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_ports::events::RetryReason;
 
 use super::outbox::WaitingSend;
-use super::settling::AttemptEnd;
+use super::settling::FinishedAttempt;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
 impl ShardActor {
-    /// A send's release is applied, and its permit with it if that was asked for ahead.
-    pub(in crate::shard) fn released(
+    /// Adds a send to the outbox once its release is applied. `permit` is set if the permit was decided in the same
+    /// batch.
+    pub(in crate::shard) fn on_send_released(
         &mut self,
         context: &Rc<ShardContext>,
         waiting: WaitingSend,
         queue: QueueId,
-        permit: Option<Fate>,
+        permit: Option<CommandOutcome>,
         ctx: &mut Context<Self>,
     ) {
         let send = waiting.send;
@@ -32,65 +34,69 @@ impl ShardActor {
             None => self.deliveries.outbox.release(queue, waiting.clone(), is_attempted),
         }
         if let Some(permit) = permit {
-            self.permit_answered(context, waiting, permit, ctx);
+            self.on_permit_result(context, waiting, permit, ctx);
         }
     }
 
-    /// Asks the customer of a send whether an attempt may begin.
-    pub(super) fn ask_permit(&mut self, context: &Rc<ShardContext>, waiting: WaitingSend, ctx: &mut Context<Self>) {
+    /// Requests a permit from the send's customer.
+    pub(super) fn request_permit(&mut self, context: &Rc<ShardContext>, waiting: WaitingSend, ctx: &mut Context<Self>) {
         let command = CustomerCommand::Permit { send: waiting.send, epoch: context.epoch };
         let customer = waiting.customer.clone();
         let trace = waiting.trace.clone();
         let permit_context = Rc::clone(context);
-        let reply: Reply = Box::new(move |actor, ctx, fate| actor.permit_answered(&permit_context, waiting, fate, ctx));
-        trace.sync_scope(|| self.send(context, &customer, command, reply, ctx));
+        let reply: ReplyFn =
+            Box::new(move |actor, ctx, result| actor.on_permit_result(&permit_context, waiting, result, ctx));
+        trace.sync_scope(|| self.send_command(context, &customer, command, reply, ctx));
     }
 
-    /// A permit is here, or there is none, or the send is to wait for admission.
-    /// Of an epoch that is over it is given back: else the send would seem to have been attempted.
-    pub(in crate::shard) fn permit_answered(
+    /// Starts the attempt if the permit was granted, and otherwise queues or drops the send. A permit that this node
+    /// cannot use because leadership is changing is returned to the customer, or the send would appear to have been
+    /// attempted.
+    pub(in crate::shard) fn on_permit_result(
         &mut self,
         context: &Rc<ShardContext>,
         waiting: WaitingSend,
-        fate: Fate,
+        result: CommandOutcome,
         ctx: &mut Context<Self>,
     ) {
         let send = waiting.send;
-        let leads = self.leads_with(context);
+        let leads = self.is_current_epoch(context);
         let plan = context.admissions.take_plan(send);
         let admitted = context.admissions.take_admitted(send);
         if let Some(plan) = plan.filter(|_| leads) {
             self.deliveries.attempts.borrow_mut().give_up(send);
-            return self.deliveries.outbox.line_up(waiting, plan);
+            return self.deliveries.outbox.join_lane(waiting, plan);
         }
-        match fate {
-            Fate::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
+        match result {
+            CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
                 if leads && !self.transfers.is_in_progress() =>
             {
                 self.attempt(context, waiting, permitted, admitted, ctx);
             }
-            Fate::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
-            | Fate::Unknown(CommandResponse::Permit(PermitResponse::Given(permitted)))
+            CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(permitted)), _)
+            | CommandOutcome::Unknown(CommandResponse::Permit(PermitResponse::Given(permitted)))
                 if permitted.attempt.number > 0 =>
             {
                 let reason =
                     Reason::new(ReasonCode::Internal, "the node lost leadership of the shard before the attempt began");
                 let outcome = AttemptOutcome::NotAsked(reason);
-                let end = AttemptEnd::new(permitted.attempt, outcome, Asked::default(), waiting, None);
-                self.keep_outcome(end, ctx);
+                let end = FinishedAttempt::new(permitted.attempt, outcome, Asked::default(), waiting, None);
+                self.settle_attempt(end, ctx);
             }
-            fate => {
+            result => {
                 self.deliveries.attempts.borrow_mut().give_up(send);
-                match fate {
-                    // Its items were to be read.
-                    Fate::Applied(CommandResponse::Permit(PermitResponse::Given(_)), _) => {
+                match result {
+                    // Attempt 0 would only have read catalog items, so there is no permit to return.
+                    CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(_)), _) => {
                         self.retry_later(waiting, None)
                     }
-                    // Held: released again later. Ended or unknown: the decision withdrew the row, or there is nothing to send.
-                    Fate::Applied(..) if leads => self.deliveries.outbox.forget(send, false),
-                    // Its row is read again when the customer is tried again.
-                    Fate::Failed(_) | Fate::Retry(RetryReason::CustomerParked)
-                        if leads && self.timers.parked.note(&waiting.customer) =>
+                    // No permit. A deferred send is released again later, and a finished or unknown send needs no
+                    // delivery.
+                    CommandOutcome::Applied(..) if leads => self.deliveries.outbox.forget(send, false),
+                    // The customer is treated as parked (suspended). The send's row is read again when they are
+                    // unparked.
+                    CommandOutcome::Failed(_) | CommandOutcome::Retry(RetryReason::CustomerParked)
+                        if leads && self.timers.parked.try_insert(&waiting.customer) =>
                     {
                         self.deliveries.outbox.forget(send, false);
                     }

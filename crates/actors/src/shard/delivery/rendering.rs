@@ -1,4 +1,4 @@
-//! The variables that a permit gives its template.
+//! Builds the template variables of a message that is permitted to be sent.
 
 use baton_customer::DeliveryPermit;
 use baton_journey::library::Library;
@@ -8,8 +8,9 @@ use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{Form, RenderRequest, Variables};
 
-/// What the message of a permit is rendered from, on a channel of that type. `form_link` gives the URLs of its forms.
-pub fn rendering(
+/// Returns the request to render a message for a channel of type `kind`. `form_link` returns the URLs of the message's
+/// forms.
+pub fn render_request(
     customer: &CustomerId,
     kind: Option<ChannelKind>,
     permitted: DeliveryPermit,

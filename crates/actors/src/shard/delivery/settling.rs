@@ -1,7 +1,8 @@
-//! Telling customers how attempts at their sends ended, until each has taken it.
+//! *Settles* delivery attempts: reports the outcome of each to the customer of its send (outbound message), and retries
+//! until the customer's decision about it is applied.
 //!
-//! Invariant: what a provider said is kept until a decision about it is applied, whatever becomes of the epoch, of the send's place in the
-//! outbox, and of the customer's mailbox. See [`baton_shard_protocol::attempts`].
+//! Invariant: a provider's response is kept until then, even if leadership changes, the send leaves the outbox, or the
+//! customer's mailbox is full. See [`baton_shard_protocol::attempts`].
 
 use std::cell::RefCell;
 use std::rc::Rc;
@@ -18,145 +19,149 @@ use baton_shard_protocol::attempts::Attempts;
 use super::outbox::WaitingSend;
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
-use crate::shard::decided::{Fate, Reply};
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
 
-/// The wait before a customer is told again who could not listen: by then a batch or two have been applied. Doubled each time, up to a
-/// bound for those who cannot be read.
-const TELL_AGAIN_AFTER: Duration = Duration::from_millis(20);
-const TELL_AGAIN_AFTER_MAX: Duration = Duration::from_secs(10);
+/// The first wait before a failed report is retried, long enough for a batch or two. It doubles each time, up to
+/// [`REPORT_RETRY_WAIT_MAX`].
+const REPORT_RETRY_WAIT: Duration = Duration::from_millis(20);
+const REPORT_RETRY_WAIT_MAX: Duration = Duration::from_secs(10);
 
-/// Somebody who did not listen so often, over a few seconds, cannot be read.
-const REFUSED_MAX: u32 = 8;
+/// After this many failed reports, which take a few seconds, the customer is presumed unreadable.
+const FAILED_REPORTS_MAX: u32 = 8;
 
-/// The attempts of this node at the sends of one shard.
-pub(crate) type ShardAttempts = Rc<RefCell<Attempts<AttemptEnd>>>;
+/// This node's unsettled attempts for one shard.
+pub(crate) type ShardAttempts = Rc<RefCell<Attempts<FinishedAttempt>>>;
 
-/// How an attempt ended.
+/// A finished attempt whose outcome is not applied yet.
 #[derive(Debug, Clone)]
-pub(crate) struct AttemptEnd {
+pub(crate) struct FinishedAttempt {
     pub(crate) attempt: Attempt,
     pub(crate) outcome: AttemptOutcome,
-    pub(crate) asked: Asked,
+    pub(crate) provider_reply: Asked,
     pub(crate) waiting: WaitingSend,
-    /// How long the provider asked us to wait before another attempt.
-    pub(crate) after: Option<Duration>,
-    /// How often the customer was told in vain.
-    pub(crate) refused: u32,
-    /// No decision about it succeeds: only the send is to take it.
-    pub(crate) only_noted: bool,
+    /// The wait that the provider requested before another attempt.
+    pub(crate) retry_after: Option<Duration>,
+    /// How often reporting the outcome to the customer has failed.
+    pub(crate) failed_reports: u32,
+    /// Set when the customer's decisions fail or are suspended. The outcome is then recorded on the send alone, without
+    /// continuing its journey.
+    pub(crate) updates_send_only: bool,
 }
 
-impl AttemptEnd {
-    /// An end of which nobody was told yet.
+impl FinishedAttempt {
+    /// Creates a finished attempt that has not been reported yet.
     pub(crate) fn new(
         attempt: Attempt,
         outcome: AttemptOutcome,
-        asked: Asked,
+        provider_reply: Asked,
         waiting: WaitingSend,
-        after: Option<Duration>,
+        retry_after: Option<Duration>,
     ) -> Self {
-        Self { attempt, outcome, asked, waiting, after, refused: 0, only_noted: false }
+        Self { attempt, outcome, provider_reply, waiting, retry_after, failed_reports: 0, updates_send_only: false }
     }
 
-    /// Which of several ends of one send counts: an acceptance, else the last.
+    /// Returns a key that ranks the outcomes of one send: an acceptance wins, and otherwise the latest attempt.
     pub(super) fn rank(&self) -> (bool, Epoch, u32) {
         (self.outcome.is_taken(), self.attempt.epoch, self.attempt.number)
     }
 
-    /// Whether another attempt follows.
-    fn comes_again(&self) -> bool {
+    /// Returns whether the send needs another attempt.
+    fn needs_retry(&self) -> bool {
         (self.outcome.returns_permit() && !self.outcome.is_over_budget())
             || matches!(self.outcome, AttemptOutcome::Failed(_) | AttemptOutcome::InDoubt(_))
     }
 
-    /// Whether the customer did not listen for so long that nobody is to wait for it.
-    pub(super) fn is_told_in_vain(&self) -> bool {
-        self.refused >= REFUSED_MAX
+    /// Returns whether reports have failed so often that a delivery pause should not wait for this outcome.
+    pub(super) fn is_stuck(&self) -> bool {
+        self.failed_reports >= FAILED_REPORTS_MAX
     }
 
-    /// The customer did not take it.
-    fn refuse(&mut self, fate: &Fate) -> Duration {
-        self.only_noted |= matches!(fate, Fate::Failed(_) | Fate::Retry(RetryReason::CustomerParked));
-        let wait = TELL_AGAIN_AFTER.saturating_mul(1_u32.checked_shl(self.refused).unwrap_or(u32::MAX));
-        self.refused += 1;
-        wait.min(TELL_AGAIN_AFTER_MAX)
+    /// Counts a failed report, and returns the wait before the next.
+    fn count_failed_report(&mut self, result: &CommandOutcome) -> Duration {
+        self.updates_send_only |=
+            matches!(result, CommandOutcome::Failed(_) | CommandOutcome::Retry(RetryReason::CustomerParked));
+        let wait = REPORT_RETRY_WAIT.saturating_mul(1_u32.checked_shl(self.failed_reports).unwrap_or(u32::MAX));
+        self.failed_reports += 1;
+        wait.min(REPORT_RETRY_WAIT_MAX)
     }
 }
 
 impl ShardActor {
-    /// Keeps how an attempt ended, and tells its customer. While the shard walks, all of an instant are told together.
-    pub(super) fn keep_outcome(&mut self, end: AttemptEnd, ctx: &mut Context<Self>) {
-        let send = end.waiting.send;
-        self.deliveries.attempts.borrow_mut().end(send, end);
-        self.tell_again(send, ctx);
+    /// Stores the outcome of an attempt, and reports it to the customer. While the test clock is stepped, all outcomes
+    /// of an instant are reported together.
+    pub(super) fn settle_attempt(&mut self, finished: FinishedAttempt, ctx: &mut Context<Self>) {
+        let send = finished.waiting.send;
+        self.deliveries.attempts.borrow_mut().end(send, finished);
+        self.report_if_possible(send, ctx);
     }
 
-    /// Tells every customer who is to be told something.
-    pub(in crate::shard) fn tell_outcomes(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
-        if self.deciding().is_none() || !self.deliveries.inheritance.is_known() {
+    /// Reports all unreported outcomes, ordered by customer and send id.
+    pub(in crate::shard) fn report_outcomes(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        if self.deciding_context().is_none() || !self.deliveries.inherited.is_known() {
             return;
         }
-        let mut untold: Vec<_> = self
+        let mut unreported: Vec<_> = self
             .deliveries
             .attempts
             .borrow()
             .untold()
-            .map(|(send, end)| (end.waiting.customer.clone(), send))
+            .map(|(send, finished)| (finished.waiting.customer.clone(), send))
             .collect();
-        untold.sort();
-        for (_, send) in untold {
-            self.tell_outcome(context, send, ctx);
+        unreported.sort();
+        for (_, send) in unreported {
+            self.report_outcome(context, send, ctx);
         }
     }
 
-    fn tell_again(&mut self, send: SendId, ctx: &mut Context<Self>) {
-        if self.walk.is_some() {
-            self.continue_walk(ctx);
-        } else if let Some(context) = self.deciding().filter(|_| self.deliveries.inheritance.is_known()) {
-            // Else it is told as soon as the shard decides again and has heard of the others.
-            self.tell_outcome(&context, send, ctx);
+    fn report_if_possible(&mut self, send: SendId, ctx: &mut Context<Self>) {
+        if self.clock_step.is_some() {
+            self.continue_clock_step(ctx);
+        } else if let Some(context) = self.deciding_context().filter(|_| self.deliveries.inherited.is_known()) {
+            // Otherwise it is reported once the shard decides again and knows the attempts of other nodes.
+            self.report_outcome(&context, send, ctx);
         }
     }
 
-    fn tell_outcome(&mut self, context: &Rc<ShardContext>, send: SendId, ctx: &mut Context<Self>) {
-        let Some(end) = self.deliveries.attempts.borrow_mut().tell(send) else { return };
-        let AttemptEnd { attempt, outcome, asked, waiting, only_noted, .. } = end;
+    fn report_outcome(&mut self, context: &Rc<ShardContext>, send: SendId, ctx: &mut Context<Self>) {
+        let Some(finished) = self.deliveries.attempts.borrow_mut().tell(send) else { return };
+        let FinishedAttempt { attempt, outcome, provider_reply, waiting, updates_send_only, .. } = finished;
         let attempt = Some(attempt);
-        let command = if only_noted {
-            CustomerCommand::NoteOutcome { send, attempt, outcome, asked }
+        let command = if updates_send_only {
+            CustomerCommand::NoteOutcome { send, attempt, outcome, asked: provider_reply }
         } else {
-            CustomerCommand::Settle { send, attempt, outcome, asked }
+            CustomerCommand::Settle { send, attempt, outcome, asked: provider_reply }
         };
-        // Also after the epoch: then it tells whether the next one has to.
-        let reply: Reply = Box::new(move |actor, ctx, fate| actor.outcome_told(send, &fate, ctx));
-        waiting.trace.sync_scope(|| self.send(context, &waiting.customer, command, reply, ctx));
+        // The reply matters even after leadership is lost: it determines whether the outcome must be reported again.
+        let reply: ReplyFn = Box::new(move |actor, ctx, result| actor.on_report_result(send, &result, ctx));
+        waiting.trace.sync_scope(|| self.send_command(context, &waiting.customer, command, reply, ctx));
     }
 
-    fn outcome_told(&mut self, send: SendId, fate: &Fate, ctx: &mut Context<Self>) {
-        if let Some(context) = self.leading() {
+    fn on_report_result(&mut self, send: SendId, result: &CommandOutcome, ctx: &mut Context<Self>) {
+        if let Some(context) = self.leading_context() {
             context.admissions.forget(send);
         }
-        if let Fate::Applied(answer, _) = fate {
-            let end = self.deliveries.attempts.borrow_mut().applied(send);
-            match end {
-                // This end was one of long ago.
-                _ if self.deliveries.inheritance.is_attempted_elsewhere(send) => {
+        if let CommandOutcome::Applied(answer, _) = result {
+            let finished = self.deliveries.attempts.borrow_mut().applied(send);
+            match finished {
+                // This outcome was of an earlier attempt. Keep tracking the one in flight on another node.
+                _ if self.deliveries.inherited.is_attempted_elsewhere(send) => {
                     let _ = self.deliveries.attempts.borrow_mut().begin(send, QueueId::Unnamed);
                 }
-                Some(end) if end.comes_again() && *answer != CommandResponse::Unknown => {
-                    if let AttemptOutcome::Prepared(_) = end.outcome {
-                        self.deliveries.outbox.retry_at(end.waiting, self.ports.clock.machine_now());
+                Some(finished) if finished.needs_retry() && *answer != CommandResponse::Unknown => {
+                    if let AttemptOutcome::Prepared(_) = finished.outcome {
+                        self.deliveries.outbox.retry_at(finished.waiting, self.ports.clock.machine_now());
                     } else {
-                        self.retry_later(end.waiting, end.after);
+                        self.retry_later(finished.waiting, finished.retry_after);
                     }
                 }
-                // If it was none of the send as it is now, the row says how that stands.
+                // `Unknown` means that the outcome did not match the send's current state, so read its outbox row
+                // again.
                 _ => self.deliveries.outbox.forget(send, *answer == CommandResponse::Unknown),
             }
             return;
         }
-        let mut wait = TELL_AGAIN_AFTER;
-        self.deliveries.attempts.borrow_mut().not_taken(send, |end| wait = end.refuse(fate));
-        ctx.run_later(wait, move |actor, ctx| actor.tell_again(send, ctx));
+        let mut wait = REPORT_RETRY_WAIT;
+        self.deliveries.attempts.borrow_mut().not_taken(send, |finished| wait = finished.count_failed_report(result));
+        ctx.run_later(wait, move |actor, ctx| actor.report_if_possible(send, ctx));
     }
 }

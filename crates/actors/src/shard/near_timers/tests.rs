@@ -1,4 +1,5 @@
-//! The window as a sequence of operations.
+//! Tests of `NearTimers`, which keeps a shard's timers in memory up to a *horizon*. The horizon is an instant, or a
+//! particular timer if not all timers fit.
 
 use baton_customer::TimerKey;
 use baton_model::text_id::CustomerId;
@@ -31,12 +32,12 @@ fn only_near_timers_are_held_and_fire_in_order() {
 }
 
 #[test]
-fn a_window_that_is_cut_forgets_what_lies_beyond() {
+fn truncating_drops_later_timers() {
     let mut timers = NearTimers::default();
     timers.extend_to(at(100));
     timers.arm(timer(10, "a"));
     timers.arm(timer(90, "b"));
-    timers.cut_behind(timer(50, "m"));
+    timers.truncate_after(timer(50, "m"));
     for armed in [timer(60, "c"), timer(50, "n"), timer(50, "l")] {
         timers.arm(armed);
     }
@@ -47,7 +48,7 @@ fn a_window_that_is_cut_forgets_what_lies_beyond() {
 }
 
 #[test]
-fn too_many_timers_bring_the_horizon_nearer_also_within_one_instant() {
+fn excess_timers_move_the_horizon_back_even_within_one_instant() {
     let mut timers = NearTimers::default();
     timers.extend_to(at(100));
     for armed in [timer(10, "a"), timer(20, "b"), timer(20, "c"), timer(30, "d")] {

@@ -229,7 +229,7 @@ impl Sender {
         });
         let request = RenderRequest {
             unsubscribe: attempt.topic.as_ref().and_then(|_| self.links.of_a_test()),
-            ..baton_actors::rendering(customer, Some(kind), attempt.clone(), library, |form| {
+            ..baton_actors::render_request(customer, Some(kind), attempt.clone(), library, |form| {
                 self.links.form_of_a_test(form)
             })
         };

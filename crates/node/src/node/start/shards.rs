@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_actors::{Arbiters, CustomerMemory, ShardPorts};
-use baton_actors::{MergeWork, Traffic};
+use baton_actors::{IngestTraffic, MergeWork};
 use baton_config::Config;
 use baton_control::budgets::NodeBudgets;
 use baton_control::definitions::DefinitionStore;
@@ -144,7 +144,7 @@ struct World {
     budgets: Arc<NodeBudgets>,
     courier: Arc<dyn Courier>,
     memory: Arc<CustomerMemory>,
-    traffic: Arc<Traffic>,
+    traffic: Arc<IngestTraffic>,
     neighbours: Neighbours,
 }
 
@@ -155,7 +155,7 @@ impl World {
             node: self.node,
             cluster: self.cluster,
             replica: shard.replica,
-            others: Arc::new(self.neighbours.of(shard.shard)),
+            other_replicas: Arc::new(self.neighbours.of(shard.shard)),
             clock: Arc::clone(&self.clock),
             renderer: self.definitions.templates(),
             items: Arc::clone(&self.items) as _,

@@ -1,4 +1,8 @@
-//! The part of an attempt that runs on the network runtime: reading items, rendering, and the request to a provider.
+//! The part of a delivery attempt that runs on the tokio runtime: reading catalog items, rendering, and calling a
+//! provider.
+//!
+//! Its inputs are a *permit*, the customer's committed decision to allow the attempt, and usually an *admission*, a
+//! reserved slot at a provider.
 
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
@@ -25,32 +29,33 @@ use baton_ports::courier::{self, Admission, BRIEFLY, Obstacle, Screening};
 use baton_ports::items::ItemsError;
 use tokio::time::timeout;
 
-use super::Attempted;
+use super::AttemptResult;
 use crate::ports::ShardPorts;
-use crate::shard::delivery::rendering::rendering;
+use crate::shard::delivery::rendering::render_request;
 
-/// How old the checks of a permit may be when its request begins. An opt-out or exit that is decided later is acknowledged later, so no
-/// request begins more than a second after it.
+/// The maximum age of a permit when the provider request begins. An opt-out or exit that the permit missed was
+/// acknowledged after the permit was decided, so no request begins more than a second after that acknowledgement.
 const PERMIT_AGE_MAX: Duration = Duration::from_millis(750);
 
-/// What an attempt needs beside its permit, on the network runtime.
-pub(super) struct Job {
+/// The inputs of an attempt, apart from its permit and admission.
+pub(super) struct AttemptJob {
     pub(super) ports: ShardPorts,
     pub(super) epoch: Epoch,
     pub(super) customer: CustomerId,
     pub(super) kind: Option<ChannelKind>,
     /// When the permit was decided, and when it was applied.
     pub(super) permit_times: Option<(MachineTime, MachineTime)>,
-    /// The test clock is being stepped. The shard is then ahead of the node's clock, so only the permit can tell which kill switches are on.
-    pub(super) is_stepped: bool,
+    /// Whether the test clock is being stepped. The shard is then ahead of the node's clock, so kill switches are
+    /// checked only by the permit.
+    pub(super) is_clock_stepped: bool,
 }
 
-impl Job {
+impl AttemptJob {
     pub(super) async fn run(
         self,
         mut permitted: DeliveryPermit,
         admission: Option<&mut Box<dyn Admission>>,
-    ) -> Attempted {
+    ) -> AttemptResult {
         if permitted.lacks_items {
             return Box::pin(self.prepare(permitted)).await.into();
         }
@@ -59,18 +64,18 @@ impl Job {
             charge.cost = charge.cost.plus(price.times(extra_parts));
         }
         let mut attempted = self.send_within_budget(permitted, admission).await;
-        attempted.asked.extra_parts = extra_parts;
+        attempted.provider_reply.extra_parts = extra_parts;
         attempted
     }
 
-    /// The parts of an SMS after the first, and the price of each, if its channel charges for them.
+    /// Returns the number of SMS parts after the first, and the price of each, if the channel charges per part.
     fn extra_parts(&self, permitted: &DeliveryPermit) -> Option<(u32, Money)> {
         if self.kind != Some(ChannelKind::Sms) {
             return None;
         }
         let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
         let channel = library.current().taxonomy.channels.get(&permitted.channel).filter(|it| it.is_cost_per_part)?;
-        let delivery = self.delivery(permitted.clone(), self.screening(permitted).destination.as_ref()).ok()?;
+        let delivery = self.render(permitted.clone(), self.screening(permitted).destination.as_ref()).ok()?;
         let Rendered::Note(note) = delivery.message else { return None };
         Some((baton_model::sms::parts(&note.body).saturating_sub(1), channel.cost))
     }
@@ -79,12 +84,12 @@ impl Job {
         &self,
         mut permitted: DeliveryPermit,
         admission: Option<&mut Box<dyn Admission>>,
-    ) -> Attempted {
+    ) -> AttemptResult {
         let Some(charge) = permitted.charge.take() else { return self.send(permitted, admission).await };
         let refusal = match self.ports.budgets.take(&charge).await {
             Ok(()) => None,
             Err(BudgetError::UsedUp) => Some(Reason::new(ReasonCode::Budget, charge.budget.exhausted_message())),
-            Err(error) => Some(provider(error.to_string())),
+            Err(error) => Some(provider_reason(error.to_string())),
         };
         if let Some(reason) = refusal {
             return AttemptOutcome::NotAsked(reason).into();
@@ -96,36 +101,36 @@ impl Job {
         attempted
     }
 
-    async fn send(&self, permitted: DeliveryPermit, admission: Option<&mut Box<dyn Admission>>) -> Attempted {
+    async fn send(&self, permitted: DeliveryPermit, admission: Option<&mut Box<dyn Admission>>) -> AttemptResult {
         let Self { ports, .. } = self;
         let route = route(&permitted);
         let screening = self.screening(&permitted);
-        let mut delivery = match self.delivery(permitted, screening.destination.as_ref()) {
+        let mut delivery = match self.render(permitted, screening.destination.as_ref()) {
             Ok(delivery) => delivery,
             Err(ended) => return ended.into(),
         };
         if let Err(error) = self.attach_promptly(&mut delivery.message, delivery.category).await {
-            return unprepared(error, &delivery.sensitive).into();
+            return items_error_outcome(error, &delivery.sensitive).into();
         }
         let began = ports.clock.machine_now();
-        let mut late =
+        let mut late_admissions =
             if admission.is_none() { ports.courier.admit(route.clone(), 1, BRIEFLY).await } else { Vec::new() };
-        let attempted = match admission.or(late.first_mut()) {
+        let attempted = match admission.or(late_admissions.first_mut()) {
             Some(admission) => self.request(admission.as_mut(), delivery, screening).await,
             None => Ok(ports.courier.obstacle(&route).into()),
         };
         let name = attempted.as_ref().map_or("failed", |attempted| attempted.outcome.name());
         ports.observer.attempted(&route.channel, name, ports.clock.machine_now().since(began));
-        attempted.map_or_else(|suppressed| AttemptOutcome::Refused(suppressed).into(), told)
+        attempted.map_or_else(|suppressed| AttemptOutcome::Refused(suppressed).into(), attempt_result)
     }
 
-    /// Reads the items of a message, which are stored so that each attempt shows the same. Its attachments go into the cache, so that no
-    /// provider's slot waits for their download.
+    /// Reads the items of a message, which are stored so that each attempt shows the same. Its attachments go into the
+    /// cache, so that no provider's slot waits for their download.
     async fn prepare(&self, mut permitted: DeliveryPermit) -> AttemptOutcome {
         let items = self.ports.items.of(permitted.version, &permitted.template, &permitted.vars).await;
         let items = match items {
             Ok(items) => items,
-            Err(error) => return unprepared(error, &SensitiveValues::default()),
+            Err(error) => return items_error_outcome(error, &SensitiveValues::default()),
         };
         let has_files =
             |set: &Definitions| Some(!set.templates.get(&permitted.template)?.texts.email.attachments.is_empty());
@@ -134,18 +139,20 @@ impl Job {
         {
             let sensitive = permitted.reveal();
             permitted.vars.extend(items.clone());
-            // Permanent failures are left to the attempt, because the guard may yet decide against the message.
-            if let Ok(mut delivery) = self.delivery(permitted, None)
+            // Permanent failures are left to the real attempt, because the checks of its permit may still drop the
+            // message.
+            if let Ok(mut delivery) = self.render(permitted, None)
                 && let Err(error @ ItemsError::Unavailable(_)) =
                     self.ports.items.attach(&mut delivery.message, delivery.category).await
             {
-                return unprepared(error, &sensitive);
+                return items_error_outcome(error, &sensitive);
             }
         }
         AttemptOutcome::Prepared(items.into())
     }
 
-    /// If an attachment has left the cache, its download continues without the provider's slot, and the message comes back later.
+    /// Adds an email's attachments, waiting only briefly. If one has left the cache, its download continues without the
+    /// provider's slot, and the message is retried later.
     async fn attach_promptly(&self, message: &mut Rendered, category: Category) -> Result<(), ItemsError> {
         if matches!(message, Rendered::Email(email) if !email.extras.attachments.is_empty()) {
             let items = Arc::clone(&self.ports.items);
@@ -171,7 +178,8 @@ impl Job {
         let destination =
             self.kind.and_then(|kind| destination::of(kind, address, traits, settings.default_country.as_deref()));
         let mut contact = ContactIntent { category: *category, purpose: None, topic: topic.clone() };
-        // For the customer such a message counts as transactional, but its recipient may have opted out of what the journey sends.
+        // A message to a third party counts as transactional for the customer, but its recipient may have opted out of
+        // the journey's category or topic.
         if !permitted.is_to_customer()
             && let Some(journey) = self.documents(permitted).as_ref().and_then(|set| set.journeys.get(journey))
         {
@@ -179,15 +187,16 @@ impl Job {
             contact.topic.clone_from(&journey.topic);
         }
         Screening {
-            journey: (!self.is_stepped).then(|| journey.clone()),
+            journey: (!self.is_clock_stepped).then(|| journey.clone()),
             destination,
             contact,
             profile: profile.clone(),
         }
     }
 
-    /// Renders the message. The error is how the attempt ends without a provider.
-    fn delivery(
+    /// Renders the message. `Err` is the outcome of an attempt that ends without a provider: rendering failed, or the
+    /// message is for the in-app inbox.
+    fn render(
         &self,
         mut permitted: DeliveryPermit,
         destination: Option<&DestinationAddress>,
@@ -216,13 +225,14 @@ impl Job {
                 return Err(AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, detail)));
             }
             let form_link = |form| ports.links.form_link(customer, send_id, form, address);
-            ports
-                .renderer
-                .render(&RenderRequest { unsubscribe, ..rendering(customer, *kind, permitted, &library, form_link) })
+            ports.renderer.render(&RenderRequest {
+                unsubscribe,
+                ..render_request(customer, *kind, permitted, &library, form_link)
+            })
         };
         let message = match rendered {
             Ok(Rendered::Note(note)) if *kind == Some(ChannelKind::Inbox) => {
-                let outcome = filed(note);
+                let outcome = inbox_outcome(note);
                 ports.observer.attempted(
                     &channel,
                     if outcome.is_taken() { "accepted" } else { "failed" },
@@ -233,7 +243,7 @@ impl Job {
             Ok(message) => message,
             // This is a fault of the node, not of the message, so the message waits.
             Err(error @ RenderError::UnknownVersion { .. }) => {
-                return Err(AttemptOutcome::NotAsked(provider(error.to_string())));
+                return Err(AttemptOutcome::NotAsked(provider_reason(error.to_string())));
             }
             Err(error) => {
                 return Err(AttemptOutcome::RenderError(Reason::new(
@@ -274,8 +284,8 @@ impl Job {
         admission.attempt(Delivery { attempted_at: self.ports.clock.wall_now(), ..delivery }, screening).await
     }
 
-    /// Whether the customer can have decided nothing against the message long ago. After a slow commit that holds only if this node still
-    /// leads: it may have been paused, and another leader may have acknowledged an opt-out meanwhile.
+    /// Returns whether the permit is recent enough to act on. After a slow commit, that also requires this node to
+    /// still lead: the process may have been paused while another leader acknowledged an opt-out.
     async fn is_permit_current(&self) -> bool {
         let Some((decided_at, applied_at)) = self.permit_times else { return true };
         let is_recent = |at| self.ports.clock.machine_now().since(at) < PERMIT_AGE_MAX;
@@ -300,17 +310,17 @@ fn route(permitted: &DeliveryPermit) -> DeliveryRoute {
     }
 }
 
-fn unprepared(error: ItemsError, sensitive: &SensitiveValues) -> AttemptOutcome {
+fn items_error_outcome(error: ItemsError, sensitive: &SensitiveValues) -> AttemptOutcome {
     match error {
         ItemsError::Unfit(reason) => {
             AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, sensitive.redact(reason)))
         }
-        ItemsError::Unavailable(reason) => AttemptOutcome::NotAsked(provider(sensitive.redact(reason))),
+        ItemsError::Unavailable(reason) => AttemptOutcome::NotAsked(provider_reason(sensitive.redact(reason))),
     }
 }
 
-/// No provider has a part in a message for the inbox.
-fn filed(Note { title, body, data, .. }: Note) -> AttemptOutcome {
+/// Returns the outcome of an in-app inbox message, which is stored with the customer and needs no provider.
+fn inbox_outcome(Note { title, body, data, .. }: Note) -> AttemptOutcome {
     let message = InboxMessage { title: title.unwrap_or_default(), text: body, data: data.into() };
     if message.weight() <= InboxMessage::WEIGHT_MAX {
         return AttemptOutcome::Filed(message);
@@ -319,44 +329,44 @@ fn filed(Note { title, body, data, .. }: Note) -> AttemptOutcome {
     AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, reason))
 }
 
-/// What the customer is told of it.
-fn told(attempted: courier::Attempted) -> Attempted {
-    let is_asked = !matches!(attempted.outcome, Outcome::NotAsked { .. });
-    let asked_provider = attempted.provider.clone().filter(|_| is_asked).unwrap_or_default();
-    let mut asked = Asked { provider: asked_provider, ..Asked::default() };
-    let mut wait = None;
+/// Converts the result of a provider call into the result that the customer records.
+fn attempt_result(attempted: courier::Attempted) -> AttemptResult {
+    let was_called = !matches!(attempted.outcome, Outcome::NotAsked { .. });
+    let called_provider = attempted.provider.clone().filter(|_| was_called).unwrap_or_default();
+    let mut provider_reply = Asked { provider: called_provider, ..Asked::default() };
+    let mut retry_after = None;
     let outcome = match attempted.outcome {
         Outcome::Accepted { provider_message_id } => {
-            asked.answer = provider_message_id.unwrap_or_default();
+            provider_reply.answer = provider_message_id.unwrap_or_default();
             AttemptOutcome::Accepted
         }
         Outcome::Answered { status, body } => {
             let status = Value::from(i64::from(status));
-            let answer = [("status".to_owned(), status), ("body".to_owned(), body)];
-            AttemptOutcome::Answered(answer.into_iter().collect())
+            let response = [("status".to_owned(), status), ("body".to_owned(), body)];
+            AttemptOutcome::Answered(response.into_iter().collect())
         }
-        Outcome::FailedForGood { reason } => AttemptOutcome::Refused(provider(reason)),
+        Outcome::FailedForGood { reason } => AttemptOutcome::Refused(provider_reason(reason)),
         Outcome::NoAddress { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unreachable, reason)),
         Outcome::OptedOut { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unsubscribed, reason)),
-        Outcome::Postponed { reason } => AttemptOutcome::Failed(provider(reason)),
-        Outcome::Unknown { reason } => AttemptOutcome::InDoubt(provider(reason)),
+        Outcome::Postponed { reason } => AttemptOutcome::Failed(provider_reason(reason)),
+        Outcome::Unknown { reason } => AttemptOutcome::InDoubt(provider_reason(reason)),
         Outcome::RetryLater { reason, after } => {
-            wait = after;
-            AttemptOutcome::Failed(provider(reason))
+            retry_after = after;
+            AttemptOutcome::Failed(provider_reason(reason))
         }
         Outcome::NotAsked { reason, after } => {
-            wait = after;
-            AttemptOutcome::NotAsked(provider(reason))
+            retry_after = after;
+            AttemptOutcome::NotAsked(provider_reason(reason))
         }
         Outcome::Throttled { reason, after } => {
-            wait = Some(after);
-            AttemptOutcome::NotAsked(provider(reason))
+            retry_after = Some(after);
+            AttemptOutcome::NotAsked(provider_reason(reason))
         }
-        Outcome::OurFault { reason } => AttemptOutcome::NotAsked(provider(reason)),
+        Outcome::OurFault { reason } => AttemptOutcome::NotAsked(provider_reason(reason)),
     };
-    Attempted { outcome, asked, provider: attempted.provider, after: wait }
+    AttemptResult { outcome, provider_reply, provider: attempted.provider, retry_after }
 }
 
-fn provider(reason: String) -> Reason {
+fn provider_reason(reason: String) -> Reason {
     Reason::new(ReasonCode::Provider, reason)
 }

@@ -1,4 +1,5 @@
-//! The outbox as a sequence of operations.
+//! Tests of the in-memory outbox of sends (outbound messages): ordering, retries, and refilling from disk. They use two
+//! queues, `offers` and `receipts`, and identify sends by small numbers.
 
 use std::time::Duration;
 
@@ -20,6 +21,7 @@ fn only(queue: QueueId) -> QueueSet {
     QueueSet::Only([queue].into())
 }
 
+/// Returns the result of a disk read that found `sends` in `queue`.
 fn rows(queue: QueueId, sends: &[u128]) -> Queued {
     [(queue, sends.iter().map(|send| (SendId(*send), CustomerId::new("c").unwrap())).collect())].into()
 }
@@ -32,7 +34,7 @@ fn waiting(send: u128) -> WaitingSend {
     WaitingSend::new(SendId(send), CustomerId::new("c").unwrap(), at(0))
 }
 
-/// An outbox with those offers.
+/// Returns an outbox with `sends` released into the `offers` queue.
 fn outbox(sends: &[u128]) -> Outbox {
     let mut outbox = Outbox::new(QUEUED_MAX);
     for send in sends {
@@ -41,18 +43,18 @@ fn outbox(sends: &[u128]) -> Outbox {
     outbox
 }
 
-/// The offers that are ready at that second, in order.
+/// Takes all offers that are ready at `second`, and checks their order.
 #[track_caller]
 fn check_next(outbox: &mut Outbox, second: u64, expected: &[u128]) {
     let next: Vec<u128> =
-        std::iter::from_fn(|| outbox.next(&offers(), at(second))).map(|waiting| waiting.send.0).collect();
+        std::iter::from_fn(|| outbox.pop_ready(&offers(), at(second))).map(|waiting| waiting.send.0).collect();
     assert_eq!(next, expected);
 }
 
 #[test]
 fn sends_leave_in_the_order_of_their_release_and_each_retry_at_its_time() {
     let mut outbox = outbox(&[3, 1, 2, 1]);
-    let first = outbox.next(&offers(), at(0)).unwrap();
+    let first = outbox.pop_ready(&offers(), at(0)).unwrap();
     assert_eq!(first.send, SendId(3));
     outbox.retry_at(first, at(5));
     check_next(&mut outbox, 4, &[1, 2]);
@@ -62,25 +64,26 @@ fn sends_leave_in_the_order_of_their_release_and_each_retry_at_its_time() {
 #[test]
 fn a_withdrawn_send_is_not_attempted_again() {
     let mut outbox = outbox(&[1, 2]);
-    let first = outbox.next(&offers(), at(0)).unwrap();
+    let first = outbox.pop_ready(&offers(), at(0)).unwrap();
     outbox.withdraw(SendId(1));
     outbox.withdraw(SendId(2));
     outbox.retry_at(first, at(1));
     check_next(&mut outbox, 9, &[]);
-    assert!(outbox.is_quiet());
+    assert!(outbox.is_idle());
 }
 
+/// Returns the number of retries that wait for each provider.
 fn by_provider(outbox: &Outbox) -> BTreeMap<String, usize> {
-    let waiting = outbox.waiting(at(1), |_| unreachable!("no send waits for a slot"));
+    let waiting = outbox.waiting_groups(at(1), |_| unreachable!("no send waits for a slot"));
     waiting.into_iter().filter_map(|it| Some((it.obstacle.provider?, it.sends))).collect()
 }
 
 #[test]
-fn sends_that_were_tried_in_vain_are_counted_by_who_they_wait_for() {
+fn retries_are_counted_by_provider() {
     let mut outbox = outbox(&[1, 2, 3, 4]);
     for provider in ["relay", "relay", "sms"] {
-        let mut tried = outbox.next(&offers(), at(0)).unwrap();
-        tried.waits_for = Some(provider.to_owned());
+        let mut tried = outbox.pop_ready(&offers(), at(0)).unwrap();
+        tried.last_provider = Some(provider.to_owned());
         outbox.retry_at(tried, at(9));
     }
     assert_eq!(by_provider(&outbox), [("relay".to_owned(), 2), ("sms".to_owned(), 1)].into());
@@ -89,20 +92,20 @@ fn sends_that_were_tried_in_vain_are_counted_by_who_they_wait_for() {
 }
 
 #[test]
-fn what_does_not_fit_is_read_again_when_there_is_room() {
+fn overflowing_sends_are_read_from_disk_when_there_is_room() {
     let mut outbox = outbox(&[1, 2, 3, 4, 5]);
     assert_eq!((outbox.len(), outbox.begin_reading()), (QUEUED_MAX, None), "there is no room yet");
     for send in 1..=3 {
         outbox.withdraw(SendId(send));
     }
     assert_eq!(outbox.begin_reading(), Some(only(offers())));
-    outbox.take_rows(rows(offers(), &[4, 5]), at(1), |_| false);
+    outbox.finish_reading(rows(offers(), &[4, 5]), at(1), |_| false);
     check_next(&mut outbox, 1, &[4, 5]);
     assert_eq!(outbox.backed_up(), QueueSet::default());
 }
 
 #[test]
-fn a_full_queue_takes_neither_room_nor_turn_from_another() {
+fn a_full_queue_does_not_affect_another() {
     let mut outbox = outbox(&[1, 2, 3, 4, 5]);
     assert_eq!(outbox.backed_up(), only(offers()));
     for send in 11..=15 {
@@ -110,45 +113,45 @@ fn a_full_queue_takes_neither_room_nor_turn_from_another() {
     }
     assert_eq!((outbox.len(), outbox.ready(at(0))), (2 * QUEUED_MAX, vec![receipts(), offers()]));
     for send in 11..=14 {
-        assert_eq!(outbox.next(&receipts(), at(0)).unwrap().send, SendId(send));
+        assert_eq!(outbox.pop_ready(&receipts(), at(0)).unwrap().send, SendId(send));
         outbox.withdraw(SendId(send));
     }
     assert_eq!(outbox.begin_reading(), Some(only(receipts())));
 }
 
 #[test]
-fn rows_of_any_queue_are_looked_for_while_one_is_full_and_once_at_a_time() {
+fn all_queues_are_read_despite_a_full_one_and_reads_do_not_overlap() {
     let mut outbox = outbox(&[1, 2, 3, 4]);
     outbox.mark_unread();
     assert_eq!((outbox.begin_reading(), outbox.backed_up()), (Some(QueueSet::All), QueueSet::All));
     outbox.forget(SendId(9), true);
     assert_eq!(outbox.begin_reading(), None);
-    outbox.take_rows(Queued::new(), at(1), |_| false);
+    outbox.finish_reading(Queued::new(), at(1), |_| false);
     assert_eq!(outbox.begin_reading(), Some(QueueSet::All));
 }
 
 #[test]
 fn a_read_that_fills_a_queue_is_followed_by_another() {
     let mut outbox = outbox(&[]);
-    outbox.take_rows(rows(offers(), &[1, 2, 3, 4]), at(0), |_| false);
+    outbox.finish_reading(rows(offers(), &[1, 2, 3, 4]), at(0), |_| false);
     for send in 1..=4 {
         outbox.withdraw(SendId(send));
     }
-    assert!(!outbox.is_quiet());
+    assert!(!outbox.is_idle());
     assert_eq!(outbox.begin_reading(), Some(only(offers())));
 }
 
 #[test]
-fn a_send_that_comes_back_waits_in_one_place() {
+fn a_send_that_is_released_again_is_queued_once() {
     let mut outbox = outbox(&[1, 2]);
     outbox.withdraw(SendId(1));
     outbox.release(offers(), waiting(1), false);
     check_next(&mut outbox, 0, &[2, 1]);
-    // It comes back while it is attempted: only the end of that puts it into the queue.
+    // A send that is released again during an attempt is queued only when that attempt ends.
     outbox.withdraw(SendId(1));
     outbox.release(offers(), waiting(1), true);
     check_next(&mut outbox, 1, &[]);
-    assert!(!outbox.is_quiet());
+    assert!(!outbox.is_idle());
     outbox.retry_at(waiting(1), at(2));
     check_next(&mut outbox, 2, &[1]);
 }

@@ -1,4 +1,5 @@
-//! One shard and everything around it. Time is stepped, messages are caught, and tests wait for what they expect.
+//! The fixture of the shard tests: one real shard actor with a fake replica, clock and provider. Tests move time by
+//! hand, inspect the recorded delivery attempts, and poll for the conditions that they expect.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -39,10 +40,10 @@ use tokio::runtime::Runtime;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::task::JoinHandle;
 
-use super::replica::TestReplica;
-use crate::{ActorsConfig, Arbiters, Bound, CustomerMemory, Observer, ShardHandle, ShardPorts};
+use super::replica::FakeReplica;
+use crate::{ActorObserver, ActorsConfig, Arbiters, CustomerMemory, ShardHandle, ShardLimit, ShardPorts};
 
-/// A message at once, another after a day.
+/// The default documents: a journey that sends one message on `Signed Up`, and another after a day.
 pub(super) const DOCUMENTS: &str = "kind: Channel
 id: app
 type: webhook
@@ -62,66 +63,66 @@ steps:
   - {id: later, message: {channel: app, template: note}}
 ";
 
-/// When every test begins.
+/// The clock's time at the start of every test.
 pub(super) const START: &str = "2024-01-08T09:00:00Z";
 
-/// What a test waits for must come within this time.
-const PATIENCE: Duration = Duration::from_mins(1);
+/// How long a test waits for a condition before it fails.
+const TIMEOUT: Duration = Duration::from_mins(1);
 
-/// More slots than any test uses.
+/// More concurrent provider requests than any test makes.
 pub(super) const SLOTS: usize = 100_000;
 
-/// The shard under test.
-pub(super) struct World {
+/// The shard under test, and the fakes around it.
+pub(super) struct Fixture {
     runtime: Runtime,
-    patience: Duration,
+    timeout: Duration,
     pub(super) arbiters: Arbiters,
     pub(super) shard: ShardHandle,
-    pub(super) replica: Arc<TestReplica>,
+    pub(super) replica: Arc<FakeReplica>,
     pub(super) library: Arc<RwLock<Arc<Library>>>,
     settings: Arc<RwLock<Arc<DecisionSettings>>>,
     pub(super) clock: Arc<StepClock>,
-    pub(super) courier: Arc<TestCourier>,
-    pub(super) observer: Arc<Counts>,
+    pub(super) courier: Arc<FakeCourier>,
+    pub(super) observer: Arc<CountingObserver>,
     pub(super) memory: Arc<CustomerMemory>,
-    pub(super) others: Arc<Others>,
-    pub(super) templates: Arc<Plain>,
+    pub(super) other_replicas: Arc<FakeOtherReplicas>,
+    pub(super) templates: Arc<FakeServices>,
 }
 
-impl World {
+impl Fixture {
     pub(super) fn new() -> Self {
         Self::with(config(), DOCUMENTS)
     }
 
     pub(super) fn with(config: ActorsConfig, documents: &str) -> Self {
-        Self::within(usize::MAX, config, documents)
+        Self::with_memory_limit(usize::MAX, config, documents)
     }
 
-    /// Continues as a shard that has never been at a later format. Only before the first customer.
-    pub(super) fn restart_at(&self, format: DataFormat) {
+    /// Reactivates the shard as if it had never used a data format later than `format`. Call it before the first event.
+    pub(super) fn restart_at_format(&self, format: DataFormat) {
         self.set_format(format);
         self.replica.write(&[baton_shard_protocol::entry::RowWrite { value: None, ..records::converted_write() }]);
         self.change_leader();
     }
 
-    /// A shard on a node whose customers may take so many bytes.
-    pub(super) fn within(memory_max: usize, config: ActorsConfig, documents: &str) -> Self {
-        let replica = Arc::<TestReplica>::default();
+    /// Starts a shard whose customers may use `memory_max` bytes, and waits until it leads.
+    pub(super) fn with_memory_limit(memory_max: usize, config: ActorsConfig, documents: &str) -> Self {
+        let replica = Arc::<FakeReplica>::default();
         replica.write(&[records::indexed_write(Some(&records::Indexed::Everybody))]);
         replica.write(&[records::counting_write(Some(records::Counting::Everybody))]);
         replica.write(&[records::converted_write()]);
-        let others = Arc::<Others>::default();
-        let templates = Arc::<Plain>::default();
+        let other_replicas = Arc::<FakeOtherReplicas>::default();
+        let templates = Arc::<FakeServices>::default();
         let runtime = Runtime::new().unwrap();
         let arbiters = Arbiters::start(1).unwrap();
         let clock = Arc::new(StepClock { now: Mutex::new(START.parse().unwrap()), started: Instant::now() });
-        let courier = Arc::new(TestCourier {
+        let courier = Arc::new(FakeCourier {
             log: Mutex::default(),
-            outcomes: Mutex::default(),
-            open: watch::Sender::new(true),
+            next_outcomes: Mutex::default(),
+            responding: watch::Sender::new(true),
             slots: Arc::new(Semaphore::new(SLOTS)),
         });
-        let observer = Arc::new(Counts::default());
+        let observer = Arc::new(CountingObserver::default());
         let mut first = Library::new();
         first.insert(Arc::new(compile(documents, DefinitionsVersion(1))));
         let library = Arc::new(RwLock::new(Arc::new(first)));
@@ -132,7 +133,7 @@ impl World {
             node: NodeId(1),
             cluster: ClusterId(1),
             replica: replica.clone(),
-            others: others.clone(),
+            other_replicas: other_replicas.clone(),
             clock: clock.clone(),
             renderer: templates.clone(),
             items: templates.clone(),
@@ -140,7 +141,7 @@ impl World {
             erasure_ids: templates.clone(),
             merges: tokio::sync::mpsc::channel(1).0,
             budgets: templates.clone(),
-            courier: Arc::new(Post(courier.clone())),
+            courier: Arc::new(CourierAdapter(courier.clone())),
             library: library.clone(),
             settings: Arc::clone(&settings),
             runtime: runtime.handle().clone(),
@@ -148,10 +149,10 @@ impl World {
             memory: Arc::clone(&memory),
         };
         let shard = ShardHandle::start(ShardId(0), &arbiters.next(), config, ports);
-        let patience = PATIENCE;
-        let world = Self {
+        let timeout = TIMEOUT;
+        let fixture = Self {
             runtime,
-            patience,
+            timeout,
             arbiters,
             shard,
             replica,
@@ -161,72 +162,72 @@ impl World {
             courier,
             observer,
             memory,
-            others,
+            other_replicas,
             templates,
         };
-        world.until("the shard decides", || world.shard.status().leading);
-        world
+        fixture.until("the shard decides", || fixture.shard.status().leading);
+        fixture
     }
 
-    /// Sends events in one call.
-    pub(super) fn call(&self, events: &[(&str, &str)]) -> JoinHandle<Vec<EventAnswer>> {
+    /// Sends a `Signed Up` event for each (customer, event id) pair, in one call that runs in the background.
+    pub(super) fn spawn_ingest(&self, events: &[(&str, &str)]) -> JoinHandle<Vec<EventAnswer>> {
         let shard = self.shard.clone();
-        let events = events.iter().map(|(who, id)| sign_up(who, id)).collect();
+        let events = events.iter().map(|(customer, id)| sign_up(customer, id)).collect();
         self.runtime.spawn(async move { shard.ingest(events, WhenParked::Retry).await })
     }
 
-    /// Sends events in one call, and waits for the answers.
+    /// Like [`Self::spawn_ingest`], but waits for the results.
     pub(super) fn ingest(&self, events: &[(&str, &str)]) -> Vec<EventAnswer> {
-        self.wait(self.call(events)).unwrap()
+        self.wait(self.spawn_ingest(events)).unwrap()
     }
 
-    /// Sends any events in one call, and waits for the answers.
+    /// Sends arbitrary events in one call, and waits for the results.
     pub(super) fn ingest_all(&self, events: Vec<IngestEvent>) -> Vec<EventAnswer> {
         self.wait(self.shard.ingest(events, WhenParked::Retry))
     }
 
-    /// Waits for a future.
+    /// Blocks on a future, and panics after the timeout.
     #[track_caller]
     pub(super) fn wait<F: Future>(&self, future: F) -> F::Output {
-        self.runtime.block_on(async { tokio::time::timeout(self.patience, future).await }).expect("it comes to an end")
+        self.runtime.block_on(async { tokio::time::timeout(self.timeout, future).await }).expect("it comes to an end")
     }
 
     /// Transfers leadership, without waiting for attempts.
     #[track_caller]
     pub(super) fn transfer_leadership<T>(&self, transfer: impl Future<Output = T>) -> Option<T> {
-        let rest = self.wait(self.shard.rest(Duration::ZERO)).expect("the shard listens");
+        let rest = self.wait(self.shard.pause_delivery(Duration::ZERO)).expect("the shard listens");
         self.wait(self.shard.transfer_leadership(rest, transfer))
     }
 
-    /// Runs a future beside the test.
+    /// Runs a future in the background.
     pub(super) fn spawn<T: Send + 'static>(&self, future: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
         self.runtime.spawn(future)
     }
 
-    /// Waits until something holds.
+    /// Polls until `condition` is true, and panics after the timeout.
     #[track_caller]
-    pub(super) fn until(&self, what: &str, holds: impl Fn() -> bool) {
-        let deadline = Instant::now() + self.patience;
-        while !holds() {
-            assert!(Instant::now() < deadline, "{what}: it did not come to that");
+    pub(super) fn until(&self, description: &str, condition: impl Fn() -> bool) {
+        let deadline = Instant::now() + self.timeout;
+        while !condition() {
+            assert!(Instant::now() < deadline, "{description}: it did not come to that");
             std::thread::sleep(Duration::from_millis(2));
         }
     }
 
-    /// Waits until the courier has seen so many attempts.
+    /// Waits for at least `count` delivery attempts, and returns all attempts so far.
     #[track_caller]
     pub(super) fn until_attempts(&self, count: usize) -> Vec<Delivery> {
         self.until("attempts", || self.courier.log().len() >= count);
         self.courier.log()
     }
 
-    /// Waits until every send that was released is settled.
+    /// Waits until the stored outbox is empty.
     #[track_caller]
     pub(super) fn until_settled(&self) {
         self.until("every send is settled", || records::outbox(&self.replica.rows(), 1).unwrap().is_empty());
     }
 
-    /// Waits for an epoch after `old`.
+    /// Waits until the shard is active in an epoch (a leader's activation) after `old`.
     #[track_caller]
     pub(super) fn until_epoch_after(&self, old: Epoch) {
         self.until("the next epoch", || self.shard.status().leading && self.shard.status().epoch > old);
@@ -237,7 +238,7 @@ impl World {
         self.publish_compiled(compile(documents, version));
     }
 
-    /// Publishes what was compiled, and waits until the shard decides under it.
+    /// Publishes compiled documents, and waits until the shard uses them.
     pub(super) fn publish_compiled(&self, definitions: Definitions) {
         let version = definitions.version;
         let mut library = Library::clone(&self.library.read().unwrap());
@@ -246,44 +247,44 @@ impl World {
         assert!(self.wait(self.shard.adopt(version)));
     }
 
-    /// The cluster writes that format from now on.
+    /// Sets the cluster's data format.
     pub(super) fn set_format(&self, format: DataFormat) {
         *self.settings.write().unwrap() = Arc::new(DecisionSettings { format, ..DecisionSettings::default() });
     }
 
-    /// Another leader takes over, with the same rows.
+    /// Simulates a new leader by reactivating the shard in a new term, with the same rows.
     pub(super) fn change_leader(&self) {
         let old = self.shard.status().epoch;
-        self.replica.tell(Leadership::Leading { term: old.0 + 1 });
+        self.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
         self.until_epoch_after(old);
     }
 
-    /// The customer as the rows tell.
-    pub(super) fn stored(&self, customer: &str) -> Option<Customer> {
+    /// Reads a customer from the replica's rows.
+    pub(super) fn stored_customer(&self, customer: &str) -> Option<Customer> {
         records::load_customer(&self.replica.rows(), &CustomerId::new(customer).unwrap()).unwrap()
     }
 
-    /// How many inputs the rows of a customer hold.
-    pub(super) fn inputs(&self, customer: &str) -> usize {
+    /// Returns the number of inputs (events, timers and commands) in the customer's stored history.
+    pub(super) fn input_count(&self, customer: &str) -> usize {
         records::inputs(&self.replica.rows(), &CustomerId::new(customer).unwrap(), u64::MAX, 10_000).unwrap().len()
     }
 }
 
-/// A test's bounds: retries come soon.
+/// Returns the default limits with a short wait between delivery attempts.
 pub(super) fn config() -> ActorsConfig {
     ActorsConfig { retry_wait: Duration::from_millis(20), ..ActorsConfig::default() }
 }
 
-/// Long enough for anything that is not held back to come out.
-pub(super) fn a_while() {
+/// Sleeps long enough for any unblocked work to finish, before a test asserts that something did not happen.
+pub(super) fn sleep_briefly() {
     std::thread::sleep(Duration::from_millis(60));
 }
 
 pub(super) fn sign_up(customer: &str, id: &str) -> IngestEvent {
-    named(customer, id, "Signed Up")
+    named_event(customer, id, "Signed Up")
 }
 
-pub(super) fn named(customer: &str, id: &str, name: &str) -> IngestEvent {
+pub(super) fn named_event(customer: &str, id: &str, name: &str) -> IngestEvent {
     let event = Event {
         message_id: MessageId::new(id).unwrap(),
         former_message_id: None,
@@ -305,7 +306,8 @@ pub(super) fn compile(documents: &str, version: DefinitionsVersion) -> Definitio
     baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap()
 }
 
-/// Customer time that only the test moves; machine time runs.
+/// A clock whose time for rules and timers moves only when the test sets it. Its time for deadlines and retries runs
+/// normally.
 pub(super) struct StepClock {
     now: Mutex<Timestamp>,
     started: Instant,
@@ -335,45 +337,47 @@ impl Clock for StepClock {
     }
 }
 
-/// Notes each attempt, and ends it as the test says; by default the provider accepts.
-pub(super) struct TestCourier {
+/// A provider that records each delivery attempt, and responds with scripted outcomes. By default it accepts.
+pub(super) struct FakeCourier {
     log: Mutex<Vec<Delivery>>,
-    outcomes: Mutex<VecDeque<Outcome>>,
-    open: watch::Sender<bool>,
+    next_outcomes: Mutex<VecDeque<Outcome>>,
+    responding: watch::Sender<bool>,
     /// The provider's free slots.
     pub(super) slots: Arc<Semaphore>,
 }
 
-impl TestCourier {
+impl FakeCourier {
     pub(super) fn log(&self) -> Vec<Delivery> {
         self.log.lock().unwrap().clone()
     }
 
-    /// The next attempts end so.
-    pub(super) fn outcomes(&self, outcomes: impl IntoIterator<Item = Outcome>) {
-        self.outcomes.lock().unwrap().extend(outcomes);
+    /// Queues the outcomes of the next attempts.
+    pub(super) fn next_outcomes(&self, outcomes: impl IntoIterator<Item = Outcome>) {
+        self.next_outcomes.lock().unwrap().extend(outcomes);
     }
 
-    /// Whether attempts come to an end.
-    pub(super) fn open(&self, open: bool) {
-        self.open.send_replace(open);
+    /// Sets whether the provider responds. While it does not, attempts hang.
+    pub(super) fn responding(&self, responding: bool) {
+        self.responding.send_replace(responding);
     }
 }
 
-struct Post(Arc<TestCourier>);
+/// Implements [`Courier`] for a shared [`FakeCourier`].
+struct CourierAdapter(Arc<FakeCourier>);
 
-/// It shares its place with its successors.
-struct Slot(Arc<TestCourier>, Arc<OwnedSemaphorePermit>);
+/// A reserved provider slot. Admissions that it is passed on to share its semaphore permit.
+struct FakeAdmission(Arc<FakeCourier>, Arc<OwnedSemaphorePermit>);
 
-impl Courier for Post {
+impl Courier for CourierAdapter {
     fn try_admit(&self, _: &DeliveryRoute) -> Option<Box<dyn Admission>> {
-        Some(Box::new(Slot(self.0.clone(), self.0.slots.clone().try_acquire_owned().ok()?.into())))
+        Some(Box::new(FakeAdmission(self.0.clone(), self.0.slots.clone().try_acquire_owned().ok()?.into())))
     }
 
     fn admit(&self, _: DeliveryRoute, _: usize, _: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
         let courier = self.0.clone();
         async move {
-            vec![Box::new(Slot(courier.clone(), courier.slots.clone().acquire_owned().await.unwrap().into())) as _]
+            vec![Box::new(FakeAdmission(courier.clone(), courier.slots.clone().acquire_owned().await.unwrap().into()))
+                as _]
         }
         .boxed()
     }
@@ -387,17 +391,17 @@ impl Courier for Post {
     }
 }
 
-impl Admission for Slot {
+impl Admission for FakeAdmission {
     fn pace(&mut self) -> BoxFuture<'_, ()> {
         async {}.boxed()
     }
 
     fn attempt(&mut self, delivery: Delivery, _: Screening) -> BoxFuture<'_, Result<Attempted, Reason>> {
         self.0.log.lock().unwrap().push(delivery);
-        let outcome = self.0.outcomes.lock().unwrap().pop_front();
-        let mut open = self.0.open.subscribe();
+        let outcome = self.0.next_outcomes.lock().unwrap().pop_front();
+        let mut responding = self.0.responding.subscribe();
         let attempt = async move {
-            open.wait_for(|open| *open).await.unwrap();
+            responding.wait_for(|responding| *responding).await.unwrap();
             let outcome = outcome.unwrap_or(Outcome::Accepted { provider_message_id: None });
             let provider = (!matches!(outcome, Outcome::NotAsked { .. })).then(|| "post".to_owned());
             Ok(Attempted { provider, outcome })
@@ -410,40 +414,41 @@ impl Admission for Slot {
     }
 }
 
-/// The other replicas: what they hold is for the test to say.
+/// The shard's other replicas, which report scripted lists of their unfinished delivery attempts.
 #[derive(Default)]
-pub(super) struct Others {
-    answers: Mutex<VecDeque<HeldElsewhere>>,
-    asked: AtomicUsize,
+pub(super) struct FakeOtherReplicas {
+    responses: Mutex<VecDeque<HeldElsewhere>>,
+    query_count: AtomicUsize,
 }
 
-impl Others {
-    /// They answer so, one after the other, and the last answer stays.
-    pub(super) fn answer(&self, answers: impl IntoIterator<Item = HeldElsewhere>) {
-        *self.answers.lock().unwrap() = answers.into_iter().collect();
+impl FakeOtherReplicas {
+    /// Sets the responses to the next queries. The last one repeats.
+    pub(super) fn respond_with(&self, responses: impl IntoIterator<Item = HeldElsewhere>) {
+        *self.responses.lock().unwrap() = responses.into_iter().collect();
     }
 
-    pub(super) fn asked(&self) -> usize {
-        self.asked.load(Ordering::SeqCst)
+    pub(super) fn query_count(&self) -> usize {
+        self.query_count.load(Ordering::SeqCst)
     }
 }
 
-impl OtherReplicas for Others {
+impl OtherReplicas for FakeOtherReplicas {
     fn held_attempts(&self, _: Epoch) -> BoxFuture<'static, HeldElsewhere> {
-        self.asked.fetch_add(1, Ordering::SeqCst);
-        let mut answers = self.answers.lock().unwrap();
-        let answer = if answers.len() > 1 { answers.pop_front() } else { answers.front().cloned() };
-        futures::future::ready(answer.unwrap_or(HeldElsewhere { attempts: Vec::new(), is_all: true })).boxed()
+        self.query_count.fetch_add(1, Ordering::SeqCst);
+        let mut responses = self.responses.lock().unwrap();
+        let response = if responses.len() > 1 { responses.pop_front() } else { responses.front().cloned() };
+        futures::future::ready(response.unwrap_or(HeldElsewhere { attempts: Vec::new(), is_all: true })).boxed()
     }
 }
 
+/// Minimal implementations of rendering, catalog items, links, budgets and erasure ids.
 #[derive(Default)]
-pub(super) struct Plain {
-    /// The errors of the next renderings.
+pub(super) struct FakeServices {
+    /// Errors that the next renderings return, last first.
     pub(super) errors: Mutex<Vec<RenderError>>,
 }
 
-impl Renderer for Plain {
+impl Renderer for FakeServices {
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
         if let Some(error) = self.errors.lock().unwrap().pop() {
             return Err(error);
@@ -453,14 +458,14 @@ impl Renderer for Plain {
     }
 }
 
-impl baton_ports::items::Items for Plain {
+impl baton_ports::items::Items for FakeServices {
     fn of<'a>(
         &'a self,
         _: DefinitionsVersion,
         _: &'a baton_model::text_id::TemplateId,
         _: &'a Fields,
     ) -> BoxFuture<'a, Result<Fields, baton_ports::items::ItemsError>> {
-        // There is no catalog here, so this stands for a download that hangs.
+        // These tests have no catalogs, so this simulates an attachment download that hangs.
         Box::pin(std::future::pending())
     }
 
@@ -473,7 +478,7 @@ impl baton_ports::items::Items for Plain {
     }
 }
 
-impl UnsubscribeLinks for Plain {
+impl UnsubscribeLinks for FakeServices {
     fn link(&self, _: &CustomerId, _: &TopicId, _: SendId, _: Option<&CanonicalAddress>) -> Option<String> {
         None
     }
@@ -483,7 +488,7 @@ impl UnsubscribeLinks for Plain {
     }
 }
 
-impl Budgets for Plain {
+impl Budgets for FakeServices {
     fn take<'a>(&'a self, _: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>> {
         unreachable!("no journey of these tests has a budget")
     }
@@ -493,25 +498,25 @@ impl Budgets for Plain {
     }
 }
 
-impl ErasureIds for Plain {
+impl ErasureIds for FakeServices {
     fn erasure_id(&self, customer: &CustomerId) -> Option<ErasureId> {
         let hash = customer.as_str().bytes().fold(0_u128, |hash, byte| hash.rotate_left(8) ^ u128::from(byte));
         Some(ErasureId { slot: baton_model::ids::Slot(0), hash })
     }
 }
 
-/// Counts refusals, decisions and readings.
+/// Counts rejections, decisions, customer reads and cached customers.
 #[derive(Default)]
-pub(super) struct Counts {
-    refused: Mutex<BTreeMap<Bound, usize>>,
+pub(super) struct CountingObserver {
+    refused: Mutex<BTreeMap<ShardLimit, usize>>,
     decided: AtomicUsize,
     read: AtomicUsize,
     standby: AtomicUsize,
 }
 
-impl Counts {
-    pub(super) fn refused(&self, bound: Bound) -> usize {
-        self.refused.lock().unwrap().get(&bound).copied().unwrap_or_default()
+impl CountingObserver {
+    pub(super) fn refused(&self, limit: ShardLimit) -> usize {
+        self.refused.lock().unwrap().get(&limit).copied().unwrap_or_default()
     }
 
     pub(super) fn decided_count(&self) -> usize {
@@ -527,12 +532,12 @@ impl Counts {
     }
 }
 
-impl Observer for Counts {
+impl ActorObserver for CountingObserver {
     fn erased(&self, _: bool) {}
     fn decided(&self, _: &CustomerId, _: Duration) {
         self.decided.fetch_add(1, Ordering::SeqCst);
     }
-    fn read(&self, customers: usize) {
+    fn customers_read(&self, customers: usize) {
         self.read.fetch_add(customers, Ordering::SeqCst);
     }
     fn active(&self, _: usize, _: usize) {}
@@ -540,12 +545,12 @@ impl Observer for Counts {
         self.standby.store(customers, Ordering::SeqCst);
     }
     fn proposed(&self, _: usize) {}
-    fn fired(&self, _: Duration) {}
+    fn timer_fired(&self, _: Duration) {}
     fn timers_due(&self, _: usize) {}
     fn outbox(&self, _: usize, _: Duration) {}
-    fn waiting(&self, _: Vec<crate::Waiting>) {}
-    fn refused(&self, bound: Bound) {
-        *self.refused.lock().unwrap().entry(bound).or_default() += 1;
+    fn waiting_sends(&self, _: Vec<crate::WaitingSendGroup>) {}
+    fn limit_exceeded(&self, limit: ShardLimit) {
+        *self.refused.lock().unwrap().entry(limit).or_default() += 1;
     }
     fn attempted(&self, _: &ChannelId, _: &'static str, _: Duration) {}
     fn rule_failed(&self, _: &str, _: &CustomerId) {}

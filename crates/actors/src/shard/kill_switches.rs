@@ -1,0 +1,173 @@
+//! Resumes customers immediately when a kill switch, an operator's pause on sending, is *lifted* (turned off before its
+//! planned end).
+//!
+//! A customer who waits for a kill switch has a timer at or before its planned end. So the shard scans the timers up to
+//! that time, and sends [`CustomerCommand::Unhold`] to their customers. It scans when the settings change, and again if
+//! leadership changes shortly afterwards.
+
+use std::cell::Cell;
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
+use baton_customer::{CustomerCommand, DecisionSettings, TimerKey};
+use baton_model::kill_switch::LiftedSwitch;
+use baton_model::text_id::CustomerId;
+use baton_ports::events::RetryReason;
+use baton_ports::replica::read_rows;
+use baton_storage::records::{self, ArmedTimer, TimerPlace};
+use jiff::{SignedDuration, Timestamp};
+
+use crate::shard::ShardActor;
+use crate::shard::context::ShardContext;
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+
+/// The number of timers read at once, and so the most customers that are resumed at once.
+const PAGE_SIZE: usize = 256;
+
+/// The wait before retrying a page with busy customers, or during a leadership transfer.
+const RETRY_AFTER: Duration = Duration::from_millis(200);
+
+/// A new leader scans again for switches lifted within this time, because the previous leader may not have finished.
+const RESCAN_WITHIN: SignedDuration = SignedDuration::from_hours(1);
+
+/// Tracks the lifted kill switches for which this leader has started a scan.
+#[derive(Default)]
+pub(super) struct LiftedSwitchScan {
+    /// The settings at the last check; `None` before the first.
+    settings: Option<Arc<DecisionSettings>>,
+}
+
+/// A page of customers whose commands are in flight.
+#[derive(Default)]
+struct PendingPage {
+    remaining: Cell<usize>,
+    /// Whether a customer was too busy, so that the page must be repeated.
+    needs_retry: Cell<bool>,
+}
+
+impl ShardActor {
+    /// Starts a scan if a kill switch was lifted since the last check.
+    pub(super) fn resume_after_kill_switches(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
+        if self.transfers.is_in_progress()
+            || self.is_catching_up()
+            || self.lifted_switches.settings.as_ref().is_some_and(|previous| Arc::ptr_eq(previous, &settings))
+        {
+            return;
+        }
+        let previous = self.lifted_switches.settings.replace(Arc::clone(&settings));
+        let now = context.now();
+        // Count equal entries, because on a test clock several switches can begin and end at the same instants.
+        let count = |settings: &DecisionSettings, one: &LiftedSwitch| {
+            settings.lifted_kill_switches.iter().filter(|other| *other == one).count()
+        };
+        let is_new = |lifted: &&LiftedSwitch| match &previous {
+            Some(previous) => count(previous, lifted) < count(&settings, lifted),
+            None => now.duration_since(lifted.at) < RESCAN_WITHIN,
+        };
+        let until = settings.lifted_kill_switches.iter().filter(is_new).map(|lifted| lifted.until).max();
+        let Some(until) = until.filter(|until| *until > now) else { return };
+        // Wait until the decisions under the old settings are applied, so that the scan sees their timers.
+        let started_in = Rc::clone(context);
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&started_in) {
+                actor.read_resume_page(&started_in, now.into(), until, ctx);
+            }
+        });
+        let number = self.in_flight.begin(reply, None);
+        self.write_barrier(context, number, ctx);
+    }
+
+    /// Reads the next page of timers between `after` and `until`, and resumes their customers.
+    fn read_resume_page(
+        &mut self,
+        context: &Rc<ShardContext>,
+        after: TimerPlace,
+        until: Timestamp,
+        ctx: &mut Context<Self>,
+    ) {
+        if self.transfers.is_in_progress() {
+            return Self::resume_page_later(context, after, until, ctx);
+        }
+        let cursor = after.clone();
+        let replica = Arc::clone(&self.ports.replica);
+        let read = read_rows(replica, move |rows| records::timers_between(rows, after, until, PAGE_SIZE));
+        let context = Rc::clone(context);
+        ctx.spawn(read.into_actor(self).map(move |timers, actor, ctx| {
+            if !actor.is_current_epoch(&context) {
+                return;
+            }
+            match timers {
+                Ok(Ok(timers)) if timers.is_empty() => {}
+                Ok(Ok(timers)) => actor.resume_page(&context, &timers, &cursor, until, ctx),
+                Ok(Err(error)) => actor.abort_epoch(&format!("timers could not be read: {error}"), ctx),
+                Err(error) => actor.abort_epoch(&format!("timers could not be read: {error}"), ctx),
+            }
+        }));
+    }
+
+    fn resume_page(
+        &mut self,
+        context: &Rc<ShardContext>,
+        timers: &[ArmedTimer],
+        cursor: &TimerPlace,
+        until: Timestamp,
+        ctx: &mut Context<Self>,
+    ) {
+        let may_be_paused = |timer: &&ArmedTimer| matches!(timer.2, TimerKey::Sends | TimerKey::PauseEnd);
+        let customers: BTreeSet<&CustomerId> = timers.iter().filter(may_be_paused).map(|timer| &timer.1).collect();
+        let next = timers.last().map_or(cursor.clone(), |last| TimerPlace::Timer(last.clone()));
+        if customers.is_empty() {
+            return self.read_resume_page(context, next, until, ctx);
+        }
+        let pending = Rc::new(PendingPage::default());
+        pending.remaining.set(customers.len());
+        for customer in customers {
+            let pending = Rc::clone(&pending);
+            let started_in = Rc::clone(context);
+            let cursor = cursor.clone();
+            let next = next.clone();
+            let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+                let busy = matches!(outcome, CommandOutcome::Retry(RetryReason::CustomerBusy | RetryReason::ShardBusy));
+                pending.needs_retry.set(pending.needs_retry.get() || busy);
+                pending.remaining.set(pending.remaining.get() - 1);
+                if pending.remaining.get() == 0 && actor.is_current_epoch(&started_in) {
+                    actor.finish_resume_page(
+                        &started_in,
+                        pending.needs_retry.get().then_some(cursor),
+                        next,
+                        until,
+                        ctx,
+                    );
+                }
+            });
+            self.send_command(context, customer, CustomerCommand::Unhold, reply, ctx);
+        }
+    }
+
+    fn finish_resume_page(
+        &mut self,
+        context: &Rc<ShardContext>,
+        retry_from: Option<TimerPlace>,
+        next: TimerPlace,
+        until: Timestamp,
+        ctx: &mut Context<Self>,
+    ) {
+        match retry_from {
+            Some(cursor) => Self::resume_page_later(context, cursor, until, ctx),
+            None => self.read_resume_page(context, next, until, ctx),
+        }
+    }
+
+    fn resume_page_later(context: &Rc<ShardContext>, cursor: TimerPlace, until: Timestamp, ctx: &mut Context<Self>) {
+        let context = Rc::clone(context);
+        ctx.run_later(RETRY_AFTER, move |actor, ctx| {
+            if actor.is_current_epoch(&context) {
+                actor.read_resume_page(&context, cursor, until, ctx);
+            }
+        });
+    }
+}

@@ -1,0 +1,232 @@
+//! Maintains the statistics of journeys.
+//!
+//! Each batch has one *journal* entry with the counts that its decisions add, so they are applied exactly when the
+//! decisions are. Entries are periodically *folded* into pages of totals.
+//!
+//! A row records that counting has begun. One scan then counts the customers who existed before, or came from a backup.
+//! The next leader repeats an unfinished scan.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
+use baton_model::format::DataFormat;
+use baton_ports::record_store::Records;
+use baton_ports::replica::{ReadFailed, read_rows, walk_rows};
+use baton_shard_protocol::entry::RowWrite;
+use baton_stats::{Calendar, Fact, JournalEntry};
+use baton_storage::records::{self, Counting, Fold, JournalPlace, ReadError, Recount};
+use jiff::civil::Date;
+use tokio::sync::oneshot;
+
+use crate::shard::ShardActor;
+use crate::shard::context::ShardContext;
+use crate::shard::in_flight::{CommandOutcome, ReplyFn};
+
+/// Log filters name this target, so it does not follow the path of the module.
+const LOG_TARGET: &str = "baton_actors::shard::figures";
+
+/// The number of journal entries that triggers a fold. Every reader has to add up the unfolded entries.
+const FOLD_AT: u64 = 64;
+
+/// The most rows per write for the index of customers who need an operator's attention.
+const ROWS_AT_ONCE: usize = 2_048;
+
+/// The wait during a leadership transfer.
+const TRANSFER_PAUSE: Duration = Duration::from_millis(200);
+/// The wait after a scan has failed.
+const RESCAN_AFTER: Duration = Duration::from_mins(10);
+
+/// The leader's state of the statistics journal.
+#[derive(Default)]
+pub(super) struct StatsJournal {
+    written: u64,
+    /// The entry number at which the next fold starts; `None` while one is in progress.
+    next_fold_at: Option<u64>,
+    /// Counts that the scan found missing. They go into the next entry.
+    correction: Option<JournalEntry>,
+    /// The day on which a fold found no expired page left.
+    pruned_on: Option<Date>,
+}
+
+impl StatsJournal {
+    /// Returns the journal row for the next batch, or `None` if the batch changes no count.
+    pub(super) fn next_entry(&mut self, facts: impl Iterator<Item = Fact>) -> Option<RowWrite> {
+        let mut entry = self.correction.take().unwrap_or_default();
+        entry.extend(facts);
+        let entry = entry.settled()?;
+        self.written += 1;
+        Some(records::journal_write(self.written, &entry))
+    }
+}
+
+impl ShardActor {
+    /// Resumes from the stored state when this node activates the shard.
+    pub(super) fn open_stats(
+        &mut self,
+        context: &Rc<ShardContext>,
+        (counting, position): (Option<Counting>, JournalPlace),
+        ctx: &mut Context<Self>,
+    ) {
+        self.journal = StatsJournal {
+            written: position.written,
+            next_fold_at: Some(position.folded + FOLD_AT),
+            ..StatsJournal::default()
+        };
+        context.writes_stats.set(counting.is_some());
+        match counting {
+            None => self.begin_counting(context, ctx),
+            Some(Counting::Begun) => self.recount(context, ctx),
+            Some(Counting::Everybody) => {}
+        }
+    }
+
+    /// Starts counting if the shard does not yet, and the cluster's data format guarantees that any later leader
+    /// continues.
+    pub(super) fn begin_counting(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        if context.writes_stats.get() || context.format() < DataFormat::STATISTICS {
+            return;
+        }
+        // Uncounted decisions go into the log first, so that the scan sees their rows.
+        self.propose_batches(context, ctx);
+        context.writes_stats.set(true);
+        let begun_in = Rc::clone(context);
+        let reply: ReplyFn = Box::new(move |actor, ctx, outcome| {
+            if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&begun_in) {
+                actor.recount(&begun_in, ctx);
+            }
+        });
+        self.push_rows(vec![records::counting_write(Some(Counting::Begun))], reply);
+        self.propose_batches(context, ctx);
+    }
+
+    fn recount(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        let context = Rc::clone(context);
+        let library = Arc::clone(&self.ports.library);
+        let scan = walk_rows(Arc::clone(&self.ports.replica), move |rows| {
+            // Read the documents inside the scan, so that they are at least as new as its rows.
+            let library = Arc::clone(&library.read().unwrap_or_else(std::sync::PoisonError::into_inner));
+            records::recount(rows, |customer| customer.gauges(&library))
+        });
+        ctx.spawn(scan.into_actor(self).map(move |scanned, actor, ctx| match flatten_read(scanned) {
+            _ if !actor.is_current_epoch(&context) => {}
+            Ok(scanned) => actor.apply_recount(&context, scanned, ctx),
+            Err(error) => {
+                tracing::warn!(target: LOG_TARGET, shard = %actor.shard, error, "statistics are incomplete: customers could not be read");
+                let context = Rc::downgrade(&context);
+                ctx.run_later(RESCAN_AFTER, move |actor, ctx| {
+                    if let Some(context) = context.upgrade().filter(|context| actor.is_current_epoch(context)) {
+                        actor.recount(&context, ctx);
+                    }
+                });
+            }
+        }));
+    }
+
+    fn apply_recount(&mut self, context: &Rc<ShardContext>, scanned: Recount, ctx: &mut Context<Self>) {
+        if !self.is_current_epoch(context) {
+            return;
+        }
+        if self.transfers.is_in_progress() {
+            let context = Rc::clone(context);
+            ctx.run_later(TRANSFER_PAUSE, move |actor, ctx| actor.apply_recount(&context, scanned, ctx));
+            return;
+        }
+        self.journal.correction = scanned.lacking;
+        for customers in scanned.needing_attention.chunks(ROWS_AT_ONCE) {
+            self.push_rows(
+                customers.iter().map(|customer| records::attention_write(customer, true)).collect(),
+                Box::new(|_, _, _| {}),
+            );
+        }
+        self.write_row(context, records::counting_write(Some(Counting::Everybody)), ctx);
+    }
+
+    /// Folds the journal if it is long enough. Once a day, that also deletes expired pages.
+    pub(super) fn fold_journal(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
+        let written = self.journal.written;
+        if self.journal.next_fold_at.take_if(|due| written >= *due).is_none() {
+            return;
+        }
+        let (context, calendar) = (Rc::clone(context), context.calendar());
+        let today = calendar.day(calendar.now);
+        let is_pruned = self.journal.pruned_on == Some(today);
+        let read = read_rows(Arc::clone(&self.ports.replica), move |rows| fold_and_prune(rows, &calendar, is_pruned));
+        ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| match flatten_read(read) {
+            _ if !actor.is_current_epoch(&context) => {}
+            Ok((fold, is_pruned)) if !actor.transfers.is_in_progress() => {
+                actor.journal.pruned_on = is_pruned.then_some(today);
+                actor.write_fold(&context, fold, ctx);
+            }
+            unwritten => {
+                if let Err(error) = unwritten {
+                    tracing::warn!(target: LOG_TARGET, shard = %actor.shard, error, "statistics could not be aggregated");
+                }
+                actor.journal.next_fold_at = Some(written + FOLD_AT);
+            }
+        }));
+    }
+
+    fn write_fold(&mut self, context: &Rc<ShardContext>, Fold { writes, folded }: Fold, ctx: &mut Context<Self>) {
+        let written_in = Rc::clone(context);
+        let reply: ReplyFn = Box::new(move |actor, _, outcome| {
+            if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&written_in) {
+                actor.journal.next_fold_at = Some(folded + FOLD_AT);
+            }
+        });
+        self.push_rows(writes, reply);
+        self.propose_batches(context, ctx);
+    }
+}
+
+/// Removes erased customers from the example customers that statistics list, a part at a time. `done` receives whether
+/// none remain. If the shard cannot do it now, `done` receives `false` or is dropped.
+#[derive(Message)]
+#[rtype(result = "()")]
+pub(crate) struct ForgetExamples {
+    pub(crate) done: oneshot::Sender<Result<bool, String>>,
+}
+
+impl Handler<ForgetExamples> for ShardActor {
+    type Result = ();
+
+    fn handle(&mut self, ForgetExamples { done }: ForgetExamples, ctx: &mut Context<Self>) {
+        let Some(context) = self.deciding_context() else { return };
+        // A fold changes the same rows, so none may run meanwhile.
+        let Some(next_fold_at) = self.journal.next_fold_at.take() else { return };
+        let scan = walk_rows(Arc::clone(&self.ports.replica), records::forget_examples);
+        ctx.spawn(scan.into_actor(self).map(move |scanned, actor, ctx| match flatten_read(scanned) {
+            _ if !actor.is_current_epoch(&context) => {}
+            Ok((rows, is_all)) if !rows.is_empty() && !actor.transfers.is_in_progress() => {
+                let written_in = Rc::clone(&context);
+                let reply: ReplyFn = Box::new(move |actor, _, outcome| {
+                    if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&written_in) {
+                        actor.journal.next_fold_at = Some(next_fold_at);
+                        let _ = done.send(Ok(is_all));
+                    }
+                });
+                actor.push_rows(rows, reply);
+                actor.propose_batches(&context, ctx);
+            }
+            unwritten => {
+                actor.journal.next_fold_at = Some(next_fold_at);
+                let _ = done.send(unwritten.map(|(rows, _)| rows.is_empty()));
+            }
+        }));
+    }
+}
+
+/// Returns the writes that fold the journal and, unless `is_pruned`, delete expired pages. The flag is true if no
+/// expired page was found.
+fn fold_and_prune(rows: &dyn Records, calendar: &Calendar, is_pruned: bool) -> Result<(Fold, bool), ReadError> {
+    let mut fold = records::fold(rows, calendar)?;
+    let old = if is_pruned { Vec::new() } else { records::old_pages(rows, calendar)? };
+    let is_pruned = old.is_empty();
+    fold.writes.extend(old);
+    Ok((fold, is_pruned))
+}
+
+fn flatten_read<T>(read: Result<Result<T, ReadError>, ReadFailed>) -> Result<T, String> {
+    read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+}

@@ -1,0 +1,66 @@
+//! Tests that journey statistics count each decision once, despite failed batches and leader changes, and include
+//! customers who existed before counting began. Each batch adds its counts to a journal, which is periodically folded
+//! into totals.
+//!
+//! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
+//! given as (customer, event id).
+
+use baton_model::format::DataFormat;
+use baton_stats::{Depth, Measure};
+use baton_storage::records::{self, Counting, Figures, Whose};
+
+use super::fixture::Fixture;
+use super::replica::BatchFault;
+
+/// Returns the stored total of one statistic over all journeys.
+fn total(fixture: &Fixture, wanted: &Measure) -> i64 {
+    let totals = Figures::of(&fixture.replica.rows()).unwrap().totals(Depth::Journey, Whose::All).unwrap();
+    totals.values().flatten().filter(|(figure, _)| figure.measure == *wanted).map(|(_, amount)| amount.count).sum()
+}
+
+fn sign_up_customers(fixture: &Fixture, numbers: std::ops::Range<usize>) {
+    for number in numbers {
+        fixture.ingest(&[(&format!("c{number}"), "m1")]);
+    }
+}
+
+#[test]
+fn only_applied_decisions_are_counted_across_leader_changes() {
+    let fixture = Fixture::new();
+    sign_up_customers(&fixture, 0..70);
+    fixture.until_settled();
+    fixture.until("the journal is folded", || records::journal_place(&fixture.replica.rows()).unwrap().folded > 0);
+    for (number, fault) in
+        (70..).zip([BatchFault::NotAppended, BatchFault::AppliedUnconfirmed, BatchFault::LostUnconfirmed])
+    {
+        let epoch = fixture.shard.status().epoch;
+        fixture.replica.inject_faults([fault]);
+        sign_up_customers(&fixture, number..number + 1);
+        fixture.until_epoch_after(epoch);
+        fixture.until_settled();
+    }
+    fixture.change_leader();
+    sign_up_customers(&fixture, 60..140);
+    assert_eq!([Measure::Entered, Measure::Customers].map(|measure| total(&fixture, &measure)), [140, 140]);
+}
+
+#[test]
+fn existing_customers_are_backfilled_while_new_ones_arrive() {
+    let fixture = Fixture::new();
+    fixture.set_format(DataFormat::SOURCES);
+    fixture.replica.write(&[records::counting_write(None)]);
+    fixture.change_leader();
+    sign_up_customers(&fixture, 0..20);
+    fixture.until_settled();
+    assert_eq!((total(&fixture, &Measure::Customers), records::counting(&fixture.replica.rows()).unwrap()), (0, None));
+
+    fixture.set_format(DataFormat::STATISTICS);
+    let mut signed_up = 20;
+    while records::counting(&fixture.replica.rows()).unwrap() != Some(Counting::Everybody) {
+        sign_up_customers(&fixture, signed_up..signed_up + 1);
+        signed_up += 1;
+    }
+    let library = std::sync::Arc::clone(&fixture.library.read().unwrap());
+    assert_eq!(records::recount(&fixture.replica.rows(), |customer| customer.gauges(&library)).unwrap().lacking, None);
+    assert_eq!(usize::try_from(total(&fixture, &Measure::Customers)), Ok(signed_up));
+}
