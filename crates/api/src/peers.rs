@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_consensus::network::transport::Inbox;
+use baton_consensus::network::transport::RaftInbox;
 use baton_control::budgets::NodeBudgets;
 use baton_control::controller::operations::Steer;
 use baton_control::membership::incarnations::Incarnations;
@@ -37,7 +37,7 @@ use crate::cluster::replicas::checksum_here;
 use crate::definitions::DefinitionService;
 
 pub(crate) struct PeerService {
-    pub(crate) inbox: Arc<dyn Inbox>,
+    pub(crate) inbox: Arc<dyn RaftInbox>,
     pub(crate) leadership: ShardLeadership,
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) clock: Arc<dyn Clock>,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_actors::MergeWork;
 use baton_config::Config;
-use baton_consensus::network::transport::Inbox;
+use baton_consensus::network::transport::RaftInbox;
 use baton_control::access::{Guard, signed_links};
 use baton_control::budgets::NodeBudgets;
 use baton_control::clock::TestClock;
@@ -82,7 +82,7 @@ pub struct Api {
     pub guard: Arc<Guard>,
     pub routing: Arc<dyn Routing>,
     pub peers: PeerChannels,
-    pub inbox: Arc<dyn Inbox>,
+    pub inbox: Arc<dyn RaftInbox>,
     pub system: Arc<SystemGroup>,
     pub definitions: Arc<DefinitionStore>,
     pub clock: Arc<dyn Clock>,

@@ -1,4 +1,4 @@
-//! How openraft's own types are encoded, in the log and between nodes: a format version, then postcard.
+//! Encodes openraft's types for the log and the network: one format version byte, then postcard.
 
 use std::io;
 
@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// The format that this version writes and reads.
+/// The format that this build writes and reads.
 const FORMAT_VERSION: u8 = 1;
 
 /// Encodes a value.

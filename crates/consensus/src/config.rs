@@ -1,4 +1,7 @@
-//! The settings of consensus, and how openraft is set so that its promises are the ones Baton needs.
+//! The consensus settings of a node, and their translation into an openraft configuration that upholds Baton's
+//! invariants.
+//!
+//! A checkpoint makes the records (the applied rows) durable, so that the Raft log can be purged.
 
 use std::ops::RangeInclusive;
 use std::path::PathBuf;
@@ -6,39 +9,43 @@ use std::time::Duration;
 
 use openraft::SnapshotPolicy;
 
-use crate::group::ticks::Patience;
+use crate::group::ticks::TickDelays;
 use crate::snapshot::local::LocalSnapshots;
 
-/// How groups keep together and how often they checkpoint.
+/// The timeouts, threads, checkpoints and snapshots of all Raft groups on a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Config {
-    /// Milliseconds between two signs of life of a leader.
+pub struct ConsensusConfig {
+    /// The interval between a leader's heartbeats.
     pub heartbeat_ms: u64,
-    /// Milliseconds without one after which a voter may stand for election, at least.
+    /// The shortest time without a heartbeat after which a voter may start an election.
     pub election_timeout_min_ms: u64,
-    /// The same, at most; also the lease of a leader. A voter draws its own time between the two.
+    /// The longest election timeout, which is also the leader's lease. Each voter picks a random timeout between the
+    /// minimum and this.
     pub election_timeout_max_ms: u64,
-    /// Milliseconds that a peer may take to install a small snapshot. A large one gets more.
+    /// The time that a peer may take to install a small snapshot. A large snapshot gets extra time.
     pub install_snapshot_timeout_ms: u64,
-    /// Seconds after which records are made durable and the log is purged, however little was written.
+    /// The time after which a checkpoint is due, however little was written.
     pub checkpoint_interval_s: u64,
-    /// A folder on the disk of log and records: scheduled checkpoints wait while that is full.
-    pub data_folder: Option<PathBuf>,
-    /// Bytes of log, of all groups together, up to which a leader keeps what an absent member lacks.
+    /// A directory on the disk that holds the log and the records. Scheduled checkpoints are postponed while that disk
+    /// is full.
+    pub data_directory: Option<PathBuf>,
+    /// While the log of all groups together is below this size, leaders keep the entries that unreachable members lack.
     pub log_for_absent_bytes: u64,
     /// Threads that apply entries to records, for all groups of the node.
     pub apply_threads: usize,
-    /// Threads that read records, for all groups of the node. They are apart so that a long read stops no apply.
+    /// Threads that read records, for all groups of the node. They are separate so that a long read cannot delay
+    /// applying.
     pub read_threads: usize,
-    /// Where snapshots are put while they come from a peer.
+    /// The directory for snapshots that are being received from a peer.
     pub incoming_snapshots: PathBuf,
-    /// Bytes a second that one snapshot on its way to a peer takes of the network.
+    /// The bandwidth limit of each outgoing snapshot.
     pub snapshot_bytes_per_second: u64,
-    /// Where and when a node without peers keeps snapshots of its own. They hold back the purging of the log.
+    /// Where and how often groups with too few peers write snapshots to the local disk. The log is purged no further
+    /// than those snapshots reach.
     pub local_snapshots: Option<LocalSnapshots>,
 }
 
-impl Default for Config {
+impl Default for ConsensusConfig {
     fn default() -> Self {
         Self {
             heartbeat_ms: 150,
@@ -46,7 +53,7 @@ impl Default for Config {
             election_timeout_max_ms: 750,
             install_snapshot_timeout_ms: 600_000,
             checkpoint_interval_s: baton_storage::log::config::CHECKPOINT_INTERVAL_SECONDS,
-            data_folder: None,
+            data_directory: None,
             log_for_absent_bytes: 1 << 30,
             apply_threads: (cores() / 4).clamp(2, THREADS_MAX),
             read_threads: cores().clamp(2, THREADS_MAX),
@@ -57,65 +64,70 @@ impl Default for Config {
     }
 }
 
-/// Milliseconds for which a leader answers reads on the acknowledgement of a quorum. Every voter, whatever its own settings are, refuses
-/// other candidates for at least as long, so nodes may differ in their settings, as they do while those are being changed.
+/// How long a leader may serve reads after a quorum last acknowledged it.
+///
+/// Every valid configuration makes a voter reject other candidates for at least this long. Nodes can therefore have
+/// different settings, as they do during a rolling change.
 pub const READ_LEASE_MS: u64 = 200;
 
-/// What `heartbeat_ms` may be.
+/// The valid range of `heartbeat_ms`.
 pub const HEARTBEAT_MS: RangeInclusive<u64> = 10..=10_000;
-/// What `election_timeout_min_ms` may be; also at least so many heartbeats as keep one lost packet from an election.
+/// The valid range of `election_timeout_min_ms`, which must also span at least three heartbeats.
 pub const ELECTION_TIMEOUT_MIN_MS: RangeInclusive<u64> = 30..=60_000;
-/// What `election_timeout_max_ms` may be; also more than the minimum.
+/// The valid range of `election_timeout_max_ms`, which must also exceed `election_timeout_min_ms`.
 pub const ELECTION_TIMEOUT_MAX_MS: RangeInclusive<u64> = READ_LEASE_MS..=120_000;
 
-/// Fewer heartbeats than this within an election timeout, and one lost packet starts an election.
+/// With fewer heartbeats per election timeout, a single lost packet could start an election.
 const HEARTBEATS_PER_ELECTION_MIN: u64 = 3;
-/// openraft beats at the first tick after this share of the interval, which ticks make whole again.
+/// The share of `heartbeat_ms` that openraft gets as its interval. It sends a heartbeat only at the first tick after
+/// the interval, and that delay makes up the rest.
 const HEARTBEAT_DUE_PERCENT: u64 = 90;
-/// More storage threads than this only wait for each other.
+/// The most threads of one pool. More would only contend with each other.
 const THREADS_MAX: usize = 64;
 
-impl Config {
-    /// How long this node, as a voter, refuses other candidates after its leader's last sign of life.
+impl ConsensusConfig {
+    /// Returns how long a voter on this node rejects other candidates after the last message from its leader.
     pub fn lease(&self) -> Duration {
         Duration::from_millis(self.election_timeout_max_ms)
     }
 
-    /// How long replicas rest while their leader is silent. openraft has the preferred successor stand between the shortest and the
-    /// longest timeout after the lease.
-    pub(crate) fn patience(&self) -> Patience {
+    /// Returns how long a leader may be silent before its followers resume their paused election ticks.
+    ///
+    /// The preferred successor starts its election at most one lease plus the longest election timeout later. The other
+    /// followers wait until then.
+    pub(crate) fn tick_delays(&self) -> TickDelays {
         let successor = Duration::from_millis(self.election_timeout_min_ms) / 2;
-        Patience { successor, others: self.lease() + Duration::from_millis(self.election_timeout_max_ms) + successor }
+        TickDelays { successor, others: self.lease() + Duration::from_millis(self.election_timeout_max_ms) + successor }
     }
 
-    /// The settings as openraft takes them.
-    pub(crate) fn raft(&self) -> Result<openraft::Config, ConfigError> {
-        self.check()?;
+    /// Validates the settings and converts them for openraft.
+    pub(crate) fn to_openraft(&self) -> Result<openraft::Config, ConsensusConfigError> {
+        self.validate()?;
         openraft::Config {
             cluster_name: "baton".to_owned(),
             heartbeat_interval: self.heartbeat_ms * HEARTBEAT_DUE_PERCENT / 100,
             election_timeout_min: self.election_timeout_min_ms,
             election_timeout_max: self.election_timeout_max_ms,
             install_snapshot_timeout: self.install_snapshot_timeout_ms,
-            // Snapshots are built, and logs purged, by our checkpoints only.
+            // Only Baton's checkpoints build snapshots and purge the log.
             snapshot_policy: SnapshotPolicy::Never,
             max_in_snapshot_log_to_keep: u64::MAX,
             // A restarted leader is elected again, in a new term, before it leads.
             enable_leader_restore: Some(false),
             enable_pre_vote: Some(true),
-            // A replica that was put back from an old copy, which an operator has to want, is sent again what it lacks. Its leader would
-            // panic over it.
+            // If an operator deliberately restores a replica from an old copy, the leader resends the missing entries.
+            // Without this setting it would panic.
             allow_log_reversion: Some(true),
-            // Who stands, and from when on, is said by `Candidacy`.
+            // `Candidacy` enables elections once the replica is eligible.
             enable_elect: false,
             ..openraft::Config::default()
         }
         .validate()
-        .map_err(|source| ConfigError::Refused { reason: source.to_string() })
+        .map_err(|source| ConsensusConfigError::Inconsistent { reason: source.to_string() })
     }
 
-    fn check(&self) -> Result<(), ConfigError> {
-        let out_of_range = |field, value, least, most| ConfigError::OutOfRange { field, value, least, most };
+    fn validate(&self) -> Result<(), ConsensusConfigError> {
+        let out_of_range = |field, value, least, most| ConsensusConfigError::OutOfRange { field, value, least, most };
         let range = |field, value: u64, least: u64, most: u64| {
             if (least..=most).contains(&value) { Ok(()) } else { Err(out_of_range(field, value, least, most)) }
         };
@@ -134,35 +146,35 @@ impl Config {
     }
 }
 
-/// How many scans read at the same time. The other half of the cores stays free for calls.
+/// Returns how many scans may read at once: half of the cores, so that the rest stay free for requests.
 pub fn parallel_scans() -> usize {
     (cores() / 2).clamp(1, THREADS_MAX)
 }
 
-/// This respects the CPU limit of a container.
+/// Returns the number of usable cores, respecting the CPU limit of a container.
 fn cores() -> usize {
     std::thread::available_parallelism().map_or(1, std::num::NonZero::get)
 }
 
-/// Why settings are refused.
+/// Why the consensus settings are invalid.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ConfigError {
+pub enum ConsensusConfigError {
     /// A setting is too small or too large.
     #[error("raft.{field} is {value}: expected a value from {least} to {most}")]
     OutOfRange {
-        /// Its name.
+        /// The name of the setting.
         field: &'static str,
-        /// What was written.
+        /// The configured value.
         value: u64,
-        /// The least that is taken, given the other settings.
+        /// The smallest valid value, given the other settings.
         least: u64,
-        /// The most that is taken.
+        /// The largest valid value.
         most: u64,
     },
-    /// openraft has an objection of its own.
+    /// openraft's own validation failed.
     #[error("the Raft settings are inconsistent: {reason}")]
-    Refused {
-        /// Which.
+    Inconsistent {
+        /// openraft's error message.
         reason: String,
     },
 }

@@ -1,7 +1,10 @@
-//! Raft groups as the rest of Baton sees them: propose, read, know who leads.
+//! The interface of one Raft group: propose entries, read the applied rows and watch leadership.
 //!
-//! A [`Group`] is a handle; clones are the same group. [`Groups`](groups::Groups) owns all groups of a node. Proposals
-//! are never repeated in here: what is decided twice is the caller's decision.
+//! [`RaftGroups`](groups::RaftGroups) owns all groups of a node. A failed proposal is never retried here, because only
+//! the caller knows whether applying it twice is safe.
+//!
+//! A new leader first proposes an *activation*, which opens an *epoch*. The group's *gate* then rejects batches of rows
+//! from older epochs.
 
 pub mod archive;
 pub mod candidacy;
@@ -14,13 +17,13 @@ pub mod leadership;
 mod local_recovery;
 pub mod membership;
 mod port;
+pub(crate) mod read_failures;
 pub mod rebuild;
+mod scan;
 pub mod scrub;
 #[cfg(test)]
 pub(crate) mod tests;
 pub(crate) mod ticks;
-pub(crate) mod trouble;
-mod walk;
 
 use std::future::{Future, IntoFuture};
 use std::pin::Pin;
@@ -44,67 +47,69 @@ use tokio::sync::{oneshot, watch};
 use tokio::task::unconstrained;
 
 use self::candidacy::Candidacy;
-use self::error::{ProposeError, ReadError};
-use self::freshness::Freshness;
-use self::leadership::Leadership;
-use self::ticks::{LastFollowed, Succession};
-use self::trouble::{Trouble, Watched};
+use self::error::{GroupProposeError, GroupReadError};
+use self::freshness::FreshnessTracker;
+use self::leadership::GroupLeadership;
+use self::read_failures::{MonitoredRecords, ReadFailureTracker};
+use self::ticks::{LeaderContact, Succession};
 use crate::config::READ_LEASE_MS;
 use crate::network::incoming_snapshot::IncomingSnapshot;
 use crate::state_machine::StateMachine;
 use crate::state_machine::generations::GroupId;
-use crate::state_machine::replica::{Replica, is_group_key};
+use crate::state_machine::replica::{StoredReplica, is_group_key};
+use crate::state_machine::scan_pool::ScanPool;
 use crate::state_machine::threads::StorageThreads;
-use crate::state_machine::walkers::Walkers;
-use crate::type_config::{Payload, TypeConfig};
+use crate::type_config::{RaftPayload, TypeConfig};
 
 /// openraft's handle of a group.
-pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
+pub(crate) type RaftHandle = openraft::Raft<TypeConfig, StateMachine>;
 
-/// The first wait before an activation is proposed again; each wait is twice the one before.
+/// The first delay before an activation is proposed again. It doubles with each retry.
 const ACTIVATE_WAIT_MIN: Duration = Duration::from_millis(1);
-/// The longest wait. A leader has its lease within a heartbeat, or loses its leadership, which ends the waiting.
+/// The longest such delay. The retries end soon, because a leader either gets its lease within a heartbeat or loses
+/// leadership.
 const ACTIVATE_WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// How old the acknowledgement of a quorum may be for a leader to answer a read.
+/// How long a leader may serve reads after a quorum last acknowledged it.
 const READ_LEASE: Duration = Duration::from_millis(READ_LEASE_MS);
 
-/// One group of this node.
+/// A handle to this node's replica of a Raft group. Clones refer to the same replica.
 #[derive(Clone)]
-pub struct Group {
-    inner: Arc<Inner>,
+pub struct GroupHandle {
+    inner: Arc<SharedGroupState>,
 }
 
-pub(crate) struct Inner {
+/// The state that all clones of a [`GroupHandle`] share.
+pub(crate) struct SharedGroupState {
     pub(crate) id: GroupId,
     pub(crate) replica_id: ReplicaId,
-    pub(crate) raft: Raft,
-    pub(crate) replica: Arc<Replica>,
+    pub(crate) raft: RaftHandle,
+    pub(crate) replica: Arc<StoredReplica>,
     pub(crate) readers: StorageThreads,
-    /// Threads of low priority, for what nobody waits for.
-    pub(crate) ahead: StorageThreads,
+    /// Low-priority threads for reads that no request is waiting for.
+    pub(crate) prefetchers: StorageThreads,
     /// Threads for scans of many rows.
-    pub(crate) walkers: Walkers,
-    /// Listened to by every such reading until it has let go of the records.
-    pub(crate) walking: watch::Sender<()>,
-    pub(crate) leadership: watch::Receiver<Leadership>,
-    /// Ends when openraft has let go of the records.
+    pub(crate) scan_pool: ScanPool,
+    /// Each running scan holds a receiver, so that shutdown can wait for the scans to end.
+    pub(crate) active_scans: watch::Sender<()>,
+    pub(crate) leadership: watch::Receiver<GroupLeadership>,
+    /// Closes when openraft has released the records.
     pub(crate) released: watch::Receiver<()>,
-    /// Whether this replica votes and stands.
+    /// Whether this replica may vote and start elections.
     pub(crate) candidacy: Candidacy,
-    /// What its leaders said about how far they are.
-    pub(crate) freshness: Freshness,
-    /// Whether its rows can be read.
-    pub(crate) trouble: Arc<Trouble>,
-    /// When it last followed one.
-    pub(crate) followed: LastFollowed,
-    /// The preferred leader, and who stands in for it.
+    /// Tracks how stale the applied rows may be.
+    pub(crate) freshness: FreshnessTracker,
+    /// Recent failures to read the rows.
+    pub(crate) read_failures: Arc<ReadFailureTracker>,
+    /// When this replica last accepted a request from a leader.
+    pub(crate) leader_contact: LeaderContact,
+    /// The replicas that should lead, in order of preference.
     pub(crate) succession: Succession,
-    /// A snapshot that is on its way here.
-    pub(crate) incoming: tokio::sync::Mutex<Option<IncomingSnapshot>>,
+    /// The snapshot that is being received, if any.
+    pub(crate) incoming_snapshot: tokio::sync::Mutex<Option<IncomingSnapshot>>,
 }
 
-impl Inner {
+impl SharedGroupState {
     pub(crate) fn may_vote(&self) -> bool {
         self.candidacy.may_vote()
     }
@@ -113,14 +118,14 @@ impl Inner {
         self.candidacy.may_lead()
     }
 
-    /// Ends when the group has stopped, and openraft no longer uses the records.
+    /// Resolves when the group has stopped and openraft no longer uses the records.
     pub(crate) fn until_released(&self) -> impl Future<Output = ()> + Send + use<> {
         let mut released = self.released.clone();
         async move { while released.changed().await.is_ok() {} }
     }
 }
 
-/// How far a group is, for people and metrics.
+/// The progress of a replica, for operators and metrics.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GroupStatus {
     /// The current term.
@@ -131,67 +136,70 @@ pub struct GroupStatus {
     pub committed: Option<u64>,
     /// The last entry that is applied.
     pub applied: Option<u64>,
-    /// The last entry that the log no longer holds.
+    /// The last entry that was purged from the log.
     pub purged: Option<u64>,
-    /// The voters, by replica.
+    /// The replicas that vote.
     pub voters: Vec<ReplicaId>,
 }
 
-impl Group {
-    pub(crate) fn new(inner: Inner) -> Self {
+impl GroupHandle {
+    pub(crate) fn new(inner: SharedGroupState) -> Self {
         Self { inner: Arc::new(inner) }
     }
 
-    pub(crate) fn inner(&self) -> &Inner {
+    pub(crate) fn inner(&self) -> &SharedGroupState {
         &self.inner
     }
 
-    /// Its id.
+    /// Returns the id of the group.
     pub fn id(&self) -> GroupId {
         self.inner.id
     }
 
-    /// This node's replica of it.
+    /// Returns the id of this node's replica.
     pub fn replica_id(&self) -> ReplicaId {
         self.inner.replica_id
     }
 
-    /// Submits an entry to the leader's log, behind all entries submitted before, without waiting. The answer comes with
-    /// [`Submitted`]; further entries may be submitted before it, and keep their order.
-    pub fn submit(&self, entry: &Entry) -> Result<Submitted, ProposeError> {
+    /// Submits an entry to the leader's log without waiting. Entries are appended in the order of these calls, whenever
+    /// their results are awaited.
+    pub fn submit(&self, entry: &Entry) -> Result<PendingProposal, GroupProposeError> {
         if let Entry::Batch(batch) = entry
             && let Some(row) = batch.writes.iter().find(|row| !is_group_key(&row.key))
         {
-            return Err(ProposeError::ReservedKey { key: row.key.clone() });
+            return Err(GroupProposeError::ReservedKey { key: row.key.clone() });
         }
-        let (responder, answer) = ProgressResponder::complete_only();
-        let submitting = self.inner.raft.write(Payload(encode(entry))).responder(responder).into_future();
-        // openraft takes an entry at once or, when its queue is full, not yet; a wait would lose the order. What is
-        // dropped before it was taken is not appended.
+        let (responder, response) = ProgressResponder::complete_only();
+        let submitting = self.inner.raft.write(RaftPayload(encode(entry))).responder(responder).into_future();
+        // openraft accepts the entry on the first poll unless its queue is full. Waiting for room could reorder
+        // entries, so the future is dropped instead, and the entry is never appended.
         match unconstrained(submitting).now_or_never() {
-            Some(Ok(())) => Ok(Submitted { answer }),
-            Some(Err(fatal)) => Err(ProposeError::Stopped { reason: fatal.to_string() }),
-            None => Err(ProposeError::Busy),
+            Some(Ok(())) => Ok(PendingProposal { response }),
+            Some(Err(fatal)) => Err(GroupProposeError::Stopped { reason: fatal.to_string() }),
+            None => Err(GroupProposeError::Busy),
         }
     }
 
     /// Submits an entry and waits until it is applied here.
-    pub async fn propose(&self, entry: &Entry) -> Result<Applied, ProposeError> {
+    pub async fn propose(&self, entry: &Entry) -> Result<Applied, GroupProposeError> {
         self.submit(entry)?.await
     }
 
-    /// Opens an epoch: proposes `activate` until this leader, right after its election, may write. An activation may be
-    /// proposed again, unlike anything else, because each that is applied simply opens another epoch.
-    pub async fn activate(&self, activate: &Activate) -> Result<Epoch, ProposeError> {
+    /// Opens an epoch, retrying until this newly elected leader may write.
+    ///
+    /// Unlike other entries, an activation is safe to propose again: each one that is applied just opens another epoch.
+    pub async fn activate(&self, activate: &Activate) -> Result<Epoch, GroupProposeError> {
         let entry = Entry::Activate(activate.clone());
         let mut wait = ACTIVATE_WAIT_MIN;
         loop {
             match self.propose(&entry).await {
                 Ok(Applied::Activated(epoch)) => return Ok(epoch),
                 Ok(other) => {
-                    return Err(ProposeError::Stopped { reason: format!("unexpected activation result: {other:?}") });
+                    return Err(GroupProposeError::Stopped {
+                        reason: format!("unexpected activation result: {other:?}"),
+                    });
                 }
-                Err(ProposeError::NotLeader { hint: None }) if self.leads() => {}
+                Err(GroupProposeError::NotLeader { hint: None }) if self.is_leader() => {}
                 Err(error) => return Err(error),
             }
             tokio::time::sleep(wait).await;
@@ -199,75 +207,77 @@ impl Group {
         }
     }
 
-    /// Who leads, as it changes.
-    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+    /// Returns a receiver of leadership changes.
+    pub fn leadership(&self) -> watch::Receiver<GroupLeadership> {
         self.inner.leadership.clone()
     }
 
-    /// The fence as of the last applied entry.
+    /// Returns the gate as of the last applied entry.
     pub fn gate(&self) -> Gate {
         self.inner.replica.gate()
     }
 
-    /// The index of the last applied entry, as it moves.
+    /// Returns a receiver of the index of the last applied entry.
     pub fn applied(&self) -> watch::Receiver<Option<u64>> {
         self.inner.replica.applied()
     }
 
-    /// Reads the records as they are applied here, on a storage thread. What it sees is committed, and stands still while
-    /// `read` runs; on a leader that wants to be sure that it is the newest, ask [`Self::linearizable`] first.
+    /// Runs `read` on a storage thread, with an immutable view of the applied rows.
+    ///
+    /// The rows are committed but may be stale. To read the latest state on a leader, call
+    /// [`Self::ensure_linearizable`] first.
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Records) -> Result<T, RecordError> + Send + 'static,
-    ) -> Result<T, ReadError> {
+    ) -> Result<T, GroupReadError> {
         let replica = self.inner.replica.clone();
-        let trouble = Arc::clone(&self.inner.trouble);
+        let read_failures = Arc::clone(&self.inner.read_failures);
         let job = move || {
-            let records = replica.view().inspect_err(|error| trouble.note(error))?;
-            read(&Watched { records: &*records, trouble: &trouble })
+            let records = replica.view().inspect_err(|error| read_failures.record(error))?;
+            read(&MonitoredRecords { records: &*records, read_failures: &read_failures })
         };
         Ok(self.inner.readers.run(job).await??)
     }
 
-    /// The same on the calling thread, which may block on the disk.
+    /// Like [`Self::read`], but on the calling thread, which may block on the disk.
     pub fn read_blocking<T>(&self, read: impl FnOnce(&dyn Records) -> T) -> Result<T, RecordError> {
-        let trouble = &self.inner.trouble;
-        let records = self.inner.replica.view().inspect_err(|error| trouble.note(error))?;
-        Ok(read(&Watched { records: &*records, trouble }))
+        let read_failures = &self.inner.read_failures;
+        let records = self.inner.replica.view().inspect_err(|error| read_failures.record(error))?;
+        Ok(read(&MonitoredRecords { records: &*records, read_failures }))
     }
 
-    /// The same on a thread of low priority. It gets the records from another one: for a moment that takes a lock
-    /// without which nothing is applied.
+    /// Like [`Self::read`], but on a low-priority thread. A normal thread creates the view, because that briefly holds
+    /// a lock which blocks applying.
     pub async fn read_ahead<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Records) -> Result<T, RecordError> + Send + 'static,
-    ) -> Result<T, ReadError> {
+    ) -> Result<T, GroupReadError> {
         let replica = self.inner.replica.clone();
         let records = self.inner.readers.run(move || replica.view()).await??;
-        Ok(self.inner.ahead.run(move || read(&*records)).await??)
+        Ok(self.inner.prefetchers.run(move || read(&*records)).await??)
     }
 
-    /// Returns when this replica leads and has applied everything that was committed before the call. Where the last
-    /// acknowledgement of a quorum is too old, another round of heartbeats asks for one.
-    pub fn linearizable(&self) -> BoxFuture<'_, Result<(), ReadError>> {
+    /// Confirms that this replica leads, and waits until it has applied everything committed before the call. Sends a
+    /// round of heartbeats if the read lease has expired.
+    pub fn ensure_linearizable(&self) -> BoxFuture<'_, Result<(), GroupReadError>> {
         Box::pin(async move {
             let lease = LinearizerOption::new(Some(READ_LEASE), true);
             match self.inner.raft.ensure_linearizable(lease).await {
                 Ok(_) if self.gate().is_sealed() => {
-                    Err(ReadError::Stopped { reason: "the shard has just been split".to_owned() })
+                    Err(GroupReadError::Stopped { reason: "the shard has just been split".to_owned() })
                 }
                 Ok(_) => Ok(()),
-                Err(error) => Err(ReadError::of_check(error)),
+                Err(error) => Err(GroupReadError::from_leadership_check(error)),
             }
         })
     }
 
-    /// What its rows take on the disk, about. Those that came last may not be there yet.
+    /// Returns the approximate size of the rows on disk. The latest rows may not be counted yet.
     pub fn disk_bytes(&self) -> u64 {
         self.inner.replica.disk_bytes()
     }
 
-    /// How far the group is.
+    /// Returns the progress of this replica.
     pub fn status(&self) -> GroupStatus {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();
@@ -281,52 +291,54 @@ impl Group {
         }
     }
 
-    /// Says who should lead this group: its preferred leader first, then those who stand in for it. When a leader is gone, the others let
-    /// the first of these that remains, the preferred successor, stand for election first.
+    /// Sets the replicas that should lead, in order of preference.
+    ///
+    /// The first of them that is not the current leader is the *preferred successor*. If the leader fails, the other
+    /// replicas let the successor start its election first.
     pub fn set_succession(&self, replicas: Vec<ReplicaId>) {
         self.inner.succession.set(replicas);
     }
 
-    /// Who should lead this group, as it was said last.
+    /// Returns the order last given to [`Self::set_succession`].
     pub fn succession(&self) -> Vec<ReplicaId> {
         self.inner.succession.all()
     }
 
-    /// Who should take over from the current leader, if [`Self::set_succession`] said it.
+    /// Returns the replica that should take over from the current leader, if the succession names one.
     pub fn preferred_successor(&self) -> Option<ReplicaId> {
         let leader = match &*self.inner.leadership.borrow() {
-            Leadership::Leading { .. } => Some(self.inner.replica_id),
-            Leadership::Following { leader } => leader.as_ref().map(|leader| leader.replica),
-            Leadership::Stopped => None,
+            GroupLeadership::Leading { .. } => Some(self.inner.replica_id),
+            GroupLeadership::Following { leader } => leader.as_ref().map(|leader| leader.replica),
+            GroupLeadership::Stopped => None,
         };
-        self.inner.succession.after(leader)
+        self.inner.succession.successor_of(leader)
     }
 
-    /// Whether another replica should stand for election before this one.
-    fn gives_way(&self) -> bool {
+    /// Returns whether another replica should start an election before this one does.
+    fn yields_to_successor(&self) -> bool {
         self.preferred_successor().is_some_and(|successor| successor != self.inner.replica_id)
     }
 
-    fn leads(&self) -> bool {
-        matches!(*self.inner.leadership.borrow(), Leadership::Leading { .. })
+    fn is_leader(&self) -> bool {
+        matches!(*self.inner.leadership.borrow(), GroupLeadership::Leading { .. })
     }
 }
 
-/// An entry that was submitted; resolves when it is applied here, or when its fate is known.
+/// A submitted entry. Resolves when this replica has applied the entry, or when the proposal fails.
 #[must_use = "the answer says whether the entry was applied"]
-pub struct Submitted {
-    answer: oneshot::Receiver<ClientWriteResult<TypeConfig>>,
+pub struct PendingProposal {
+    response: oneshot::Receiver<ClientWriteResult<TypeConfig>>,
 }
 
-impl Future for Submitted {
-    type Output = Result<Applied, ProposeError>;
+impl Future for PendingProposal {
+    type Output = Result<Applied, GroupProposeError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
-        Pin::new(&mut self.answer).poll(cx).map(|answer| match answer {
+        Pin::new(&mut self.response).poll(cx).map(|response| match response {
             Ok(Ok(written)) => Ok(written.data.into()),
-            Ok(Err(ClientWriteError::ForwardToLeader(forward))) => Err(ProposeError::not_leader(forward)),
-            // Discarded, or dropped with a Raft instance that ended: it may have been replicated.
-            Ok(Err(_)) | Err(_) => Err(ProposeError::Unknown),
+            Ok(Err(ClientWriteError::ForwardToLeader(forward))) => Err(GroupProposeError::not_leader(forward)),
+            // The entry was discarded, or the Raft instance stopped. Either way it may have been replicated.
+            Ok(Err(_)) | Err(_) => Err(GroupProposeError::Unknown),
         })
     }
 }

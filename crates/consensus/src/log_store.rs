@@ -1,9 +1,11 @@
-//! A group's log as openraft wants it, over the log that all groups of a node share.
+//! Implements openraft's log storage for one group, on top of the log that all groups of a node share.
 //!
-//! * Entries and votes of a group go through one writer in the order in which openraft hands them over, and a callback
-//!   runs when its entries are durable.
-//! * Entries are readable as soon as they are handed over. Whoever applies them waits for [`RaftLog::durable`] first.
-//! * `committed` is a hint that saves a restarted replica from waiting for its leader; it rides on the next batch.
+//! * One writer stores entries and votes in the order in which openraft submits them. A callback runs when its entries
+//!   are durable.
+//! * Entries are readable before they are durable, so the state machine waits for [`RaftLog::durable`] before it
+//!   applies them.
+//! * The commit index is only a hint, which saves a restarted replica from waiting for its leader. It is written lazily
+//!   with the next batch.
 
 pub(crate) mod reader;
 #[cfg(test)]
@@ -17,7 +19,7 @@ use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 
 use crate::codec;
-use crate::type_config::{LogEntry, LogId, TypeConfig, Vote};
+use crate::type_config::{LogId, RaftLogEntry, TypeConfig, Vote};
 
 /// The log of one group. Clones are the same log; openraft writes through one of them.
 #[derive(Clone)]
@@ -27,12 +29,12 @@ pub struct LogStore {
 }
 
 impl LogStore {
-    /// The log of `group`, which may be empty.
+    /// Returns the log of `group`, which may be empty.
     pub fn new(log: RaftLog, group: u32) -> Self {
         Self { log, group }
     }
 
-    /// The log id of the last entry, or of the last purged one.
+    /// Returns the id of the last entry, or of the last purged entry if the log is empty.
     async fn last_log_id(&self) -> Result<Option<LogId>, io::Error> {
         let span = self.log.span(self.group);
         if span.first == span.end {
@@ -72,7 +74,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> Result<(), io::Error>
     where
-        I: IntoIterator<Item = LogEntry> + OptionalSend,
+        I: IntoIterator<Item = RaftLogEntry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
         let mut first = None;
@@ -81,7 +83,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
             first.get_or_insert(entry.log_id.index);
             encoded.push(codec::encode(&entry)?);
         }
-        // Nothing to append still has its place behind what was appended before.
+        // An empty append is still queued, so that its callback runs after those of earlier appends.
         let first = first.unwrap_or_else(|| self.log.span(self.group).end);
         let done =
             Box::new(move |result: Result<(), LogFailed>| callback.io_completed(result.map_err(io::Error::from)));

@@ -1,21 +1,21 @@
-//! How members of a group reach each other.
+//! The network between the replicas of Raft groups.
 //!
-//! All groups of two nodes share one stream each way. A [`link::Link`] carries the requests of this node to one peer:
-//! whatever waits when the network is free goes as one frame, so the heartbeats of many groups cost one. An
-//! [`inbox::GroupsInbox`] takes what peers ask of the replicas here.
+//! All groups share one stream in each direction between two nodes. A [`link::PeerLink`] carries this node's requests
+//! to one peer. It sends all queued requests as one frame, so the heartbeats of many groups cost one write. An
+//! [`inbox::GroupsInbox`] dispatches the requests of peers to the local replicas.
 //!
 //! ```text
-//! group ─▶ Peer ─┐                                             ┌─▶ replica: append, in the order of its lane
-//! group ─▶ Peer ─┼─▶ Link ─▶ Transport ┄┄▶ Transport ─▶ Inbox ─┼─▶ replica: vote
-//! group ─▶ Peer ─┘     ◀┄┄┄┄┄┄┄┄┄┄┄ answers ┄┄┄┄┄┄┄┄┄┄┄        └─▶ refused: no such replica
+//! group ─▶ client ─┐                                    ┌─▶ replica: appends, in order
+//! group ─▶ client ─┼─▶ link ┄┄┄ transport ┄┄┄▶ inbox ───┼─▶ replica: vote
+//! group ─▶ client ─┘        ◀┄┄ responses ┄┄┄┄          └─▶ refused: no such replica
 //! ```
 
-pub(crate) mod agreed;
 pub(crate) mod append;
 mod heartbeat;
 pub mod inbox;
 pub(crate) mod incoming_snapshot;
 pub(crate) mod link;
+pub(crate) mod match_hints;
 pub(crate) mod peer;
 mod queue;
 pub(crate) mod send_snapshot;

@@ -1,24 +1,24 @@
-//! What consensus tells of its work, for metrics.
+//! The hooks through which consensus reports metrics.
 
 use std::time::Duration;
 
 use crate::state_machine::generations::GroupId;
 
-/// Is told what groups do. Called on async workers: count and return.
-pub trait Observer: Send + Sync + 'static {
-    /// Machine time since any fixed instant; never goes back. Consensus reads no other clock for what it reports.
+/// Receives measurements from Raft groups. It is called on async workers, so it must not block.
+pub trait ConsensusObserver: Send + Sync + 'static {
+    /// Returns the monotonic time since an arbitrary fixed instant. All reported durations use this clock.
     fn machine_time(&self) -> Duration;
 
-    /// Entries were applied as one batch.
-    fn applied(&self, done: &ApplyDone);
+    /// Called after a batch of entries was applied.
+    fn applied(&self, stats: &ApplyStats);
 
-    /// A checkpoint made everything applied before it durable.
+    /// Called after a checkpoint has made the applied rows durable.
     fn checkpointed(&self, took: Duration);
 }
 
-/// Entries that were applied as one batch.
+/// Measurements of one batch of applied entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ApplyDone {
+pub struct ApplyStats {
     /// The group.
     pub group: GroupId,
     /// How many entries.
@@ -33,14 +33,14 @@ pub struct ApplyDone {
 
 /// An observer that ignores everything.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Unobserved;
+pub struct NoopConsensusObserver;
 
-impl Observer for Unobserved {
+impl ConsensusObserver for NoopConsensusObserver {
     fn machine_time(&self) -> Duration {
         Duration::ZERO
     }
 
-    fn applied(&self, _done: &ApplyDone) {}
+    fn applied(&self, _stats: &ApplyStats) {}
 
     fn checkpointed(&self, _took: Duration) {}
 }

@@ -1,7 +1,7 @@
-//! The runtime of openraft's tasks: tokio, except that what sleeps for long wakes together.
+//! The async runtime for openraft: tokio, with long sleeps aligned so that they end together.
 //!
-//! Each group ticks by itself, at an instant of its own. A node with many groups would wake for each of them, a thousand times a
-//! second, and most of what an idle node costs is waking up.
+//! Each group has its own tick timer. Without alignment, a node with many groups would wake a thousand times a second,
+//! and wake-ups are most of the cost of an idle node.
 
 use std::future::Future;
 use std::sync::LazyLock;
@@ -12,17 +12,19 @@ use openraft::async_runtime::Instant;
 use openraft::impls::TokioRuntime;
 use openraft::{AsyncRuntime, OptionalSend, TokioInstant};
 
-/// Long sleeps end at multiples of this after the first one began, up to so much late: half the default time between heartbeats.
+/// Long sleeps end at a multiple of this from a process-wide origin, so up to this much late. It is half the default
+/// heartbeat interval.
 const STEP: Duration = Duration::from_millis(75);
 
-/// A shorter sleep ends when it was asked to. openraft ticks five times between two heartbeats, by default each 27 ms.
-const LONG_MIN: Duration = Duration::from_millis(25);
+/// Shorter sleeps are not aligned. This is just below openraft's tick interval, which is a fifth of its heartbeat
+/// interval: 27 ms by default.
+const LONG_SLEEP_MIN: Duration = Duration::from_millis(25);
 
-/// See the [module](self).
+/// Delegates to tokio, but rounds the deadlines of long sleeps up to shared instants.
 #[derive(Debug)]
-pub struct SharedTicks(TokioRuntime);
+pub struct CoalescingRuntime(TokioRuntime);
 
-impl AsyncRuntime for SharedTicks {
+impl AsyncRuntime for CoalescingRuntime {
     type JoinError = <TokioRuntime as AsyncRuntime>::JoinError;
     type JoinHandle<T: OptionalSend + 'static> = <TokioRuntime as AsyncRuntime>::JoinHandle<T>;
     type Sleep = <TokioRuntime as AsyncRuntime>::Sleep;
@@ -50,8 +52,8 @@ impl AsyncRuntime for SharedTicks {
 
     fn sleep_until(deadline: Self::Instant) -> Self::Sleep {
         static FIRST: LazyLock<TokioInstant> = LazyLock::new(TokioInstant::now);
-        let is_long = deadline.saturating_duration_since(TokioInstant::now()) >= LONG_MIN;
-        TokioRuntime::sleep_until(if is_long { *FIRST + step_from(deadline - *FIRST) } else { deadline })
+        let is_long = deadline.saturating_duration_since(TokioInstant::now()) >= LONG_SLEEP_MIN;
+        TokioRuntime::sleep_until(if is_long { *FIRST + round_up_to_step(deadline - *FIRST) } else { deadline })
     }
 
     fn timeout<R, F: Future<Output = R> + OptionalSend>(duration: Duration, future: F) -> Self::Timeout<R, F> {
@@ -79,8 +81,7 @@ impl AsyncRuntime for SharedTicks {
     }
 }
 
-/// The first multiple of [`STEP`] that is not earlier.
-fn step_from(since_first: Duration) -> Duration {
+fn round_up_to_step(since_first: Duration) -> Duration {
     let steps = since_first.as_nanos().div_ceil(STEP.as_nanos());
     STEP.saturating_mul(u32::try_from(steps).unwrap_or(u32::MAX))
 }
@@ -91,11 +92,11 @@ mod tests {
 
     #[tokio::test]
     async fn long_sleeps_end_together_and_never_early() {
-        let asked = [27, 60, 74, 150, 1_000].map(Duration::from_millis);
-        let first = SharedTicks::sleep(LONG_MIN * 2).deadline();
-        for duration in asked {
+        let durations = [27, 60, 74, 150, 1_000].map(Duration::from_millis);
+        let first = CoalescingRuntime::sleep(LONG_SLEEP_MIN * 2).deadline();
+        for duration in durations {
             let earliest = tokio::time::Instant::now() + duration;
-            let end = SharedTicks::sleep(duration).deadline();
+            let end = CoalescingRuntime::sleep(duration).deadline();
             assert!(end >= earliest && end <= tokio::time::Instant::now() + duration + STEP, "{duration:?}");
             let apart = end.max(first) - end.min(first);
             assert_eq!(apart.as_nanos() % STEP.as_nanos(), 0, "{duration:?} ends {apart:?} from the first");
@@ -104,7 +105,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_short_sleep_ends_in_time() {
-        let end = SharedTicks::sleep(Duration::from_millis(5)).deadline();
+        let end = CoalescingRuntime::sleep(Duration::from_millis(5)).deadline();
         assert!(end <= tokio::time::Instant::now() + Duration::from_millis(5));
     }
 }

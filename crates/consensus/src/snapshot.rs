@@ -1,8 +1,7 @@
-//! A replica's rows as a stream of checksummed chunks, for a peer or for a file.
+//! A replica's rows as a stream of checksummed chunks, for a peer or a file.
 //!
-//! Nothing is read before the stream is pulled, and then from a view that stands still, so that a snapshot costs nothing
-//! until somebody wants it and never stops an apply. What a replica is (its gate, position and membership) travels as
-//! rows like any other.
+//! Rows are read lazily from an immutable view, so a snapshot costs nothing until it is consumed, and never blocks
+//! applying. The replica's consensus state, such as its log position and membership, travels as ordinary rows.
 
 pub(crate) mod file;
 pub mod local;
@@ -11,56 +10,57 @@ pub(crate) mod outgoing;
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows};
 use baton_shard_protocol::entry::RowWrite;
 
-use self::outgoing::Lent;
+use self::outgoing::SnapshotPin;
 use crate::type_config::TypeConfig;
 use baton_storage::chunk::{Chunk, ChunkError};
 
-/// Up to which entry a snapshot goes, and the membership as of it.
+/// The last entry that a snapshot includes, and the membership as of that entry.
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 
-/// Rows that one chunk holds before it is closed, in bytes of keys and values. A single larger row makes a larger chunk.
+/// The most bytes of keys and values in a chunk. A larger row gets a chunk of its own.
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// The rows of a replica at one instant, chunk by chunk. Pull it on a storage thread: it reads the disk.
+/// The rows of a replica at one instant, in chunks. Consume it on a storage thread, because it reads the disk.
 pub struct SnapshotData {
-    chunks: Chunks,
-    /// Set for a transfer: what keeps the log above these rows.
-    pub(crate) lent: Option<Lent>,
+    chunks: SnapshotChunks,
+    /// Set for a transfer to a peer. Keeps the log after this snapshot from being purged.
+    pub(crate) pin: Option<SnapshotPin>,
 }
 
-/// Chunks, read as they are pulled.
-pub type Chunks = Box<dyn Iterator<Item = Result<Chunk, SnapshotError>> + Send>;
+/// A lazy iterator over the chunks of a snapshot.
+pub type SnapshotChunks = Box<dyn Iterator<Item = Result<Chunk, SnapshotError>> + Send>;
 
 impl SnapshotData {
-    /// The rows of a view, read as the stream is pulled.
-    pub fn of(view: &dyn Records) -> Self {
-        Self::of_ranges(view, [KeyRange::all()])
+    /// Creates a snapshot of all rows of a view.
+    pub fn from_view(view: &dyn Records) -> Self {
+        Self::from_ranges(view, [KeyRange::all()])
     }
 
-    /// Some of the rows of a view, read as the stream is pulled.
-    pub fn of_ranges(view: &dyn Records, ranges: impl IntoIterator<Item = KeyRange>) -> Self {
-        Self::of_rows(ranges.into_iter().map(|range| view.range(range)).collect())
+    /// Creates a snapshot of some key ranges of a view.
+    pub fn from_ranges(view: &dyn Records, ranges: impl IntoIterator<Item = KeyRange>) -> Self {
+        Self::from_rows(ranges.into_iter().map(|range| view.range(range)).collect())
     }
 
-    /// Those rows, one run after the other.
-    pub fn of_rows(runs: Vec<Rows>) -> Self {
+    /// Creates a snapshot by concatenating row iterators.
+    pub fn from_rows(runs: Vec<Rows>) -> Self {
         let rows = Box::new(runs.into_iter().flatten());
-        Self::from_chunks(Cutter { rows, held: None, number: 0, ended: false })
+        Self::from_chunks(Chunker { rows, peeked: None, number: 0, ended: false })
     }
 
-    /// Chunks that come from elsewhere: a file, or a peer. They are checked as they are pulled.
+    /// Wraps chunks from a file or a peer. They are verified when they are read.
     pub fn from_chunks(chunks: impl Iterator<Item = Result<Chunk, SnapshotError>> + Send + 'static) -> Self {
-        Self { chunks: Box::new(chunks), lent: None }
+        Self { chunks: Box::new(chunks), pin: None }
     }
 
-    /// The chunks as they are, to pass on.
-    pub fn into_chunks(self) -> Chunks {
+    /// Returns the chunks without decoding them, for sending or storing.
+    pub fn into_chunks(self) -> SnapshotChunks {
         self.chunks
     }
 
-    /// The rows, a chunk at a time, each checked to be the next one and the last to be marked so. After an error it ends.
+    /// Returns the rows of each chunk, verifying that the chunks are consecutive and complete. The iterator ends after
+    /// an error.
     pub fn chunks(self) -> impl Iterator<Item = Result<Vec<RowWrite>, SnapshotError>> {
-        Checked { chunks: self.chunks, next: 0, ended: false }
+        VerifiedChunks { chunks: self.chunks, next: 0, ended: false }
     }
 }
 
@@ -73,68 +73,68 @@ impl std::fmt::Debug for SnapshotData {
 /// Why a snapshot cannot be read to its end.
 #[derive(Debug, thiserror::Error)]
 pub enum SnapshotError {
-    /// The rows it is made of cannot be read.
+    /// The record store failed.
     #[error(transparent)]
     Records(#[from] RecordError),
-    /// Its source failed.
+    /// An I/O operation failed.
     #[error("a snapshot cannot be read")]
     Io(#[from] std::io::Error),
     /// A chunk is damaged.
     #[error("chunk {number} of a snapshot is damaged")]
     Chunk {
-        /// Which one, from 0.
+        /// The number of the chunk, from 0.
         number: u32,
-        /// How.
+        /// The kind of damage.
         #[source]
         source: ChunkError,
     },
     /// A chunk is missing or comes twice.
     #[error("received chunk {found} of a snapshot, but expected chunk {expected}")]
     OutOfOrder {
-        /// The number that was due.
+        /// The expected chunk number.
         expected: u32,
-        /// The number that came.
+        /// The received chunk number.
         found: u32,
     },
-    /// It ends before its last chunk.
+    /// The snapshot ends before its last chunk.
     #[error("a snapshot ends before chunk {expected}")]
-    CutShort {
-        /// The number that was due.
+    Truncated {
+        /// The number of the first missing chunk.
         expected: u32,
     },
 }
 
-/// Cuts rows into chunks.
-struct Cutter {
+/// Splits rows into chunks.
+struct Chunker {
     rows: Rows,
-    /// A row that was read to see whether there is one more.
-    held: Option<Row>,
+    /// The row that did not fit into the previous chunk.
+    peeked: Option<Row>,
     number: u32,
     ended: bool,
 }
 
-impl Iterator for Cutter {
+impl Iterator for Chunker {
     type Item = Result<Chunk, SnapshotError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.ended {
             return None;
         }
-        let chunk = self.cut();
+        let chunk = self.next_chunk();
         self.ended = chunk.as_ref().map_or(true, |chunk| chunk.last);
         Some(chunk)
     }
 }
 
-impl Cutter {
-    fn cut(&mut self) -> Result<Chunk, SnapshotError> {
+impl Chunker {
+    fn next_chunk(&mut self) -> Result<Chunk, SnapshotError> {
         let mut rows = Vec::new();
         let mut bytes = 0;
-        let mut row = self.held.take().map_or_else(|| self.rows.next().transpose(), |row| Ok(Some(row)))?;
+        let mut row = self.peeked.take().map_or_else(|| self.rows.next().transpose(), |row| Ok(Some(row)))?;
         while let Some(next) = row {
             let size = next.key.len() + next.value.len();
             if bytes + size > CHUNK_BYTES && !rows.is_empty() {
-                self.held = Some(next);
+                self.peeked = Some(next);
                 break;
             }
             bytes += size;
@@ -143,34 +143,34 @@ impl Cutter {
         }
         let number = self.number;
         self.number += 1;
-        Ok(Chunk::of(number, self.held.is_none(), &rows))
+        Ok(Chunk::of(number, self.peeked.is_none(), &rows))
     }
 }
 
-/// Chunks that follow each other up to the last.
-struct Checked {
-    chunks: Chunks,
+/// Decodes chunks, and checks that they are consecutive and end with one that is marked as last.
+struct VerifiedChunks {
+    chunks: SnapshotChunks,
     next: u32,
     ended: bool,
 }
 
-impl Iterator for Checked {
+impl Iterator for VerifiedChunks {
     type Item = Result<Vec<RowWrite>, SnapshotError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.ended {
             return None;
         }
-        let rows = self.check();
+        let rows = self.verify_next();
         self.ended |= rows.is_err();
         Some(rows)
     }
 }
 
-impl Checked {
-    fn check(&mut self) -> Result<Vec<RowWrite>, SnapshotError> {
+impl VerifiedChunks {
+    fn verify_next(&mut self) -> Result<Vec<RowWrite>, SnapshotError> {
         let expected = self.next;
-        let chunk = self.chunks.next().ok_or(SnapshotError::CutShort { expected })??;
+        let chunk = self.chunks.next().ok_or(SnapshotError::Truncated { expected })??;
         if chunk.number != expected {
             return Err(SnapshotError::OutOfOrder { expected, found: chunk.number });
         }

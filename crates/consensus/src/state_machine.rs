@@ -1,19 +1,18 @@
-//! The state machine that openraft drives: entries become rows, in order, each exactly once.
+//! The state machine that openraft drives. It applies log entries to a replica's rows, in order and exactly once.
 //!
-//! Invariants: an entry is applied only when the local log holds it durably; the rows, the gate, the position and the
-//! membership of the entries applied together are one atomic batch; every proposer gets its answer once whoever reads would see
-//! that batch; no disk is touched on an async worker.
+//! Invariants:
 //!
-//! ```text
-//! openraft ──entries──▶ StateMachine ──durable?──▶ log
-//!                           └──▶ Replica ──flush, on a storage thread──▶ records
-//! ```
+//! * An entry is applied only once it is durable in the local log.
+//! * The rows of a batch of entries are written atomically with the log position, the membership and the gate, which
+//!   rejects the writes of former leaders.
+//! * A proposer gets its response only once readers can see the batch.
+//! * Async workers never touch the disk. Flushes run on storage threads.
 
 pub mod generations;
 pub mod replica;
 pub mod rows;
+pub(crate) mod scan_pool;
 pub mod threads;
-pub(crate) mod walkers;
 mod write_buffer;
 
 use std::io;
@@ -26,51 +25,50 @@ use openraft::storage::{ApplyResponder, EntryResponder, RaftSnapshotBuilder, Raf
 use openraft::{EntryPayload, OptionalSend};
 use tokio::sync::watch;
 
-use self::replica::Replica;
+use self::replica::StoredReplica;
 use self::rows::{AppliedState, StoredMembership};
 use self::threads::StorageThreads;
-use crate::observer::{ApplyDone, Observer};
+use crate::observer::{ApplyStats, ConsensusObserver};
 use crate::snapshot::{SnapshotData, SnapshotMeta};
-use crate::type_config::{LogEntry, LogId, TypeConfig};
+use crate::type_config::{LogId, RaftLogEntry, TypeConfig};
 
-/// Entries that are applied as one batch. More that are ready wait for the next one: a larger batch gains nothing and
-/// makes the first proposer wait for the last.
+/// The most entries in one batch. A larger batch gains nothing, and makes its first proposer wait longer.
 const BATCH_ENTRIES_MAX: usize = 256;
-/// Payload bytes that are applied as one batch, for the same reason.
+/// The payload size at which a batch is closed, for the same reason.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 
 /// One replica's state machine.
 pub struct StateMachine {
-    replica: Arc<Replica>,
+    replica: Arc<StoredReplica>,
     log: DurableWatch,
-    threads: Threads,
-    observer: Arc<dyn Observer>,
-    /// Closed when openraft lets go of the state machine, and with it of the records.
+    threads: StateMachineThreads,
+    observer: Arc<dyn ConsensusObserver>,
+    /// Closes when openraft drops the state machine, and thereby releases the records.
     _alive: watch::Sender<()>,
 }
 
-/// Where a state machine works.
+/// The thread pools for the blocking work of a state machine.
 #[derive(Clone)]
-pub struct Threads {
-    /// Where entries are applied.
+pub struct StateMachineThreads {
+    /// Applies entries.
     pub apply: StorageThreads,
-    /// Where snapshots are installed, apart because that takes long.
+    /// Installs snapshots, which is too slow for the apply threads.
     pub install: StorageThreads,
 }
 
 impl StateMachine {
-    /// A state machine, and a receiver that ends when openraft has dropped it.
+    /// Returns a state machine, and a receiver that closes when openraft drops it.
     pub fn new(
-        replica: Arc<Replica>,
+        replica: Arc<StoredReplica>,
         log: DurableWatch,
-        threads: Threads,
-        observer: Arc<dyn Observer>,
+        threads: StateMachineThreads,
+        observer: Arc<dyn ConsensusObserver>,
     ) -> (Self, watch::Receiver<()>) {
-        let (alive, gone) = watch::channel(());
-        (Self { replica, log, threads, observer, _alive: alive }, gone)
+        let (alive, released) = watch::channel(());
+        (Self { replica, log, threads, observer, _alive: alive }, released)
     }
 
-    async fn apply_batch(&mut self, batch: Batch) -> io::Result<()> {
+    async fn apply_batch(&mut self, batch: ApplyBatch) -> io::Result<()> {
         let Some(last) = batch.entries.last() else { return Ok(()) };
         let began = self.observer.machine_time();
         self.log.reached(last.log_id.index).await.map_err(io::Error::other)?;
@@ -82,7 +80,7 @@ impl StateMachine {
             let replica = self.replica.clone();
             on_thread(&self.threads.apply, move || replica.apply(&batch.entries)).await?
         };
-        self.observer.applied(&ApplyDone {
+        self.observer.applied(&ApplyStats {
             group: self.replica.group(),
             entries,
             bytes: batch.bytes,
@@ -108,14 +106,15 @@ where
 
 /// Entries that are applied together.
 #[derive(Default)]
-struct Batch {
-    entries: Vec<LogEntry>,
+struct ApplyBatch {
+    entries: Vec<RaftLogEntry>,
     responders: Vec<Option<ApplyResponder<TypeConfig>>>,
     bytes: usize,
 }
 
-impl Batch {
-    /// The next entry, as soon as there is one, and all that are ready behind it, within the bounds.
+impl ApplyBatch {
+    /// Waits for one entry, and then adds those that are ready, up to the batch limits. The batch is empty at the end
+    /// of the stream.
     async fn collect<S>(entries: &mut S) -> io::Result<Self>
     where
         S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin,
@@ -154,7 +153,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
         loop {
-            let batch = Batch::collect(&mut entries).await?;
+            let batch = ApplyBatch::collect(&mut entries).await?;
             if batch.entries.is_empty() {
                 return Ok(());
             }
@@ -179,9 +178,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     }
 }
 
-/// Builds a snapshot by making sure that the disk holds the rows: the rows are the snapshot.
+/// Builds a snapshot for openraft without copying anything: the durable rows serve as the snapshot.
 pub struct SnapshotBuilder {
-    replica: Arc<Replica>,
+    replica: Arc<StoredReplica>,
     threads: StorageThreads,
 }
 
@@ -191,9 +190,9 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<TypeConfig, SnapshotData>, io::Error> {
         let replica = self.replica.clone();
         let built = self.threads.run(move || {
-            let meta = replica.durable().map_err(io::Error::other)?;
+            let meta = replica.durable_position().map_err(io::Error::other)?;
             let (_, rows) = replica.flush_and_snapshot().map_err(io::Error::other)?;
-            Ok::<_, io::Error>((meta, SnapshotData::of(&*rows)))
+            Ok::<_, io::Error>((meta, SnapshotData::from_view(&*rows)))
         });
         let (meta, snapshot) = built.await.map_err(io::Error::other)??;
         Ok(SnapshotOf::<TypeConfig, SnapshotData> { meta, snapshot })

@@ -1,8 +1,8 @@
-//! The types that openraft is instantiated with: one declaration for the shards' groups and the system group alike.
+//! The types with which all Raft groups instantiate openraft.
 //!
-//! * A group member is a `u64` ([`baton_model::ids::ReplicaId`] outside this crate), given out once and never reused.
-//! * There is one leader per term (the standard leader id), so a term names its leader.
-//! * A log entry carries bytes. What they mean is the state machine's business, how they are framed the log store's.
+//! * A member's id is a `u64` ([`baton_model::ids::ReplicaId`] outside this crate), and is never reused.
+//! * Each term has at most one leader, as in standard Raft, so a term identifies its leader.
+//! * A log entry carries opaque bytes, which the state machine interprets and the log store frames.
 
 use std::fmt;
 
@@ -14,12 +14,12 @@ use serde::{Deserialize, Serialize};
 openraft::declare_raft_types!(
     /// Baton's instantiation of openraft.
     pub TypeConfig:
-        D = Payload,
-        R = Outcome,
+        D = RaftPayload,
+        R = RaftResponse,
         NodeId = u64,
-        Node = Member,
+        Node = MemberLocation,
         LeaderId = openraft::impls::leader_id_std::LeaderId<Self::Term, Self::NodeId>,
-        AsyncRuntime = crate::runtime::SharedTicks,
+        AsyncRuntime = crate::runtime::CoalescingRuntime,
 );
 
 /// A log id of this instantiation.
@@ -27,27 +27,27 @@ pub type LogId = openraft::alias::LogIdOf<TypeConfig>;
 /// A vote of this instantiation.
 pub type Vote = openraft::alias::VoteOf<TypeConfig>;
 /// A log entry of this instantiation.
-pub type LogEntry = openraft::alias::EntryOf<TypeConfig>;
+pub type RaftLogEntry = openraft::alias::EntryOf<TypeConfig>;
 
 /// The encoded [`baton_shard_protocol::entry::Entry`] of a log entry.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Payload(pub Bytes);
+pub struct RaftPayload(pub Bytes);
 
-impl fmt::Debug for Payload {
+impl fmt::Debug for RaftPayload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Payload({} bytes)", self.0.len())
     }
 }
 
-impl fmt::Display for Payload {
+impl fmt::Display for RaftPayload {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
     }
 }
 
-/// Where a group member runs. Part of the group's committed membership, which is the truth about its members.
+/// Where a member of a group runs. It is stored in the group's committed membership, which is authoritative.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-pub struct Member {
+pub struct MemberLocation {
     /// The node that holds the replica.
     pub node: NodeId,
     /// Where its peers reach that node, as `host:port`.
@@ -56,37 +56,37 @@ pub struct Member {
     pub zone: String,
 }
 
-/// What applying a proposal came to: [`Applied`], which openraft hands back to the proposer.
+/// The outcome of applying an entry, which openraft returns to the proposer. A serialisable copy of [`Applied`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum Outcome {
-    /// See [`Applied::Activated`].
+pub enum RaftResponse {
+    /// The entry activated a leader, whose batches must carry this epoch.
     Activated(Epoch),
-    /// See [`Applied::Taken`].
-    Taken,
-    /// See [`Applied::Refused`].
+    /// The entry was accepted.
+    Accepted,
+    /// The entry was rejected and wrote nothing, for example because a former leader proposed it.
     Refused,
-    /// See [`Applied::Internal`].
+    /// The entry is internal to consensus, such as a blank entry or a membership change.
     Internal,
 }
 
-impl From<Applied> for Outcome {
+impl From<Applied> for RaftResponse {
     fn from(applied: Applied) -> Self {
         match applied {
             Applied::Activated(epoch) => Self::Activated(epoch),
-            Applied::Taken => Self::Taken,
+            Applied::Taken => Self::Accepted,
             Applied::Refused => Self::Refused,
             Applied::Internal => Self::Internal,
         }
     }
 }
 
-impl From<Outcome> for Applied {
-    fn from(outcome: Outcome) -> Self {
+impl From<RaftResponse> for Applied {
+    fn from(outcome: RaftResponse) -> Self {
         match outcome {
-            Outcome::Activated(epoch) => Self::Activated(epoch),
-            Outcome::Taken => Self::Taken,
-            Outcome::Refused => Self::Refused,
-            Outcome::Internal => Self::Internal,
+            RaftResponse::Activated(epoch) => Self::Activated(epoch),
+            RaftResponse::Accepted => Self::Taken,
+            RaftResponse::Refused => Self::Refused,
+            RaftResponse::Internal => Self::Internal,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 
 use baton_config::ClusterConfig;
-use baton_consensus::group::groups::Groups;
+use baton_consensus::group::groups::RaftGroups;
 use baton_customer::DecisionSettings;
 use baton_model::capabilities::Capabilities;
 use baton_model::format::DataFormat;
@@ -139,13 +139,13 @@ pub fn days(days: u32) -> CalendarSpan {
 }
 
 /// Keeps snapshots at the rate that operators say, or at the configured one, in MiB a second; and in the format of the cluster.
-pub async fn keep_snapshots(system: Arc<SystemGroup>, groups: Groups, configured: u64) {
+pub async fn keep_snapshots(system: Arc<SystemGroup>, groups: RaftGroups, configured: u64) {
     let mut topology = system.watch_topology();
     loop {
         let now = Arc::clone(&topology.borrow_and_update());
         let said = now.balancer.snapshot_mib_per_second;
         let compressed = now.format() >= Some(DataFormat::COMPRESSED_SNAPSHOTS);
-        groups.set_snapshots(said.map_or(configured, u64::from) << 20, compressed);
+        groups.configure_snapshot_transfers(said.map_or(configured, u64::from) << 20, compressed);
         if topology.changed().await.is_err() {
             return;
         }

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
-use baton_consensus::group::Group;
+use baton_consensus::group::GroupHandle;
 use baton_governance::destination;
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
@@ -72,7 +72,7 @@ pub struct SuppressionList {
     clock: Arc<dyn Clock>,
     default_country: Option<String>,
     /// The replica here, once it runs.
-    group: watch::Sender<Option<Group>>,
+    group: watch::Sender<Option<GroupHandle>>,
     freshness: watch::Sender<Freshness>,
     /// What the leaders of the system group and of the list last said of themselves.
     leader_lacks_quorum: [AtomicBool; 2],
@@ -239,7 +239,7 @@ impl SuppressionList {
     }
 
     /// The replica here, if it runs.
-    pub fn group(&self) -> Option<Group> {
+    pub fn group(&self) -> Option<GroupHandle> {
         self.group.borrow().clone()
     }
 

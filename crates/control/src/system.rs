@@ -19,8 +19,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_model::kill_switch::KillSwitch;
@@ -41,7 +41,7 @@ pub use crate::sole_writer::WriteError;
 
 /// This node's part in the system group.
 pub struct SystemGroup {
-    group: Group,
+    group: GroupHandle,
     replica: Arc<dyn Replica>,
     clock: Arc<dyn Clock>,
     node: NodeId,
@@ -84,7 +84,7 @@ pub struct SystemRowsError {
 
 impl SystemGroup {
     /// Wraps this node's replica of the system group.
-    pub fn new(group: Group, clock: Arc<dyn Clock>, node: NodeId, local: LocalNode) -> Arc<Self> {
+    pub fn new(group: GroupHandle, clock: Arc<dyn Clock>, node: NodeId, local: LocalNode) -> Arc<Self> {
         let replica: Arc<dyn Replica> = Arc::new(group.clone());
         let writer = SoleWriter::new(Arc::clone(&replica), Arc::clone(&clock), node, "the system group");
         let topology = watch::Sender::default();
@@ -106,7 +106,7 @@ impl SystemGroup {
     }
 
     /// The group itself.
-    pub fn group(&self) -> &Group {
+    pub fn group(&self) -> &GroupHandle {
         &self.group
     }
 
@@ -138,15 +138,15 @@ impl SystemGroup {
             return None;
         }
         match &*self.group.leadership().borrow() {
-            Leadership::Leading { .. } => Some(self.node),
-            Leadership::Following { leader } => Some(leader.as_ref()?.member.as_ref()?.node),
-            Leadership::Stopped => None,
+            GroupLeadership::Leading { .. } => Some(self.node),
+            GroupLeadership::Following { leader } => Some(leader.as_ref()?.member.as_ref()?.node),
+            GroupLeadership::Stopped => None,
         }
     }
 
     /// The term in which this node leads, and for how long it has.
     pub fn led(&self) -> Option<(u64, Duration)> {
-        let Leadership::Leading { term: number } = *self.group.leadership().borrow() else { return None };
+        let GroupLeadership::Leading { term: number } = *self.group.leadership().borrow() else { return None };
         let mut last = self.term.lock().unwrap_or_else(PoisonError::into_inner);
         let term = Term::numbered(last.take(), number);
         *last = Some(term);
@@ -157,7 +157,7 @@ impl SystemGroup {
     /// node joined.
     pub(crate) fn silence(&self, topology: &Topology) -> BTreeMap<NodeId, Duration> {
         let Some((_, led_for)) = self.led() else { return BTreeMap::new() };
-        let silence = self.group.silence();
+        let silence = self.group.time_since_contact();
         let now = self.now();
         let silence_of = |node: &NodeRecord| {
             let heard = silence.get(&node.system_replica).copied().flatten();

@@ -13,8 +13,8 @@ use std::time::Duration;
 use baton_backup::archive::{Archive, Base, Round};
 use baton_backup::{Address, Place, Recipients, Server};
 use baton_config::ArchiveConfig;
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::suppression::SuppressionList;
 use baton_placement::observed::RaftGroup;
 use baton_rpc::peer::PeerChannels;
@@ -115,23 +115,23 @@ impl Archiver {
         Ok(text.as_deref().map(Round::from_text).transpose()?)
     }
 
-    fn led_shards(&self) -> Vec<Group> {
+    fn led_shards(&self) -> Vec<GroupHandle> {
         // Also the children of splits, which are not served yet.
-        let is_led = |group: &Group| matches!(*group.leadership().borrow(), Leadership::Leading { .. });
-        let is_shard = |group: &Group| RaftGroup::from_number(group.id().0).shard().is_some();
+        let is_led = |group: &GroupHandle| matches!(*group.leadership().borrow(), GroupLeadership::Leading { .. });
+        let is_shard = |group: &GroupHandle| RaftGroup::from_number(group.id().0).shard().is_some();
         self.customers.system.local().groups.all().into_iter().filter(is_shard).filter(is_led).collect()
     }
 
     /// Every node has these groups, so the controller archives its own copies.
-    fn shared_groups(&self) -> Vec<Group> {
+    fn shared_groups(&self) -> Vec<GroupHandle> {
         self.list.group().into_iter().chain([self.customers.system.group().clone()]).collect()
     }
 
     /// Returns when the replica here has everything that was acknowledged before the call.
-    async fn confirm(&self, group: &Group) -> Result<()> {
+    async fn confirm(&self, group: &GroupHandle) -> Result<()> {
         match RaftGroup::from_number(group.id().0) {
             RaftGroup::SuppressionList => Ok(self.list.catch_up().await?),
-            _ => Ok(timeout(CONFIRM_MAX, group.linearizable()).await??),
+            _ => Ok(timeout(CONFIRM_MAX, group.ensure_linearizable()).await??),
         }
     }
 }

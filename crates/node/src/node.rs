@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_actors::Arbiters;
 use baton_config::Config;
-use baton_consensus::group::groups::Groups;
+use baton_consensus::group::groups::RaftGroups;
 use baton_model::ids::ClusterId;
 use baton_ports::readiness::Readiness;
 use baton_storage::page_cache;
@@ -37,7 +37,7 @@ pub struct Node {
     metrics: Arc<Metrics>,
     readiness: Arc<NodeReadiness>,
     leadership: ShardLeadership,
-    groups: Groups,
+    groups: RaftGroups,
     arbiters: Arc<Arbiters>,
     jobs: JobRunner,
     servers: Servers,

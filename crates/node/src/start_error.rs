@@ -59,7 +59,7 @@ pub enum StartError {
     Generations(#[from] baton_consensus::state_machine::generations::GenerationError),
     /// Consensus refuses its settings.
     #[error(transparent)]
-    Groups(#[from] baton_consensus::group::error::OpenError),
+    Groups(#[from] baton_consensus::group::error::OpenGroupsError),
     /// The system lets this process open too few files.
     #[error(
         "the open file limit is {files}, but a node needs {needed}: set `ulimit -n 65536`, or LimitNOFILE=65536 in \
@@ -76,7 +76,7 @@ pub enum StartError {
     Raft(#[source] io::Error),
     /// A group does not start.
     #[error(transparent)]
-    Group(#[from] baton_consensus::group::error::CreateError),
+    Group(#[from] baton_consensus::group::error::CreateGroupError),
     /// A replica of a shard does not start or end.
     #[error(transparent)]
     Replica(#[from] baton_worker::shards::ReplicaError),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::definitions::DefinitionStore;
 use baton_control::system::SystemGroup;
 use futures::future::join_all;
@@ -18,7 +18,7 @@ const ADOPT_AGAIN_AFTER: Duration = Duration::from_millis(100);
 /// activated, is asked again.
 pub async fn adopt_documents(system: Arc<SystemGroup>, definitions: Arc<DefinitionStore>, shards: Arc<Shards>) {
     let leadership = system.group().leadership();
-    while !matches!(*leadership.borrow(), Leadership::Stopped) {
+    while !matches!(*leadership.borrow(), GroupLeadership::Stopped) {
         let version = definitions.version();
         let behind = |served: &Arc<ServedShard>| {
             served.handle.status().leading && served.group.gate().definitions_version < version

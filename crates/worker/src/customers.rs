@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_actors::CommandError;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::definitions::DefinitionStore;
 use baton_control::settings::SettingsKeeper;
 use baton_control::system::SystemGroup;
@@ -133,7 +133,7 @@ impl LocalCustomers {
     /// The shards that this node leads, in order.
     pub fn led(&self) -> Vec<Arc<ServedShard>> {
         let leads =
-            |served: &Arc<ServedShard>| matches!(*served.group.leadership().borrow(), Leadership::Leading { .. });
+            |served: &Arc<ServedShard>| matches!(*served.group.leadership().borrow(), GroupLeadership::Leading { .. });
         self.shards.all().into_iter().filter(leads).collect()
     }
 
@@ -260,7 +260,7 @@ impl ServedShard {
         walk: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
     ) -> Result<T, AskError> {
         self.confirm_leadership().await?;
-        let found = self.group.walk(|records| Ok(walk(records))).await;
+        let found = self.group.scan(|records| Ok(walk(records))).await;
         found.map_err(|error| AskError::unavailable(self.shard, error))?.map_err(AskError::internal)
     }
 

@@ -12,8 +12,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_actors::DeliveryPause;
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::peer_watch::PeerWatch;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
@@ -182,7 +182,7 @@ impl ShardLeadership {
     }
 
     async fn transfer_list_and_system(&self) {
-        let transfer = async |group: &Group| {
+        let transfer = async |group: &GroupHandle| {
             if let Some(to) = self.soonest_successor(group)
                 && let Err(error) = group.transfer_leadership(to).await
             {
@@ -201,17 +201,17 @@ impl ShardLeadership {
         self.clocks.borrow().may_lead() && self.system.topology().may_lead(self.system.node())
     }
 
-    fn preferred_successor(&self, group: &Group) -> Option<Follower> {
+    fn preferred_successor(&self, group: &GroupHandle) -> Option<Follower> {
         self.candidates(group)?.preferred_successor()
     }
 
     /// Who could take over soonest a group that this node leads.
-    pub(crate) fn soonest_successor(&self, group: &Group) -> Option<ReplicaId> {
+    pub(crate) fn soonest_successor(&self, group: &GroupHandle) -> Option<ReplicaId> {
         Some(self.candidates(group)?.soonest_successor()?.replica)
     }
 
     /// Who could lead a group that this node leads; `None` if it does not.
-    fn candidates(&self, group: &Group) -> Option<Candidates> {
+    fn candidates(&self, group: &GroupHandle) -> Option<Candidates> {
         if !leads(group) {
             return None;
         }
@@ -257,6 +257,6 @@ fn preferred_leader(topology: &Topology, shard: ShardId) -> Option<ReplicaId> {
     topology.shards.get(&shard)?.replicas.first().map(|placed| placed.replica)
 }
 
-fn leads(group: &Group) -> bool {
-    matches!(*group.leadership().borrow(), Leadership::Leading { .. })
+fn leads(group: &GroupHandle) -> bool {
+    matches!(*group.leadership().borrow(), GroupLeadership::Leading { .. })
 }

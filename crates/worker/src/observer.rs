@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_actors::{ActorObserver, WaitingSends};
-use baton_consensus::group::Group;
-use baton_consensus::observer::{ApplyDone, Observer as GroupObserver};
+use baton_consensus::group::GroupHandle;
+use baton_consensus::observer::{ApplyStats, ConsensusObserver as GroupObserver};
 use baton_control::load::LoadMeter;
 use baton_control::rule_health::FailingRules;
 use baton_model::ids::ShardId;
@@ -19,7 +19,7 @@ pub struct ShardObserver {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) waiting: Arc<WaitingSends>,
     pub(crate) rules: Arc<FailingRules>,
-    pub(crate) group: Group,
+    pub(crate) group: GroupHandle,
     pub(crate) load: Arc<LoadMeter>,
 }
 
@@ -101,7 +101,7 @@ impl Drop for ShardObserver {
 }
 
 /// Entries that are committed and not yet applied.
-pub(crate) fn apply_lag(group: &Group) -> u64 {
+pub(crate) fn apply_lag(group: &GroupHandle) -> u64 {
     let status = group.status();
     let index = |index: Option<u64>| index.map_or(0, |index| index + 1);
     index(status.committed).saturating_sub(index(status.applied))
@@ -139,7 +139,7 @@ impl GroupObserver for GroupsObserver {
         self.clock.machine_now().0
     }
 
-    fn applied(&self, done: &ApplyDone) {
+    fn applied(&self, done: &ApplyStats) {
         self.metrics.apply.observe(done.took.as_secs_f64());
         tracing::trace!(group = %done.group, entries = done.entries, took = ?done.took, "applied");
     }

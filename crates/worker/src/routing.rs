@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::system::SystemGroup;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
@@ -120,15 +120,15 @@ impl Routes {
         Self { here, system, shards, clocks }
     }
 
-    fn leader(&self, group: &Group, reason: impl FnOnce() -> String) -> Route {
+    fn leader(&self, group: &GroupHandle, reason: impl FnOnce() -> String) -> Route {
         match &*group.leadership().borrow() {
-            Leadership::Leading { .. } => Route::Here,
-            Leadership::Following { leader: Some(hint) } => match &hint.member {
+            GroupLeadership::Leading { .. } => Route::Here,
+            GroupLeadership::Following { leader: Some(hint) } => match &hint.member {
                 Some(member) => self.peer(member.node),
                 None => no_leader(reason()),
             },
-            Leadership::Following { leader: None } => no_leader(reason()),
-            Leadership::Stopped => no_leader("the replica on this node has stopped".to_owned()),
+            GroupLeadership::Following { leader: None } => no_leader(reason()),
+            GroupLeadership::Stopped => no_leader("the replica on this node has stopped".to_owned()),
         }
     }
 

@@ -174,7 +174,7 @@ impl Scrubber {
     async fn has_applied(&self, scrub: ScrubId, mut here: BTreeSet<ShardId>) -> Result<(), String> {
         let shards = &self.customers.shards;
         let records = Arc::clone(&shards.records);
-        let on_disk = spawn_blocking(move || records.taken()).await.map_err(|error| error.to_string())?;
+        let on_disk = spawn_blocking(move || records.active_generations()).await.map_err(|error| error.to_string())?;
         here.extend(on_disk.map_err(|error| error.to_string())?.iter().filter_map(|taken| shard_of(taken.group)));
         for shard in here {
             if let Some(split) = self.customers.system.topology().split_into(shard) {

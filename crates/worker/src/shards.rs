@@ -6,12 +6,12 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use baton_actors::{ActorsConfig, Arbiters, ShardHandle, ShardPorts, WaitingSends};
-use baton_consensus::group::Group;
-use baton_consensus::group::candidacy::Standing;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::candidacy::LeaderEligibility;
 use baton_consensus::group::checkpoint::CheckpointError;
-use baton_consensus::group::error::{CreateError, RetireError};
-use baton_consensus::group::groups::{Beginning, GroupSpec, Groups};
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::error::{CreateGroupError, RetireError};
+use baton_consensus::group::groups::{GroupSpec, RaftGroups, ReplicaStartMode};
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_consensus::group::rebuild::RebuildError;
 use baton_consensus::state_machine::generations::{GenerationError, GroupId, ReplicaStore};
 use baton_control::load::LoadMeters;
@@ -51,7 +51,7 @@ pub(crate) async fn be_heard(began: Instant) {
 /// The shards of this node.
 pub struct Shards {
     node: NodeId,
-    pub(crate) groups: Groups,
+    pub(crate) groups: RaftGroups,
     pub(crate) records: Arc<ReplicaStore>,
     arbiters: Arc<Arbiters>,
     config: ActorsConfig,
@@ -81,7 +81,7 @@ pub struct ServedShard {
     /// Its actors.
     pub handle: ShardHandle,
     /// Its Raft group.
-    pub group: Group,
+    pub group: GroupHandle,
     /// The same group, as the actors use it.
     pub replica: Arc<dyn Replica>,
     /// Held from reading to writing the state or the old rows of its change feed.
@@ -100,7 +100,7 @@ pub struct ShardsConfig {
     /// This node.
     pub node: NodeId,
     /// The Raft groups of this node.
-    pub groups: Groups,
+    pub groups: RaftGroups,
     /// The store of customer records.
     pub records: Arc<ReplicaStore>,
     /// The threads on which actors run.
@@ -133,7 +133,7 @@ impl Shards {
     }
 
     /// The replica of a shard here. The child of a running split has one, but is not served.
-    pub fn group(&self, shard: ShardId) -> Option<Group> {
+    pub fn group(&self, shard: ShardId) -> Option<GroupHandle> {
         self.groups.group(group_of(shard))
     }
 
@@ -163,7 +163,7 @@ impl Shards {
             for served in self.all() {
                 let group = &served.group;
                 let members = group.members();
-                if !members.committed || !matches!(*group.leadership().borrow(), Leadership::Leading { .. }) {
+                if !members.committed || !matches!(*group.leadership().borrow(), GroupLeadership::Leading { .. }) {
                     continue;
                 }
                 let learners = members.all.iter().filter(|(replica, _)| !members.voters.contains(replica));
@@ -203,7 +203,7 @@ impl Shards {
                 self.serve(*shard, group);
             }
         }
-        let taken = spawn_blocking(move || records.taken()).await??;
+        let taken = spawn_blocking(move || records.active_generations()).await??;
         for generation in &taken {
             if let Some(shard) = shard_of(generation.group)
                 && topology.has_left(shard, self.node, generation.replica)
@@ -221,7 +221,7 @@ impl Shards {
             if let Some(replica) = replica.filter(|_| !is_superseded && self.group(shard).is_none()) {
                 let started = match self.start(record, replica, topology).await {
                     // A crash came while it left: its log goes first, and these rows are older than that. Newer ones say so.
-                    Err(ReplicaError::Create(error @ CreateError::LogLost { .. })) => {
+                    Err(ReplicaError::Create(error @ CreateGroupError::LogLost { .. })) => {
                         tracing::warn!(%shard, %error, "a replica is waiting to be deleted");
                         Ok(())
                     }
@@ -266,18 +266,25 @@ impl Shards {
             record.replicas.iter().filter_map(|placed| Some((placed.replica, member(placed.node)?))).collect();
         let first = record.replicas.first().map_or(replica, |placed| placed.replica);
         let founds = topology.is_as_born(shard) && topology.replica_on(shard, self.node) == Some(replica);
-        let beginning = if founds { Beginning::Founding { members, first } } else { Beginning::Joining };
+        let beginning = if founds {
+            ReplicaStartMode::Bootstrap { members, first_candidate: first }
+        } else {
+            ReplicaStartMode::Join
+        };
         let records = Arc::clone(&self.records);
         let group = group_of(shard);
-        let standing = Standing::WhenAllowed;
-        let group = self.groups.create_group(GroupSpec { group, replica, beginning, standing, records }).await?;
+        let standing = LeaderEligibility::WhenAllowed;
+        let group = self
+            .groups
+            .create_group(GroupSpec { group, replica, start_mode: beginning, eligibility: standing, records })
+            .await?;
         if topology.shards.contains_key(&shard) {
             self.serve(shard, group);
         }
         Ok(())
     }
 
-    fn serve(&self, shard: ShardId, group: Group) {
+    fn serve(&self, shard: ShardId, group: GroupHandle) {
         let replica: Arc<dyn Replica> = Arc::new(group.clone());
         let metrics = Arc::clone(&self.metrics);
         let waiting = Arc::clone(&self.waiting);
@@ -307,7 +314,7 @@ pub enum ReplicaError {
     Ended(#[from] JoinError),
     /// Its group does not start.
     #[error(transparent)]
-    Create(#[from] CreateError),
+    Create(#[from] CreateGroupError),
     /// It has left this node, and does not end.
     #[error(transparent)]
     Retire(#[from] RetireError),

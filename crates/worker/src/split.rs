@@ -7,8 +7,8 @@ use std::error::Error;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_consensus::state_machine::rows::AppliedState;
 use baton_placement::split::SplitState;
 use baton_ports::record_store::Records;
@@ -55,7 +55,7 @@ pub async fn run(customers: Arc<LocalCustomers>) -> Result<()> {
 }
 
 /// How far this node's replica of a child is.
-pub(crate) async fn progress(child: &Group) -> Result<Option<CopyProgress>> {
+pub(crate) async fn progress(child: &GroupHandle) -> Result<Option<CopyProgress>> {
     Ok(child.read(|records| Ok(CopyProgress::read(records))).await??)
 }
 
@@ -64,7 +64,7 @@ struct LocalSplit<'a> {
     customers: &'a LocalCustomers,
     split: Split,
     parent: Arc<ServedShard>,
-    children: [(Group, Copier); 2],
+    children: [(GroupHandle, Copier); 2],
 }
 
 impl<'a> LocalSplit<'a> {
@@ -115,9 +115,9 @@ impl<'a> LocalSplit<'a> {
 
     /// Transfers the children to the parent's leader. Returns whether this node leads all three.
     async fn gather_leadership(&self) -> bool {
-        let leads = |group: &Group| matches!(*group.leadership().borrow(), Leadership::Leading { .. });
+        let leads = |group: &GroupHandle| matches!(*group.leadership().borrow(), GroupLeadership::Leading { .. });
         let leader = match &*self.parent.group.leadership().borrow() {
-            Leadership::Following { leader: Some(hint) } => hint.member.as_ref().map(|member| member.node),
+            GroupLeadership::Following { leader: Some(hint) } => hint.member.as_ref().map(|member| member.node),
             _ => None,
         };
         for ((child, _), record) in self.children.iter().zip(self.split.children()) {
@@ -138,11 +138,15 @@ impl<'a> LocalSplit<'a> {
             == (true, true))
     }
 
-    async fn step(&self, (child, copier): &(Group, Copier), through: u64) -> Result<bool> {
+    async fn step(&self, (child, copier): &(GroupHandle, Copier), through: u64) -> Result<bool> {
         let parent = self.parent.group.clone();
         let log = match progress(child).await? {
             Some(known) => {
-                self.customers.shards.groups.changes(parent.id(), (known.index, known.gate), through, LOG_BYTES).await?
+                self.customers
+                    .shards
+                    .groups
+                    .read_changes(parent.id(), (known.index, known.gate), through, LOG_BYTES)
+                    .await?
             }
             None => None,
         };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_consensus::snapshot::SnapshotData;
-use baton_consensus::state_machine::rows::{AppliedState, RowError};
+use baton_consensus::state_machine::rows::{AppliedState, AppliedStateError};
 use baton_jobs::archive::pieces;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Rows;
@@ -56,8 +56,8 @@ impl BackupService {
             let mut runs: Vec<Rows> = ranges.into_iter().map(|range| records.range(range)).collect();
             // After the key that its hashes are made with, and before the documents: those count with the last piece.
             runs.splice(1..1, of_list);
-            let chunks = SnapshotData::of_rows(runs).into_chunks();
-            Ok::<_, RowError>((gate, chunks))
+            let chunks = SnapshotData::from_rows(runs).into_chunks();
+            Ok::<_, AppliedStateError>((gate, chunks))
         });
         let (as_of, chunks) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
         let as_of = Some(as_of_to_pb(&as_of));

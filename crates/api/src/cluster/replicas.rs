@@ -71,7 +71,7 @@ impl ClusterService {
 
 /// The checksum of the rows here, right after the entry at `index`. `None` if they have changed since, or cannot be read.
 pub(crate) async fn checksum_here(served: &ServedShard, index: u64) -> Option<Checksum> {
-    let checksum = served.group.walk_after(index, REACH_MAX, checksum_of).await;
+    let checksum = served.group.scan_at(index, REACH_MAX, checksum_of).await;
     checksum.unwrap_or_else(|error| {
         tracing::debug!(shard = %served.shard, %error, "failed to compare the data of a replica");
         None

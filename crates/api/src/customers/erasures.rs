@@ -1,7 +1,7 @@
 //! Lists erasures in the order of their slots, so a list continues across a split. A page token has the id after which the page begins,
 //! and one of the cluster's initial shards, which is all that earlier releases route by.
 
-use baton_consensus::group::Group;
+use baton_consensus::group::GroupHandle;
 use baton_control::suppression::Hasher;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::format::DataFormat;
@@ -129,7 +129,7 @@ fn read_page(
 /// What is needed to find and show erasures.
 pub(super) struct ErasureView {
     pub(super) hasher: Hasher,
-    list: Option<Group>,
+    list: Option<GroupHandle>,
     scrubs: Scrubs,
 }
 

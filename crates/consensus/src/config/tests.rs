@@ -1,14 +1,14 @@
-//! Which settings are taken, and what openraft gets.
+//! Tests the validation of the consensus settings and their conversion for openraft.
 
 use super::*;
 
 #[test]
 fn settings_out_of_range_are_refused_by_name() {
     #[track_caller]
-    fn check(change: impl FnOnce(&mut Config), expected: Option<&str>) {
-        let mut config = Config::default();
+    fn check(change: impl FnOnce(&mut ConsensusConfig), expected: Option<&str>) {
+        let mut config = ConsensusConfig::default();
         change(&mut config);
-        assert_eq!(config.raft().err().map(|error| error.to_string()).as_deref(), expected);
+        assert_eq!(config.to_openraft().err().map(|error| error.to_string()).as_deref(), expected);
     }
     check(|_| {}, None);
     check(|c| c.heartbeat_ms = 5, Some("raft.heartbeat_ms is 5: expected a value from 10 to 10000"));
@@ -26,10 +26,10 @@ fn settings_out_of_range_are_refused_by_name() {
     check(|c| c.checkpoint_interval_s = 0, Some("raft.checkpoint_interval_s is 0: expected a value from 1 to 3600"));
 }
 
-/// The settings on which invariants rest.
+/// Baton decides when to purge the log and start elections, and its invariants depend on that.
 #[test]
 fn openraft_never_purges_elects_or_restores_a_leader_by_itself() {
-    let raft = Config::default().raft().unwrap();
+    let raft = ConsensusConfig::default().to_openraft().unwrap();
     assert_eq!(raft.snapshot_policy, SnapshotPolicy::Never);
     assert_eq!(raft.max_in_snapshot_log_to_keep, u64::MAX);
     assert_eq!(raft.enable_leader_restore, Some(false));

@@ -1,4 +1,5 @@
-//! What archives and splits need of the log: the rows of applied entries, and that those are kept until they are read.
+//! Reads row changes from the Raft log for the archive (the continuous backup) and for shard splits, and retains the
+//! entries that they have not read yet.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -6,20 +7,22 @@ use std::io;
 use baton_shard_protocol::entry::Changes;
 use baton_shard_protocol::gate::Gate;
 
-use super::groups::Groups;
+use super::groups::RaftGroups;
 use crate::log_store::reader;
 use crate::state_machine::generations::GroupId;
-use crate::state_machine::replica::apply::admit;
+use crate::state_machine::replica::apply::apply_entry;
 use crate::state_machine::rows::AppliedState;
 use crate::type_config::LogId;
 
-impl Groups {
-    /// Keeps the entries after those indexes, unless the log is too large or a scrub needs them gone.
+impl RaftGroups {
+    /// Records the last archived index of each group. Later entries are retained, unless the log is too large or a
+    /// scrub must purge them to remove deleted data.
     pub fn set_archived(&self, indexes: BTreeMap<GroupId, u64>) {
         self.inner.archived.send_replace(indexes);
     }
 
-    /// The same for the entries that the children of a group lack. `None` releases them.
+    /// Records the last index that was copied to the children of a splitting group. Later entries are retained as for
+    /// the archive. `None` releases them.
     pub fn set_copied(&self, group: GroupId, index: Option<u64>) {
         self.inner.copied.send_modify(|indexes| {
             indexes.remove(&group);
@@ -27,9 +30,12 @@ impl Groups {
         });
     }
 
-    /// Reads about `bytes_max` of entries that follow the one at `after`, which left `gate`. Returns `None` if they are purged.
-    /// The entry at `through` must be applied.
-    pub async fn changes(
+    /// Returns the rows written by the entries in `after + 1..=through`, reading about `bytes_max` at most. Returns
+    /// `None` if the entries are purged.
+    ///
+    /// `gate`, which decides whether a batch is accepted, must be as of the entry at `after`. The entry at `through`
+    /// must be applied.
+    pub async fn read_changes(
         &self,
         group: GroupId,
         (after, gate): (u64, Gate),
@@ -47,7 +53,7 @@ impl Groups {
             AppliedState { gate, position: Some(LogId::new_term_index(0, after)), ..AppliedState::default() };
         let mut rows = Vec::new();
         for entry in &entries {
-            admit(&mut state, entry, &mut rows).map_err(io::Error::other)?;
+            apply_entry(&mut state, entry, &mut rows).map_err(io::Error::other)?;
         }
         Ok(Some(Changes { after, index: after + entries.len() as u64, gate: state.gate, rows }))
     }

@@ -1,9 +1,12 @@
-//! When a replica stands for election.
+//! Decides when a replica may vote and start elections.
 //!
-//! Not before a lease has passed since it was started again, because it has forgotten to whom it granted one. And, where its
-//! group asks for that, only while this node may lead, unless nobody else votes. A replica that does not stand follows and
-//! votes as ever, refuses a leadership transfer to it, and founds no group, since whoever founds one stands at once. Leadership
-//! that it has stays with it until somebody transfers it.
+//! * After a restart it does neither for one lease period, because it has forgotten which leader it granted a lease.
+//! * With [`LeaderEligibility::WhenAllowed`], it starts elections only while its node is allowed to lead.
+//!
+//! A sole voter is exempt from both rules.
+//!
+//! A replica that may not lead still follows and votes. It rejects leadership transfers, and postpones bootstrapping
+//! its group because that starts an election. If it already leads, it continues until leadership is transferred.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,130 +17,133 @@ use baton_model::ids::ReplicaId;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
-use super::Raft;
-use super::groups::Beginning;
-use crate::type_config::Member;
+use super::RaftHandle;
+use super::groups::ReplicaStartMode;
+use crate::type_config::MemberLocation;
 
 /// Whether leading a group needs the node's permission.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Standing {
-    /// A replica of it stands whenever Raft says so.
+pub enum LeaderEligibility {
+    /// The replica starts an election whenever Raft calls for one.
     Always,
-    /// Only while its node may lead, as [`Groups::allow_leading`](super::groups::Groups::allow_leading) said last.
+    /// The replica starts elections only while [`RaftGroups::allow_leading`](super::groups::RaftGroups::allow_leading)
+    /// permits it.
     WhenAllowed,
 }
 
-/// Under which rules a replica begins.
-pub(super) struct Rules {
-    pub(super) standing: Standing,
+/// The conditions under which a starting replica may vote and lead.
+pub(super) struct CandidacyRules {
+    pub(super) eligibility: LeaderEligibility,
     /// Whether this node may lead.
     pub(super) allowed: watch::Receiver<bool>,
-    /// Whether it has voted before this start.
+    /// Whether the replica has a stored vote from before this start.
     pub(super) restarted: bool,
     /// How long a leader may rely on its voters.
     pub(super) lease: Duration,
 }
 
-/// Whether one replica votes and stands.
+/// Tracks whether one replica may vote and start elections.
 #[derive(Clone)]
 pub(crate) struct Candidacy {
-    raft: Raft,
+    raft: RaftHandle,
     replica: ReplicaId,
-    standing: Standing,
+    eligibility: LeaderEligibility,
     allowed: watch::Receiver<bool>,
     may_vote: Arc<AtomicBool>,
 }
 
-/// A group that has no members yet.
-struct Founding {
-    members: BTreeMap<u64, Member>,
-    /// This replica stands at once. The others wait for a timeout, as ever.
-    stands_first: bool,
+/// The initial membership of a group that is not initialised yet.
+struct PendingBootstrap {
+    members: BTreeMap<u64, MemberLocation>,
+    /// Whether this replica starts an election immediately. The others wait for their election timeout.
+    is_first_candidate: bool,
 }
 
 impl Candidacy {
-    /// Gives a new group its members, has the right replica elected, and follows the rules from then on.
-    pub(super) async fn begin(
-        raft: &Raft,
+    /// Bootstraps the group if it is new, triggers the first election where appropriate, and enforces `rules` from then
+    /// on.
+    pub(super) async fn start(
+        raft: &RaftHandle,
         replica: ReplicaId,
-        beginning: Beginning,
-        rules: Rules,
+        start_mode: ReplicaStartMode,
+        rules: CandidacyRules,
     ) -> Result<Self, String> {
         let initialized = raft.is_initialized().await.map_err(|fatal| fatal.to_string())?;
-        let founding = match beginning {
-            Beginning::Founding { members, first } if !initialized => Some(Founding {
+        let bootstrap = match start_mode {
+            ReplicaStartMode::Bootstrap { members, first_candidate: first } if !initialized => Some(PendingBootstrap {
                 members: members.into_iter().map(|(id, member)| (id.0, member)).collect(),
-                stands_first: first == replica,
+                is_first_candidate: first == replica,
             }),
-            Beginning::Founding { .. } | Beginning::Joining => None,
+            ReplicaStartMode::Bootstrap { .. } | ReplicaStartMode::Join => None,
         };
-        let Rules { standing, allowed, restarted, lease } = rules;
+        let CandidacyRules { eligibility, allowed, restarted, lease } = rules;
         let raft = raft.clone();
-        let candidacy = Self { raft, replica, standing, allowed, may_vote: Arc::new(AtomicBool::new(!restarted)) };
-        let alone = candidacy.is_alone(founding.as_ref());
-        if alone {
+        let candidacy = Self { raft, replica, eligibility, allowed, may_vote: Arc::new(AtomicBool::new(!restarted)) };
+        let is_sole_voter = candidacy.is_sole_voter(bootstrap.as_ref());
+        if is_sole_voter {
             candidacy.may_vote.store(true, Ordering::Release);
         }
-        let founding = candidacy.follow(founding).await?;
-        if alone {
-            // Nobody else votes, so there is nobody to ask beforehand whether an election has a chance.
+        let bootstrap = candidacy.apply_rules(bootstrap).await?;
+        if is_sole_voter {
+            // A sole voter needs no pre-vote.
             candidacy.raft.trigger().elect(false).await.map_err(|fatal| fatal.to_string())?;
         }
-        if !candidacy.may_vote() || standing == Standing::WhenAllowed {
-            tokio::spawn(candidacy.clone().keep(founding, lease));
+        if !candidacy.may_vote() || eligibility == LeaderEligibility::WhenAllowed {
+            tokio::spawn(candidacy.clone().watch_rules(bootstrap, lease));
         }
         Ok(candidacy)
     }
 
-    /// Whether it votes.
     pub(crate) fn may_vote(&self) -> bool {
         self.may_vote.load(Ordering::Acquire)
     }
 
-    /// Whether it may become the leader.
     pub(crate) fn may_lead(&self) -> bool {
-        self.standing == Standing::Always || *self.allowed.borrow() || self.is_alone(None)
+        self.eligibility == LeaderEligibility::Always || *self.allowed.borrow() || self.is_sole_voter(None)
     }
 
-    fn is_alone(&self, founding: Option<&Founding>) -> bool {
-        match founding {
-            Some(founding) => founding.members.keys().eq([&self.replica.0]),
+    fn is_sole_voter(&self, bootstrap: Option<&PendingBootstrap>) -> bool {
+        match bootstrap {
+            Some(bootstrap) => bootstrap.members.keys().eq([&self.replica.0]),
             None => self.raft.voter_ids().eq([self.replica.0]),
         }
     }
 
-    /// Follows the rules as they are now. Returns a founding that has to wait.
-    async fn follow(&self, founding: Option<Founding>) -> Result<Option<Founding>, String> {
-        let may_lead = self.may_lead() || self.is_alone(founding.as_ref());
+    /// Enables or disables elections, and bootstraps the group if the replica may lead. Returns the bootstrap if it has
+    /// to wait.
+    async fn apply_rules(&self, bootstrap: Option<PendingBootstrap>) -> Result<Option<PendingBootstrap>, String> {
+        let may_lead = self.may_lead() || self.is_sole_voter(bootstrap.as_ref());
         self.raft.runtime_config().elect(may_lead && self.may_vote());
-        match founding {
-            Some(founding) if may_lead => self.found(founding).await.map(|()| None),
-            founding => Ok(founding),
+        match bootstrap {
+            Some(bootstrap) if may_lead => self.bootstrap(bootstrap).await.map(|()| None),
+            bootstrap => Ok(bootstrap),
         }
     }
 
-    async fn found(&self, founding: Founding) -> Result<(), String> {
-        let Founding { members, stands_first } = founding;
-        let alone = members.len() == 1;
-        // Another founder may have been elected meanwhile, and have brought the members.
+    async fn bootstrap(&self, bootstrap: PendingBootstrap) -> Result<(), String> {
+        let PendingBootstrap { members, is_first_candidate } = bootstrap;
+        let is_sole_voter = members.len() == 1;
+        // Another initial member may have been elected meanwhile, and replicated the membership.
         if !self.raft.is_initialized().await.map_err(|fatal| fatal.to_string())? {
             self.raft.initialize(members).await.map_err(|error| error.to_string())?;
-            if stands_first && !alone {
+            if is_first_candidate && !is_sole_voter {
                 self.raft.trigger().elect(true).await.map_err(|fatal| fatal.to_string())?;
             }
         }
         Ok(())
     }
 
-    /// Follows the rules as they change, until the node's groups end.
-    async fn keep(mut self, mut founding: Option<Founding>, lease: Duration) {
+    /// Reapplies the rules when the lease expires or the node's permission changes, until the node's groups are
+    /// dropped.
+    async fn watch_rules(mut self, mut bootstrap: Option<PendingBootstrap>, lease: Duration) {
         let mut lease = Box::pin(sleep(lease));
         loop {
             self.allowed.mark_unchanged();
-            founding = match self.follow(founding.take()).await {
-                Ok(waits) => waits,
+            bootstrap = match self.apply_rules(bootstrap.take()).await {
+                Ok(postponed) => postponed,
                 Err(reason) => {
-                    // Founding is the one thing that fails, and another founder's group comes here all the same.
+                    // Only the bootstrap can fail. Another initial member will still replicate the membership to this
+                    // replica.
                     tracing::debug!(replica = %self.replica, reason, "a replica did not initialise its group");
                     None
                 }

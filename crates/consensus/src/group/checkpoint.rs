@@ -1,12 +1,15 @@
-//! Checkpoints: records become durable, then the log lets go of what they hold.
+//! Checkpoints make the records (the applied rows) durable, and then purge the Raft log.
 //!
-//! The order is the promise: (1) flush and note what each group has applied; (2) persist every record store; (3) only then tell
-//! openraft of a snapshot up to there and purge the log up to it; (4) the log notes how far it is synced and removes
-//! segments. A crash in between leaves more log than needed, never less.
+//! The order of the steps ensures that a crash leaves more log than needed, never less:
 //!
-//! A group with peers lets go of what the checkpoint *before* held, and its leader of nothing that a member lacks, as long as the whole
-//! log is not too large: whoever was away for a minute catches up from the log. One that was away longer gets a snapshot, and
-//! the log above that one is kept until it has gone on from there.
+//! 1. Flush each group, and note its last applied entry.
+//! 2. Persist every record store.
+//! 3. Have openraft register a snapshot at that entry, and purge the log up to it.
+//! 4. Have the log record its synced position and remove unused segments.
+//!
+//! A group with peers purges only up to the *previous* checkpoint. While the log is not too large, its leader also
+//! keeps all entries that a member lacks, so a member catches up from the log after a short outage. After a long one it
+//! gets a snapshot, and the entries after that snapshot are kept for it.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
@@ -23,102 +26,104 @@ use baton_ports::record_store::RecordError;
 use baton_storage::disk_size::DiskSize;
 use baton_storage::log::error::LogFailed;
 
-use super::Group;
-use super::groups::{Groups, Inner};
-use super::local_recovery::SnapshotPolicy;
+use super::GroupHandle;
+use super::groups::{GroupsState, RaftGroups};
+use super::local_recovery::LocalSnapshotPolicy;
 use crate::snapshot::SnapshotMeta;
 use crate::state_machine::generations::{GroupId, ReplicaStore};
-use crate::state_machine::replica::Replica;
-use crate::state_machine::threads::JobLost;
+use crate::state_machine::replica::StoredReplica;
+use crate::state_machine::threads::StorageJobError;
 
-/// How often the schedule looks whether the log has grown enough for a checkpoint.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
-/// How long openraft may take to note a snapshot or to purge. It only waits for its own queue; what it did not purge in
-/// time is purged at the next checkpoint.
+/// How often the scheduler checks whether a checkpoint is due.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long openraft may take to register a snapshot or to purge. It only waits for its own queue. After a timeout, the
+/// next checkpoint purges the entries.
 const PURGE_WAIT_MAX: Duration = Duration::from_secs(10);
-/// With less free space a checkpoint waits: a write that fails would end the node. The reserve that a full disk gives back is larger, so
-/// that one can still let go of log.
-const ROOM_MIN_BYTES: u64 = 32 << 20;
+/// With less free space, checkpoints are postponed, because a failed write would stop the node. The reserve that a node
+/// frees when its disk is full is larger, so a checkpoint can still purge the log then.
+const FREE_BYTES_MIN: u64 = 32 << 20;
 
-/// The entries that a scrub needs to have purged.
+/// The entries that must be purged for a scrub, which removes deleted rows from all files. Empty for an ordinary
+/// checkpoint.
 #[derive(Default)]
-pub(super) struct Scrubbed {
-    /// The last one of each group.
+pub(super) struct ScrubTargets {
+    /// The last index to purge in each group.
     pub(super) through: BTreeMap<GroupId, u64>,
     /// Whether to purge them even if a member lacks them, which then needs a snapshot.
     pub(super) is_urgent: bool,
-    /// Whether to purge them even if the archive lacks them, which then needs a base.
+    /// Whether to purge them even if the archive (the continuous backup) lacks them, which then needs a new full copy.
     pub(super) overrides_archive: bool,
 }
 
-impl Groups {
-    /// Makes everything that is applied durable, and purges the log of what is no longer needed. The schedule does it by
-    /// itself.
+impl RaftGroups {
+    /// Makes all applied rows durable, and purges the log entries that are no longer needed. The scheduler also does
+    /// this periodically.
     pub fn checkpoint(&self) -> BoxFuture<'_, Result<(), CheckpointError>> {
-        Box::pin(async move { checkpoint(&self.inner, &Scrubbed::default()).await })
+        Box::pin(async move { checkpoint(&self.inner, &ScrubTargets::default()).await })
     }
 }
 
-/// Makes checkpoints until told to stop or the groups are gone.
-pub(super) async fn run(groups: Weak<Inner>, mut stop: watch::Receiver<bool>) {
-    let mut looks = interval(LOOK_EVERY);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut since = Duration::ZERO;
+/// Runs the checkpoint scheduler until `stop` is set or the groups are dropped.
+pub(super) async fn run(groups: Weak<GroupsState>, mut stop: watch::Receiver<bool>) {
+    let mut polls = interval(POLL_INTERVAL);
+    polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut since_checkpoint = Duration::ZERO;
     loop {
         tokio::select! {
-            _ = looks.tick() => since += LOOK_EVERY,
+            _ = polls.tick() => since_checkpoint += POLL_INTERVAL,
             _ = stop.wait_for(|stop| *stop) => return,
         }
         let Some(inner) = groups.upgrade() else { return };
-        let overdue = since >= Duration::from_secs(inner.config.checkpoint_interval_s);
+        let overdue = since_checkpoint >= Duration::from_secs(inner.config.checkpoint_interval_s);
         if !overdue && !inner.log.checkpoint_is_due() {
             continue;
         }
-        if has_less_room(&inner, ROOM_MIN_BYTES).await {
+        if is_free_space_below(&inner, FREE_BYTES_MIN).await {
             tracing::warn!("checkpoints are postponed until there is enough disk space; keeping the log");
             continue;
         }
-        since = Duration::ZERO;
-        if let Err(error) = checkpoint(&inner, &Scrubbed::default()).await {
+        since_checkpoint = Duration::ZERO;
+        if let Err(error) = checkpoint(&inner, &ScrubTargets::default()).await {
             tracing::error!(%error, "a checkpoint failed; keeping the log");
         }
     }
 }
 
-/// Whether the disk says that it has less free space than that.
-pub(super) async fn has_less_room(inner: &Inner, bytes: u64) -> bool {
-    let Some(folder) = inner.config.data_folder.clone() else { return false };
-    matches!(spawn_blocking(move || DiskSize::of(&folder)).await, Ok(Ok(disk)) if disk.free_bytes < bytes)
+/// Returns whether the data disk is known to have less than `bytes` free.
+pub(super) async fn is_free_space_below(inner: &GroupsState, bytes: u64) -> bool {
+    let Some(directory) = inner.config.data_directory.clone() else { return false };
+    matches!(spawn_blocking(move || DiskSize::of(&directory)).await, Ok(Ok(disk)) if disk.free_bytes < bytes)
 }
 
 /// Makes one checkpoint.
-pub(super) async fn checkpoint(inner: &Inner, scrubbed: &Scrubbed) -> Result<(), CheckpointError> {
+pub(super) async fn checkpoint(inner: &GroupsState, targets: &ScrubTargets) -> Result<(), CheckpointError> {
     let _checkpointing = inner.checkpointing.lock().await;
     let began = inner.observer.machine_time();
     let groups = inner.all();
-    let replicas: Vec<Arc<Replica>> = groups.iter().map(|group| group.inner().replica.clone()).collect();
-    // Not on a thread that applies: entries go on being applied while the disk works.
+    let replicas: Vec<Arc<StoredReplica>> = groups.iter().map(|group| group.inner().replica.clone()).collect();
+    // Avoids the apply threads, so that entries are still applied during the sync.
     let persisted = spawn_blocking(move || persist(&replicas));
-    let flushed = persisted.await.map_err(|_| JobLost::Panicked)??;
-    let waits = waits_for_absent(inner, &groups);
-    let snapshots = SnapshotPolicy::of(inner, &groups).await;
+    let flushed = persisted.await.map_err(|_| StorageJobError::Panicked)??;
+    let retains_log = update_absent_retention(inner, &groups);
+    let snapshots = LocalSnapshotPolicy::for_node(inner, &groups).await;
     for (group, flushed) in groups.iter().zip(flushed) {
         let upto = flushed.last_log_id.map(|log_id| log_id.index);
-        let required = scrubbed.through.get(&group.id()).copied().filter(|through| upto >= Some(*through));
+        let required = targets.through.get(&group.id()).copied().filter(|through| upto >= Some(*through));
         let before = group.inner().replica.mark_durable(flushed);
         let upto = match group.members().all.len() {
             0 | 1 => upto,
-            _ if waits => had_by_all(group, before),
+            _ if retains_log => replicated_to_all(group, before),
             _ => before,
         };
         let sent = group.inner().replica.outgoing().last_index_min();
         let upto = sent.map_or(upto, |sent| upto.min(Some(sent)));
-        let upto = upto.max(required.filter(|_| scrubbed.is_urgent));
+        let upto = upto.max(required.filter(|_| targets.is_urgent));
         let readers = [&inner.archived, &inner.copied].map(|indexes| indexes.borrow().get(&group.id()).copied());
-        // After a gap, the rest is of no use to a reader.
+        // A reader (archive or split) whose next entry is already purged cannot use the remaining entries.
         let read = readers.into_iter().flatten().filter(|index| Some(*index) >= group.status().purged).min();
-        let upto =
-            read.filter(|_| has_room(inner) && !scrubbed.overrides_archive).map_or(upto, |index| upto.min(Some(index)));
+        let upto = read
+            .filter(|_| can_retain_log(inner) && !targets.overrides_archive)
+            .map_or(upto, |index| upto.min(Some(index)));
         let recoverable = match &snapshots {
             Some(snapshots) => snapshots.recoverable_through(inner, group, required).await,
             None => upto,
@@ -132,34 +137,36 @@ pub(super) async fn checkpoint(inner: &Inner, scrubbed: &Scrubbed) -> Result<(),
     Ok(())
 }
 
-/// Whether the log is kept for absent members. Once it is too large, or this node may not lead because its disk is full, they will get
-/// snapshots, and nothing more is kept until all of them are back.
-fn waits_for_absent(inner: &Inner, groups: &[Group]) -> bool {
-    let waits =
-        has_room(inner) && (inner.waits_for_absent.load(Ordering::Relaxed) || groups.iter().all(has_log_for_all));
-    inner.waits_for_absent.store(waits, Ordering::Relaxed);
-    waits
+/// Decides and returns whether the log is kept for unreachable members.
+///
+/// Retention ends when the log is too large or this node may not lead, as when its disk is full. Those members then get
+/// snapshots. It resumes only when every member can catch up from the log again.
+fn update_absent_retention(inner: &GroupsState, groups: &[GroupHandle]) -> bool {
+    let retains_log = can_retain_log(inner)
+        && (inner.retains_log_for_absent.load(Ordering::Relaxed) || groups.iter().all(has_log_for_all));
+    inner.retains_log_for_absent.store(retains_log, Ordering::Relaxed);
+    retains_log
 }
 
-fn has_room(inner: &Inner) -> bool {
-    inner.log.bytes() < inner.config.log_for_absent_bytes && *inner.allowed.borrow()
+fn can_retain_log(inner: &GroupsState) -> bool {
+    inner.log.bytes() < inner.config.log_for_absent_bytes && *inner.may_lead.borrow()
 }
 
-fn has_log_for_all(group: &Group) -> bool {
+fn has_log_for_all(group: &GroupHandle) -> bool {
     let purged = group.status().purged;
-    group.matched().into_values().all(|had| had >= purged)
+    group.matched().into_values().all(|matched| matched >= purged)
 }
 
-/// Up to which entry no member needs the log, of which a group may let go up to `upto`. A leader that does not know how much somebody has
-/// lets go of nothing; whoever lacks more than the log still holds gets a snapshot anyway.
-fn had_by_all(group: &Group, upto: Option<u64>) -> Option<u64> {
+/// Lowers `upto` to the last entry that every member has. Returns `None` if a member's progress is unknown. Ignores
+/// members that are behind the start of the log, since they need a snapshot anyway.
+fn replicated_to_all(group: &GroupHandle, upto: Option<u64>) -> Option<u64> {
     let purged = group.status().purged;
-    let had = group.matched().into_values().filter(|had| had.is_none() || *had >= purged);
-    had.min().map_or(upto, |had| had.min(upto))
+    let matched = group.matched().into_values().filter(|matched| matched.is_none() || *matched >= purged);
+    matched.min().map_or(upto, |matched| matched.min(upto))
 }
 
-/// Lets openraft purge the group's log up to an entry that the records hold durably.
-async fn purge(group: &Group, upto: u64) {
+/// Has openraft purge the group's log through `upto`, which must be durable in the records.
+async fn purge(group: &GroupHandle, upto: u64) {
     let raft = &group.inner().raft;
     let purged = raft.data_metrics().borrow_watched().purged.map(|log_id| log_id.index);
     if purged >= Some(upto) {
@@ -178,8 +185,8 @@ async fn purge(group: &Group, upto: u64) {
     }
 }
 
-/// Makes durable what the replicas have applied. Returns how far each was.
-fn persist(replicas: &[Arc<Replica>]) -> Result<Vec<SnapshotMeta>, RecordError> {
+/// Makes the applied rows of all replicas durable. Returns the position of each replica.
+fn persist(replicas: &[Arc<StoredReplica>]) -> Result<Vec<SnapshotMeta>, RecordError> {
     let flushed = replicas.iter().map(|replica| replica.flush()).collect::<Result<_, _>>()?;
     let mut stores: Vec<&Arc<ReplicaStore>> = Vec::new();
     for store in replicas.iter().map(|replica| replica.store()) {
@@ -191,7 +198,7 @@ fn persist(replicas: &[Arc<Replica>]) -> Result<Vec<SnapshotMeta>, RecordError> 
     Ok(flushed)
 }
 
-/// Why a checkpoint was not made. The log keeps everything since the one before.
+/// Why a checkpoint failed. The log keeps all entries since the previous checkpoint.
 #[derive(Debug, thiserror::Error)]
 pub enum CheckpointError {
     /// Records did not become durable.
@@ -200,7 +207,7 @@ pub enum CheckpointError {
     /// The log failed.
     #[error(transparent)]
     Log(#[from] LogFailed),
-    /// The storage threads did not answer.
+    /// The storage job did not complete.
     #[error(transparent)]
-    Lost(#[from] JobLost),
+    Lost(#[from] StorageJobError),
 }

@@ -1,15 +1,15 @@
-//! A group that has stopped although nobody stopped it. Nothing in this process starts it again.
+//! Reports a Raft group that has stopped unexpectedly. It stays stopped until the process restarts.
 
 use std::sync::Arc;
 
 use crate::state_machine::generations::GroupId;
 
-/// What ended a group: its disk, or consensus itself.
+/// A disk or consensus failure that stopped a group.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("group {group} has stopped: {reason}")]
-pub struct GroupFailed {
+pub struct GroupFatalError {
     /// The group.
     pub group: GroupId,
-    /// Why.
+    /// openraft's fatal error message.
     pub reason: Arc<str>,
 }

@@ -1,9 +1,11 @@
-//! How new the rows of a replica are, as far as it can tell without asking anybody.
+//! Estimates how stale a replica's rows may be.
 //!
-//! A leader says with everything it sends, heartbeats too, how far the log is committed. Once the rows hold that, they hold all
-//! that had been acknowledged when it was said. Invariants: a leader that has committed nothing of its own term yet may not
-//! know what earlier ones acknowledged, so what it says does not count; a replica that has heard nothing knows nothing. The
-//! way of a message is not measured: what is said counts from when it arrives.
+//! Every request from a leader, including a heartbeat, carries its commit index. Once a follower has applied that
+//! index, it has every write that was acknowledged before the request. Network delay is ignored: a request counts from
+//! its arrival.
+//!
+//! The commit index counts only once the leader has committed an entry of its own term. Until then, the leader may not
+//! know what earlier leaders acknowledged. A replica that has received no such index has unknown freshness.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -14,111 +16,116 @@ use openraft::vote::RaftLeaderId;
 use openraft::{Instant as _, ServerState};
 use tokio::time::Instant;
 
-use super::Group;
-use super::leadership::Leadership;
+use super::GroupHandle;
+use super::leadership::GroupLeadership;
 use crate::type_config::TypeConfig;
 
-/// What a leader said about how far the log is committed.
+/// A leader's commit index, and when it arrived.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Sign {
-    heard: Instant,
+pub(crate) struct CommitNotice {
+    received_at: Instant,
     committed: u64,
 }
 
-impl Sign {
-    /// What a request says that arrived now.
-    pub(crate) fn of(request: &AppendEntriesRequest<TypeConfig>) -> Option<Self> {
+impl CommitNotice {
+    /// Extracts the commit index from a request that has just arrived. Returns `None` unless the committed entry is of
+    /// the leader's own term.
+    pub(crate) fn from_request(request: &AppendEntriesRequest<TypeConfig>) -> Option<Self> {
         let committed = request.leader_commit.as_ref()?;
-        let is_own = committed.committed_leader_id().term == request.vote.leader_id.term();
-        is_own.then(|| Self { heard: Instant::now(), committed: committed.index })
+        let is_current_term = committed.committed_leader_id().term == request.vote.leader_id.term();
+        is_current_term.then(|| Self { received_at: Instant::now(), committed: committed.index })
     }
 }
 
-/// What a replica heard from its leaders.
+/// Derives the freshness of a replica's rows from the commit notices that it receives.
 #[derive(Debug, Default)]
-pub(crate) struct Freshness(Mutex<Heard>);
+pub(crate) struct FreshnessTracker(Mutex<FreshnessState>);
 
 #[derive(Debug, Default)]
-struct Heard {
-    /// The rows hold all that was acknowledged before.
+struct FreshnessState {
+    /// The rows include every write that was acknowledged before this instant.
     as_of: Option<Instant>,
-    /// The oldest sign of which something is still to be applied. Later ones come soon enough.
-    waiting: Option<Sign>,
+    /// The oldest notice whose index is not applied yet. Later ones are dropped, because new notices arrive often.
+    pending: Option<CommitNotice>,
 }
 
-impl Freshness {
-    /// Takes a sign of a leader that was followed. `applied` is the last entry in the rows.
-    pub(crate) fn take(&self, sign: Sign, applied: Option<u64>) {
-        let mut heard = self.settled(applied);
-        if applied >= Some(sign.committed) {
-            heard.as_of = heard.as_of.max(Some(sign.heard));
-        } else if heard.waiting.is_none() {
-            heard.waiting = Some(sign);
+impl FreshnessTracker {
+    /// Records the notice of an accepted request. `applied` is the last applied index.
+    pub(crate) fn record(&self, notice: CommitNotice, applied: Option<u64>) {
+        let mut state = self.advance(applied);
+        if applied >= Some(notice.committed) {
+            state.as_of = state.as_of.max(Some(notice.received_at));
+        } else if state.pending.is_none() {
+            state.pending = Some(notice);
         }
     }
 
-    /// Since when something acknowledged may be missing in the rows, the last of which is `applied`.
+    /// Returns the instant up to which the rows are known to be complete, given the last applied index.
     fn as_of(&self, applied: Option<u64>) -> Option<Instant> {
-        self.settled(applied).as_of
+        self.advance(applied).as_of
     }
 
-    fn settled(&self, applied: Option<u64>) -> MutexGuard<'_, Heard> {
-        let mut heard = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(sign) = heard.waiting.take_if(|sign| applied >= Some(sign.committed)) {
-            heard.as_of = heard.as_of.max(Some(sign.heard));
+    /// Locks the state, and takes the pending notice into account if its index is now applied.
+    fn advance(&self, applied: Option<u64>) -> MutexGuard<'_, FreshnessState> {
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(notice) = state.pending.take_if(|notice| applied >= Some(notice.committed)) {
+            state.as_of = state.as_of.max(Some(notice.received_at));
         }
-        heard
+        state
     }
 }
 
-impl Group {
-    /// The instant of which a read that begins now is up to date at least: everything that was acknowledged before it is in
-    /// the rows. `None` if this replica does not know. Nobody else is asked.
+impl GroupHandle {
+    /// Returns an instant such that a read which starts now sees every write acknowledged before it, or `None` if no
+    /// such instant is known. A follower contacts no other node.
     pub async fn fresh_as_of(&self) -> Option<Instant> {
         let now = Instant::now();
-        // Within its lease a leader knows that there is no other. Waiting longer than that for its rows would be of no use.
+        // Within its lease, a leader knows that there is no other leader. Waiting longer than the lease would be
+        // pointless.
         let lease = self.election_timeout();
-        if self.leads() && tokio::time::timeout(lease, self.linearizable()).await.is_ok_and(|led| led.is_ok()) {
+        if self.is_leader()
+            && tokio::time::timeout(lease, self.ensure_linearizable()).await.is_ok_and(|led| led.is_ok())
+        {
             return Some(now);
         }
         let applied = *self.applied().borrow();
-        self.inner.freshness.as_of(applied).max(self.last_led())
+        self.inner.freshness.as_of(applied).max(self.last_quorum_ack())
     }
 
-    /// For how long acknowledged writes may be missing here. It is zero on a leader with a quorum, and `None` if the replica has not
-    /// caught up since it started.
+    /// Returns how far the rows may lag behind acknowledged writes: zero on a leader with a quorum, and `None` if the
+    /// replica has not caught up since it started.
     pub fn lag(&self) -> Option<Duration> {
         if self.leads_quorum() {
             // Remembered, so that the replica does not seem to be behind right after it has transferred its leadership.
-            let last_led = self.last_led();
-            let mut heard = self.inner.freshness.settled(None);
-            heard.as_of = heard.as_of.max(last_led);
+            let acked_at = self.last_quorum_ack();
+            let mut state = self.inner.freshness.advance(None);
+            state.as_of = state.as_of.max(acked_at);
             return Some(Duration::ZERO);
         }
         let applied = *self.applied().borrow();
-        self.inner.freshness.as_of(applied).max(self.last_led()).map(|as_of| as_of.elapsed())
+        self.inner.freshness.as_of(applied).max(self.last_quorum_ack()).map(|as_of| as_of.elapsed())
     }
 
     /// Whether this replica leads, and a quorum follows it.
     pub fn leads_quorum(&self) -> bool {
-        self.leads() && self.has_quorum()
+        self.is_leader() && self.has_quorum()
     }
 
-    /// The longest time without a leader after which a replica stands for election.
+    /// Returns the longest election timeout.
     pub fn election_timeout(&self) -> Duration {
         Duration::from_millis(self.inner.raft.config().election_timeout_max)
     }
 
-    /// Whether the group has a leader that a quorum follows, as far as this replica hears: the answer to a leader, or the sign of one, is
-    /// at most as old as the longest election timeout.
+    /// Returns whether the group appears to have a leader with a quorum. Within the election timeout, a leader must
+    /// have been acknowledged by a quorum, and a follower must have been contacted by its leader.
     pub fn has_quorum(&self) -> bool {
         let allowed = self.election_timeout();
         match &*self.inner.leadership.borrow() {
-            Leadership::Stopped | Leadership::Following { leader: None } => false,
-            Leadership::Following { leader: Some(_) } => {
-                self.inner.followed.silence().is_some_and(|silence| silence < allowed)
+            GroupLeadership::Stopped | GroupLeadership::Following { leader: None } => false,
+            GroupLeadership::Following { leader: Some(_) } => {
+                self.inner.leader_contact.elapsed().is_some_and(|silence| silence < allowed)
             }
-            Leadership::Leading { .. } => {
+            GroupLeadership::Leading { .. } => {
                 let metrics = self.inner.raft.metrics();
                 let metrics = metrics.borrow_watched();
                 let is_alone = metrics.membership_config.voter_ids().eq([metrics.id]);
@@ -127,8 +134,9 @@ impl Group {
         }
     }
 
-    /// When a quorum last followed this leader, once its rows hold something of its own term.
-    fn last_led(&self) -> Option<Instant> {
+    /// Returns when a quorum last acknowledged this replica. `None` unless it leads and has applied an entry of its own
+    /// term.
+    fn last_quorum_ack(&self) -> Option<Instant> {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();
         let applied = metrics.last_applied.as_ref()?.committed_leader_id().term;
@@ -137,11 +145,11 @@ impl Group {
         Instant::now().checked_sub(acked?.elapsed())
     }
 
-    /// Takes what the leader said with a request that this replica followed.
-    pub(crate) fn followed(&self, sign: Option<Sign>) {
-        self.inner.followed.set();
-        if let Some(sign) = sign {
-            self.inner.freshness.take(sign, *self.applied().borrow());
+    /// Records that this replica has accepted a request from its leader.
+    pub(crate) fn record_leader_contact(&self, notice: Option<CommitNotice>) {
+        self.inner.leader_contact.record();
+        if let Some(notice) = notice {
+            self.inner.freshness.record(notice, *self.applied().borrow());
         }
     }
 }
@@ -150,29 +158,30 @@ impl Group {
 mod tests {
     use super::*;
 
-    /// Signs as (milliseconds, committed) with what was applied when they came; then what is known at the end.
-    fn check(signs: &[(u64, u64, Option<u64>)], applied: Option<u64>, expected: Option<u64>) {
+    /// Records `notices`, each given as (arrival in ms, commit index, applied index on arrival). Then checks that at
+    /// index `applied` the rows are fresh as of `expected` ms.
+    fn check(notices: &[(u64, u64, Option<u64>)], applied: Option<u64>, expected: Option<u64>) {
         let start = Instant::now();
         let at = |millis| start + Duration::from_millis(millis);
-        let freshness = Freshness::default();
-        for (millis, committed, applied) in signs {
-            freshness.take(Sign { heard: at(*millis), committed: *committed }, *applied);
+        let freshness = FreshnessTracker::default();
+        for (millis, committed, applied) in notices {
+            freshness.record(CommitNotice { received_at: at(*millis), committed: *committed }, *applied);
         }
-        assert_eq!(freshness.as_of(applied), expected.map(at), "{signs:?} and {applied:?}");
+        assert_eq!(freshness.as_of(applied), expected.map(at), "{notices:?} and {applied:?}");
     }
 
     #[test]
-    fn rows_are_as_new_as_the_newest_sign_that_they_hold() {
+    fn rows_are_as_fresh_as_the_newest_applied_notice() {
         check(&[], Some(9), None);
         check(&[(1, 5, None)], Some(4), None);
         check(&[(1, 5, Some(5))], Some(5), Some(1));
         check(&[(1, 5, Some(4))], Some(5), Some(1));
-        // The second waits for nothing, and the first is held by it.
+        // The second notice is already applied on arrival, and supersedes the first.
         check(&[(1, 5, Some(4)), (2, 5, Some(5))], Some(5), Some(2));
-        // While the first waits, the second is not kept.
+        // The second notice is dropped while the first is pending.
         check(&[(1, 5, Some(4)), (2, 6, Some(4))], Some(9), Some(1));
         check(&[(1, 5, Some(4)), (2, 6, Some(5)), (3, 7, Some(5))], Some(6), Some(2));
-        // A sign that was overtaken makes nothing older.
+        // A notice that is recorded out of order does not reduce freshness.
         check(&[(2, 5, Some(5)), (1, 5, Some(5))], Some(5), Some(2));
     }
 }

@@ -1,4 +1,4 @@
-//! Who leads a group, as a value that can be watched.
+//! Publishes the leadership of a Raft group on a watch channel.
 
 use baton_model::ids::ReplicaId;
 use openraft::ServerState;
@@ -8,44 +8,46 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::vote::RaftLeaderId;
 use tokio::sync::watch;
 
-use super::Raft;
+use super::RaftHandle;
 use super::error::LeaderHint;
 use crate::type_config::TypeConfig;
 
-/// Who leads, as far as this replica knows. Watching it, one may miss a state that was short; two leaderships of this
-/// replica always differ in their term.
+/// A replica's view of who leads its group. A watcher may miss a brief state, but two periods in which this replica
+/// leads always have different terms.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Leadership {
-    /// This replica leads. Older entries may still have to be applied: activate before deciding anything.
+pub enum GroupLeadership {
+    /// This replica leads. Older entries may not be applied yet, so wait for an `Activate` entry to be applied before
+    /// making decisions.
     Leading {
-        /// Its term.
+        /// The Raft term.
         term: u64,
     },
     /// Another replica leads, or there is no leader.
     Following {
-        /// Who, if it is known.
+        /// The leader, if known.
         leader: Option<LeaderHint>,
     },
     /// The group has stopped on this node, and nothing more will change.
     Stopped,
 }
 
-/// Keeps a watch on who leads, until the group stops. If that is by itself, `failed` is told why.
+/// Spawns a task that publishes leadership changes until the group stops. If a fatal error stops it, calls `on_failure`
+/// with the message.
 pub(super) fn watch_leadership(
-    raft: &Raft,
-    failed: impl FnOnce(String) + Send + 'static,
-) -> watch::Receiver<Leadership> {
+    raft: &RaftHandle,
+    on_failure: impl FnOnce(String) + Send + 'static,
+) -> watch::Receiver<GroupLeadership> {
     let mut metrics = raft.server_metrics();
-    let (leadership, watched) = watch::channel(leadership_of(&metrics.borrow_watched()));
+    let (leadership, watched) = watch::channel(leadership_from_metrics(&metrics.borrow_watched()));
     let raft = raft.clone();
     tokio::spawn(async move {
         while metrics.changed().await.is_ok() {
-            let now = leadership_of(&metrics.borrow_watched());
-            if matches!(now, Leadership::Leading { .. }) && *leadership.borrow() != now {
-                // The ticks of a follower rest; see `ticks`.
+            let now = leadership_from_metrics(&metrics.borrow_watched());
+            if matches!(now, GroupLeadership::Leading { .. }) && *leadership.borrow() != now {
+                // Ticks are paused on followers to save CPU, but a leader needs them for heartbeats.
                 raft.runtime_config().tick(true);
-                // openraft takes no entry before a quorum has answered a heartbeat, and would send the first one at its next tick.
-                // An error means that the group is stopping, which is seen below.
+                // openraft accepts no entry until a quorum has acknowledged a heartbeat, so send one without waiting
+                // for a tick. An error means that the group is stopping, which is handled below.
                 let _ = raft.trigger().heartbeat().await;
             }
             leadership.send_if_modified(|before| std::mem::replace(before, now.clone()) != now);
@@ -54,22 +56,22 @@ pub(super) fn watch_leadership(
             Err(Fatal::Stopped) | Ok(()) => tracing::debug!("a group was stopped"),
             Err(fatal) => {
                 tracing::error!(%fatal, "a group has stopped");
-                failed(fatal.to_string());
+                on_failure(fatal.to_string());
             }
         }
-        leadership.send_replace(Leadership::Stopped);
+        leadership.send_replace(GroupLeadership::Stopped);
     });
     watched
 }
 
-fn leadership_of(metrics: &RaftServerMetrics<TypeConfig>) -> Leadership {
+fn leadership_from_metrics(metrics: &RaftServerMetrics<TypeConfig>) -> GroupLeadership {
     if metrics.state == ServerState::Leader && metrics.vote.committed {
-        return Leadership::Leading { term: metrics.vote.leader_id.term() };
+        return GroupLeadership::Leading { term: metrics.vote.leader_id.term() };
     }
     let other = metrics.current_leader.filter(|leader| *leader != metrics.id);
     let leader = other.map(|replica| LeaderHint {
         replica: ReplicaId(replica),
         member: metrics.membership_config.get_node(&replica).cloned(),
     });
-    Leadership::Following { leader }
+    GroupLeadership::Following { leader }
 }

@@ -1,23 +1,24 @@
-//! Writes the local snapshots of a checkpoint. A group without enough peers recovers lost records from them and the log.
+//! Writes snapshots to the local disk before a checkpoint purges the log. A group with too few peers recovers lost
+//! records from such a snapshot and the log after it.
 
 use std::io;
 
 use baton_ports::record_store::Records;
 
-use super::Group;
-use super::error::ReadError;
-use super::groups::Inner;
+use super::GroupHandle;
+use super::error::GroupReadError;
+use super::groups::GroupsState;
 use crate::snapshot::local::LocalSnapshots;
 use crate::snapshot::{SnapshotData, SnapshotError};
-use crate::state_machine::replica::error::ReplicaError;
-use crate::state_machine::threads::JobLost;
+use crate::state_machine::replica::error::StateMachineError;
+use crate::state_machine::threads::StorageJobError;
 
 /// A group with this many voters survives the loss of one, so it needs no local snapshots.
 const FAULT_TOLERANT_VOTERS: usize = 3;
 
 /// Where snapshots are kept, and how often they are written.
 #[derive(Clone)]
-pub(super) struct SnapshotPolicy {
+pub(super) struct LocalSnapshotPolicy {
     local: LocalSnapshots,
     interval_bytes: u64,
 }
@@ -30,33 +31,39 @@ enum LocalSnapshotError {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     #[error(transparent)]
-    Replica(#[from] ReplicaError),
+    Replica(#[from] StateMachineError),
     #[error(transparent)]
-    Read(#[from] ReadError),
+    Read(#[from] GroupReadError),
     #[error(transparent)]
-    Lost(#[from] JobLost),
+    Lost(#[from] StorageJobError),
 }
 
-impl SnapshotPolicy {
+impl LocalSnapshotPolicy {
     /// Returns `None` on a node that keeps no local snapshots.
-    pub(super) async fn of(inner: &Inner, groups: &[Group]) -> Option<Self> {
+    pub(super) async fn for_node(inner: &GroupsState, groups: &[GroupHandle]) -> Option<Self> {
         let local = inner.config.local_snapshots.clone()?;
         let measured = local.clone();
-        let ids: Vec<_> = groups.iter().map(Group::id).collect();
+        let ids: Vec<_> = groups.iter().map(GroupHandle::id).collect();
         let interval = tokio::task::spawn_blocking(move || measured.interval(&ids)).await;
-        // The group whose snapshots cannot be listed reports that below.
+        // A failure to list a group's snapshots is logged later, by `recoverable_through`.
         Some(Self { local, interval_bytes: interval.ok().and_then(Result::ok).unwrap_or(u64::MAX) })
     }
 
-    /// The last entry that the group can recover without its log. Snapshots that lack the entry `required` are replaced.
-    pub(super) async fn recoverable_through(&self, inner: &Inner, group: &Group, required: Option<u64>) -> Option<u64> {
+    /// Writes a snapshot if one is due, and returns the last index that the group can recover without its log. `None`
+    /// means that the whole log must be kept. Snapshots that end before `required` are replaced.
+    pub(super) async fn recoverable_through(
+        &self,
+        inner: &GroupsState,
+        group: &GroupHandle,
+        required: Option<u64>,
+    ) -> Option<u64> {
         let mut stop = inner.stop.subscribe();
-        let kept = tokio::select! {
+        let recoverable = tokio::select! {
             biased;
             _ = stop.wait_for(|stop| *stop) => return None,
-            kept = self.refresh(inner, group, required) => kept,
+            recoverable = self.refresh(inner, group, required) => recoverable,
         };
-        kept.unwrap_or_else(|error| {
+        recoverable.unwrap_or_else(|error| {
             tracing::error!(group = %group.id(), %error, "cannot write a local snapshot; keeping the log");
             None
         })
@@ -64,8 +71,8 @@ impl SnapshotPolicy {
 
     async fn refresh(
         &self,
-        inner: &Inner,
-        group: &Group,
+        inner: &GroupsState,
+        group: &GroupHandle,
         required: Option<u64>,
     ) -> Result<Option<u64>, LocalSnapshotError> {
         let id = group.id();
@@ -84,7 +91,7 @@ impl SnapshotPolicy {
         Ok(readers.run(list).await??.last().map(|oldest| oldest.last_log_id.index))
     }
 
-    async fn write(&self, group: &Group) -> Result<(), LocalSnapshotError> {
+    async fn write(&self, group: &GroupHandle) -> Result<(), LocalSnapshotError> {
         let replica = group.inner().replica.clone();
         let Some((meta, rows)) = group.inner().readers.run(move || replica.row_snapshot()).await?? else {
             return Ok(());
@@ -92,6 +99,8 @@ impl SnapshotPolicy {
         let Some(last) = meta.last_log_id else { return Ok(()) };
         let id = group.id();
         let local = self.local.clone();
-        Ok(group.walk_over(rows, move |rows: &dyn Records| local.write(id, last, SnapshotData::of(rows))).await??)
+        Ok(group
+            .scan_view(rows, move |rows: &dyn Records| local.write(id, last, SnapshotData::from_view(rows)))
+            .await??)
     }
 }

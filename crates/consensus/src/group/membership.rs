@@ -1,7 +1,6 @@
-//! Who belongs to a group, and leadership transfer.
+//! Membership changes and leadership transfers of a Raft group.
 //!
-//! Changes are made by the leader, one at a time, and are entries like any other: the group's committed membership is the
-//! truth about its members.
+//! The leader makes one change at a time, as an ordinary log entry. The committed membership is authoritative.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -12,74 +11,74 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, RaftError};
 use openraft::{ChangeMembers, Instant};
 
-use super::Group;
-use super::leadership::Leadership;
-use crate::snapshot::outgoing::Arrived;
-use crate::type_config::{Member, TypeConfig};
+use super::GroupHandle;
+use super::leadership::GroupLeadership;
+use crate::snapshot::outgoing::SnapshotSendProgress;
+use crate::type_config::{MemberLocation, TypeConfig};
 
-/// How long a new leader may take to be elected after a transfer. openraft refuses writes meanwhile and cannot be called
-/// back; after this the old leader's lease has ended and any voter may stand.
+/// How long the election after a transfer may take. Meanwhile openraft rejects writes, and the transfer cannot be
+/// cancelled. Afterwards the old leader's lease has expired, and any voter may start an election.
 const TRANSFER_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// How long the follower that takes over may take to get what it lacks of the log: nothing is decided meanwhile.
+/// How long the target of a transfer may take to catch up. It is short because the caller has stopped proposing.
 const CATCH_UP_MAX: Duration = Duration::from_millis(200);
 
-/// Who belongs to a group.
+/// The membership of a Raft group.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Members {
-    /// Who votes.
+pub struct GroupMembers {
+    /// The replicas that vote.
     pub voters: BTreeSet<ReplicaId>,
-    /// Everybody, voters and those who only follow.
-    pub all: BTreeMap<ReplicaId, Member>,
-    /// The voters are being changed: the old and the new ones both decide.
+    /// All members: voters and learners.
+    pub all: BTreeMap<ReplicaId, MemberLocation>,
+    /// Whether the group is in joint consensus, which needs a quorum of both the old and the new voters.
     pub joint: bool,
-    /// A quorum has it: the next leader knows it, too.
+    /// Whether this membership is committed, so that any future leader knows it.
     pub committed: bool,
 }
 
-/// Why the members were not changed.
+/// Why a membership change failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum ChangeError {
+pub enum MembershipChangeError {
     /// This replica does not lead.
     #[error("this replica is not the leader of the group")]
     NotLeader,
-    /// openraft refused, or it is not known what became of it.
+    /// openraft rejected the change, or its outcome is unknown.
     #[error("the membership change failed: {reason}")]
     Refused {
-        /// Why.
+        /// openraft's error message.
         reason: String,
     },
 }
 
-/// Why the leadership stayed.
+/// Why leadership was not transferred.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum TransferError {
+pub enum LeadershipTransferError {
     /// This replica does not lead.
     #[error("this replica is not the leader of the group")]
     NotLeader,
-    /// The replica does not vote, or is behind.
+    /// The target is not a voter, or its log is behind.
     #[error("replica {to} cannot take over: {reason}")]
     NotReady {
-        /// Who was to take over.
+        /// The target of the transfer.
         to: ReplicaId,
-        /// Why it cannot.
+        /// Why it cannot take over.
         reason: &'static str,
     },
-    /// Nobody else was elected in time.
+    /// This replica still led when the timeout expired.
     #[error("replica {to} was not elected within {TRANSFER_WAIT_MAX:?}")]
     NotElected {
-        /// Who was to take over.
+        /// The target of the transfer.
         to: ReplicaId,
     },
 }
 
-impl Group {
-    /// Who belongs to the group, as far as this replica knows.
-    pub fn members(&self) -> Members {
+impl GroupHandle {
+    /// Returns the latest membership that this replica knows.
+    pub fn members(&self) -> GroupMembers {
         let metrics = self.inner.raft.metrics();
         let metrics = metrics.borrow_watched();
         let membership = &metrics.membership_config;
-        Members {
+        GroupMembers {
             voters: membership.voter_ids().map(ReplicaId).collect(),
             all: membership.nodes().map(|(id, member)| (ReplicaId(*id), member.clone())).collect(),
             joint: membership.membership().get_joint_config().len() > 1,
@@ -87,36 +86,40 @@ impl Group {
         }
     }
 
-    /// Adds a replica that follows and does not vote. Adding it again changes nothing but where it runs.
-    pub fn add_learner(&self, replica: ReplicaId, member: Member) -> BoxFuture<'_, Result<(), ChangeError>> {
+    /// Adds a non-voting replica. For an existing member, only updates its node, address and zone.
+    pub fn add_learner(
+        &self,
+        replica: ReplicaId,
+        member: MemberLocation,
+    ) -> BoxFuture<'_, Result<(), MembershipChangeError>> {
         let node = BTreeMap::from([(replica.0, member)]);
-        // openraft leaves a member that is there as it is, unless told to replace it. That is safe: no other replica ever has its id.
+        // `AddNodes` leaves an existing member unchanged. Replacing it is safe, because replica ids are never reused.
         let is_known = self.members().all.contains_key(&replica);
         let change = if is_known { ChangeMembers::SetNodes(node) } else { ChangeMembers::AddNodes(node) };
-        Box::pin(
-            async move { self.inner.raft.change_membership(change, true).await.map(|_| ()).map_err(ChangeError::of) },
-        )
-    }
-
-    /// Lets go of a replica that does not vote.
-    pub fn remove_learner(&self, replica: ReplicaId) -> BoxFuture<'_, Result<(), ChangeError>> {
         Box::pin(async move {
-            let change = ChangeMembers::RemoveNodes(BTreeSet::from([replica.0]));
-            self.inner.raft.change_membership(change, true).await.map(|_| ()).map_err(ChangeError::of)
+            self.inner.raft.change_membership(change, true).await.map(|_| ()).map_err(MembershipChangeError::from_raft)
         })
     }
 
-    /// Makes these replicas the voters; each belongs to the group already. Others stay and only follow. Where the voters are being
-    /// changed to these already, that is brought to its end.
-    pub fn change_voters(&self, voters: BTreeSet<ReplicaId>) -> BoxFuture<'_, Result<(), ChangeError>> {
+    /// Removes a non-voting replica.
+    pub fn remove_learner(&self, replica: ReplicaId) -> BoxFuture<'_, Result<(), MembershipChangeError>> {
+        Box::pin(async move {
+            let change = ChangeMembers::RemoveNodes(BTreeSet::from([replica.0]));
+            self.inner.raft.change_membership(change, true).await.map(|_| ()).map_err(MembershipChangeError::from_raft)
+        })
+    }
+
+    /// Makes these existing members the voters, and all other members learners. Completes an unfinished change to the
+    /// same voters.
+    pub fn change_voters(&self, voters: BTreeSet<ReplicaId>) -> BoxFuture<'_, Result<(), MembershipChangeError>> {
         Box::pin(async move {
             let voters: BTreeSet<u64> = voters.into_iter().map(|replica| replica.0).collect();
             let change = ChangeMembers::ReplaceAllVoters(voters);
-            self.inner.raft.change_membership(change, true).await.map(|_| ()).map_err(ChangeError::of)
+            self.inner.raft.change_membership(change, true).await.map(|_| ()).map_err(MembershipChangeError::from_raft)
         })
     }
 
-    /// How far each member's log is known to agree with this leader's; empty on a follower.
+    /// Returns the last index at which each member's log is known to match this leader's. Empty on a follower.
     pub fn matched(&self) -> BTreeMap<ReplicaId, Option<u64>> {
         let metrics = self.inner.raft.data_metrics();
         let metrics = metrics.borrow_watched();
@@ -124,46 +127,48 @@ impl Group {
         progress.map(|(id, matched)| (ReplicaId(*id), matched.map(|log_id| log_id.index))).collect()
     }
 
-    /// The rows on their way to members that lack too much of the log: how much has arrived, and how much it will be, about.
-    pub fn sending(&self) -> BTreeMap<ReplicaId, Arrived> {
-        self.inner.replica.outgoing().arrived()
+    /// Returns (bytes received, estimated total bytes) for each member that is being sent a snapshot.
+    pub fn snapshot_progress(&self) -> BTreeMap<ReplicaId, SnapshotSendProgress> {
+        self.inner.replica.outgoing().progress()
     }
 
-    /// For how long this leader has not heard each member; `None` for one that it never heard. Empty on a follower.
-    pub fn silence(&self) -> BTreeMap<ReplicaId, Option<Duration>> {
+    /// Returns the time since each member last responded to this leader, or `None` if it never did. Empty on a
+    /// follower.
+    pub fn time_since_contact(&self) -> BTreeMap<ReplicaId, Option<Duration>> {
         let metrics = self.inner.raft.data_metrics();
         let metrics = metrics.borrow_watched();
-        let heard = metrics.heartbeat.iter().flatten();
-        heard.map(|(id, heard)| (ReplicaId(*id), heard.map(|heard| heard.elapsed()))).collect()
+        let contact = metrics.heartbeat.iter().flatten();
+        contact.map(|(id, contact)| (ReplicaId(*id), contact.map(|contact| contact.elapsed()))).collect()
     }
 
-    /// Transfers leadership to another voter once that holds the whole log, and returns when somebody else leads. Between the
-    /// two nobody takes entries: stop proposing before.
-    pub fn transfer_leadership(&self, to: ReplicaId) -> BoxFuture<'_, Result<(), TransferError>> {
+    /// Waits for the voter `to` to catch up, transfers leadership to it, and returns when this replica no longer leads.
+    /// Stop proposing first, because no replica accepts entries during the transfer.
+    pub fn transfer_leadership(&self, to: ReplicaId) -> BoxFuture<'_, Result<(), LeadershipTransferError>> {
         Box::pin(async move {
-            if !self.leads() {
-                return Err(TransferError::NotLeader);
+            if !self.is_leader() {
+                return Err(LeadershipTransferError::NotLeader);
             }
-            let not_ready = |reason| TransferError::NotReady { to, reason };
+            let not_ready = |reason| LeadershipTransferError::NotReady { to, reason };
             if !self.members().voters.contains(&to) {
                 return Err(not_ready("it is not a voter"));
             }
-            if tokio::time::timeout(CATCH_UP_MAX, self.caught_up(to)).await.is_err() {
+            if tokio::time::timeout(CATCH_UP_MAX, self.wait_until_caught_up(to)).await.is_err() {
                 return Err(not_ready("its log is behind"));
             }
             let raft = &self.inner.raft;
-            raft.trigger().transfer_leader(to.0).await.map_err(|_| TransferError::NotLeader)?;
+            raft.trigger().transfer_leader(to.0).await.map_err(|_| LeadershipTransferError::NotLeader)?;
             let mut leadership = self.leadership();
-            let elected = leadership.wait_for(|now| !matches!(now, Leadership::Leading { .. }));
+            let elected = leadership.wait_for(|now| !matches!(now, GroupLeadership::Leading { .. }));
             match tokio::time::timeout(TRANSFER_WAIT_MAX, elected).await {
                 Ok(_) => Ok(()),
-                Err(_) => Err(TransferError::NotElected { to }),
+                Err(_) => Err(LeadershipTransferError::NotElected { to }),
             }
         })
     }
 
-    /// Waits until a member holds the whole log. A majority does once an entry is applied; the others have it on its way.
-    async fn caught_up(&self, member: ReplicaId) {
+    /// Waits until a member has the whole log. An applied entry is on a majority, but may still be in flight to this
+    /// member.
+    async fn wait_until_caught_up(&self, member: ReplicaId) {
         let mut progress = self.inner.raft.data_metrics();
         while self.matched().get(&member).copied().flatten() < self.status().last_log_index {
             if progress.changed().await.is_err() {
@@ -173,8 +178,8 @@ impl Group {
     }
 }
 
-impl ChangeError {
-    fn of(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Self {
+impl MembershipChangeError {
+    fn from_raft(error: RaftError<TypeConfig, ClientWriteError<TypeConfig>>) -> Self {
         match error {
             RaftError::APIError(ClientWriteError::ForwardToLeader(_)) => Self::NotLeader,
             other => Self::Refused { reason: other.to_string() },

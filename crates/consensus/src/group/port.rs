@@ -1,4 +1,4 @@
-//! A group as the port that shards are written against.
+//! Implements the replica trait of `baton-ports` for a Raft group, so that shard actors do not depend on this crate.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -11,19 +11,19 @@ use baton_shard_protocol::gate::Gate;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt};
 
-use super::Group;
-use super::error::{LeaderHint, ProposeError, ReadError};
-use super::leadership::Leadership;
+use super::GroupHandle;
+use super::error::{GroupProposeError, GroupReadError, LeaderHint};
+use super::leadership::GroupLeadership;
 
-impl replica::Replica for Group {
+impl replica::Replica for GroupHandle {
     fn propose(&self, entry: Entry) -> BoxFuture<'static, Result<Applied, replica::ProposeError>> {
-        // Submitted here and now, so that the order of calls is the order of entries.
+        // Submits before the future is polled, so that entries are appended in call order.
         let submitted = self.submit(&entry);
-        async move { submitted?.await }.map(|answer| answer.map_err(Into::into)).boxed()
+        async move { submitted?.await }.map(|result| result.map_err(Into::into)).boxed()
     }
 
     fn leadership(&self) -> BoxStream<'static, replica::Leadership> {
-        let watched = Group::leadership(self);
+        let watched = GroupHandle::leadership(self);
         stream::unfold((watched, true), |(mut watched, first)| async move {
             if !first && watched.changed().await.is_err() {
                 return None;
@@ -36,31 +36,34 @@ impl replica::Replica for Group {
 
     fn confirm_leadership(&self) -> BoxFuture<'static, Result<(), replica::ProposeError>> {
         let group = self.clone();
-        async move { group.linearizable().await.map_err(Into::into) }.boxed()
+        async move { group.ensure_linearizable().await.map_err(Into::into) }.boxed()
     }
 
     fn fresh_as_of(&self) -> BoxFuture<'static, Option<Instant>> {
         let group = self.clone();
-        async move { Group::fresh_as_of(&group).await.map(tokio::time::Instant::into_std) }.boxed()
+        async move { GroupHandle::fresh_as_of(&group).await.map(tokio::time::Instant::into_std) }.boxed()
     }
 
     fn read(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
         let group = self.clone();
-        async move { Group::read(&group, told(job)).await.map_err(|error| read_failed(&error)) }.boxed()
+        async move { GroupHandle::read(&group, infallible_job(job)).await.map_err(|error| to_port_error(&error)) }
+            .boxed()
     }
 
     fn read_ahead(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
         let group = self.clone();
-        async move { Group::read_ahead(&group, told(job)).await.map_err(|error| read_failed(&error)) }.boxed()
+        async move { GroupHandle::read_ahead(&group, infallible_job(job)).await.map_err(|error| to_port_error(&error)) }
+            .boxed()
     }
 
     fn walk(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
         let group = self.clone();
-        async move { Group::walk(&group, told(job)).await.map_err(|error| read_failed(&error)) }.boxed()
+        async move { GroupHandle::scan(&group, infallible_job(job)).await.map_err(|error| to_port_error(&error)) }
+            .boxed()
     }
 
     fn gate(&self) -> Gate {
-        Group::gate(self)
+        GroupHandle::gate(self)
     }
 
     fn is_in_succession(&self) -> bool {
@@ -71,52 +74,52 @@ impl replica::Replica for Group {
         self.succession().first() == Some(&self.replica_id())
     }
 
-    fn set_apply_listener(&self, follower: Arc<dyn ApplyListener>) {
-        self.inner().replica.set_apply_listener(follower);
+    fn set_apply_listener(&self, listener: Arc<dyn ApplyListener>) {
+        self.inner().replica.set_apply_listener(listener);
     }
 }
 
-/// A job that tells its result itself.
-fn told(job: ReadJob) -> impl FnOnce(&dyn Records) -> Result<(), RecordError> + Send {
+/// Wraps a job that delivers its own result into a closure that always returns `Ok`.
+fn infallible_job(job: ReadJob) -> impl FnOnce(&dyn Records) -> Result<(), RecordError> + Send {
     move |records| {
         job(records);
         Ok(())
     }
 }
 
-fn read_failed(error: &ReadError) -> ReadFailed {
+fn to_port_error(error: &GroupReadError) -> ReadFailed {
     ReadFailed { reason: error.to_string() }
 }
 
-impl From<Leadership> for replica::Leadership {
-    fn from(leadership: Leadership) -> Self {
+impl From<GroupLeadership> for replica::Leadership {
+    fn from(leadership: GroupLeadership) -> Self {
         match leadership {
-            Leadership::Leading { term } => Self::Leading { term },
-            Leadership::Following { leader } => Self::Following { leader: leader.as_ref().and_then(node_of) },
-            Leadership::Stopped => Self::Following { leader: None },
+            GroupLeadership::Leading { term } => Self::Leading { term },
+            GroupLeadership::Following { leader } => Self::Following { leader: leader.as_ref().and_then(node_of) },
+            GroupLeadership::Stopped => Self::Following { leader: None },
         }
     }
 }
 
-impl From<ProposeError> for replica::ProposeError {
-    fn from(error: ProposeError) -> Self {
+impl From<GroupProposeError> for replica::ProposeError {
+    fn from(error: GroupProposeError) -> Self {
         match error {
-            ProposeError::NotLeader { hint } => Self::NotLeading { leader: hint.as_ref().and_then(node_of) },
-            ProposeError::Unknown => Self::Unknown { reason: error.to_string() },
+            GroupProposeError::NotLeader { hint } => Self::NotLeading { leader: hint.as_ref().and_then(node_of) },
+            GroupProposeError::Unknown => Self::Unknown { reason: error.to_string() },
             // None of these was appended.
-            ProposeError::Busy => Self::Busy,
-            ProposeError::ReservedKey { .. } => Self::Stopped { reason: error.to_string() },
-            ProposeError::Stopped { reason } => Self::Stopped { reason },
+            GroupProposeError::Busy => Self::Busy,
+            GroupProposeError::ReservedKey { .. } => Self::Stopped { reason: error.to_string() },
+            GroupProposeError::Stopped { reason } => Self::Stopped { reason },
         }
     }
 }
 
-impl From<ReadError> for replica::ProposeError {
-    fn from(error: ReadError) -> Self {
+impl From<GroupReadError> for replica::ProposeError {
+    fn from(error: GroupReadError) -> Self {
         match error {
-            ReadError::NotLeader { hint } => Self::NotLeading { leader: hint.as_ref().and_then(node_of) },
-            ReadError::Stopped { reason } => Self::Stopped { reason },
-            ReadError::Records(_) | ReadError::Lost(_) => Self::Stopped { reason: error.to_string() },
+            GroupReadError::NotLeader { hint } => Self::NotLeading { leader: hint.as_ref().and_then(node_of) },
+            GroupReadError::Stopped { reason } => Self::Stopped { reason },
+            GroupReadError::Records(_) | GroupReadError::Lost(_) => Self::Stopped { reason: error.to_string() },
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Turns the survivor of a group that has lost its majority into the only member of a new group, and fences the old members.
+//! Turns the survivor of a group that has lost its majority into the only member of a new group, and fences the old
+//! members.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -13,10 +14,10 @@ use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
 use openraft::vote::RaftLeaderId;
 use openraft::{Membership, RaftLogReader};
 
-use super::groups::{Groups, stop};
+use super::groups::{RaftGroups, stop};
 use crate::log_store::LogStore;
 use crate::state_machine::generations::{GenerationError, GroupId, ReplicaStore};
-use crate::type_config::{LogEntry, LogId, Member, Payload, Vote};
+use crate::type_config::{LogId, MemberLocation, RaftLogEntry, RaftPayload, Vote};
 
 /// Why a survivor was not converted. It is safe to try again.
 #[derive(Debug, thiserror::Error)]
@@ -29,17 +30,17 @@ pub enum RebuildError {
     Records(#[from] GenerationError),
 }
 
-impl Groups {
+impl RaftGroups {
     /// Stops this node's replica, and hands its log and records to `replica` as the only voter. Start that one with
     /// [`Self::create_group`].
     ///
-    /// Entries that are not known to be committed are kept, because a lost leader may have acknowledged them. The records change
-    /// their owner last, so after a crash this is simply repeated.
+    /// Entries that are not known to be committed are kept, because a lost leader may have acknowledged them. The
+    /// records change their owner last, so after a crash this is simply repeated.
     pub fn rebuild<'a>(
         &'a self,
         id: GroupId,
         replica: ReplicaId,
-        member: Member,
+        member: MemberLocation,
         records: &Arc<ReplicaStore>,
     ) -> BoxFuture<'a, Result<(), RebuildError>> {
         let records = Arc::clone(records);
@@ -57,9 +58,11 @@ impl Groups {
             let members = Membership::new(voters, BTreeMap::from([(replica.0, member)])).map_err(io::Error::other)?;
             let position = LogId::new_term_index(term, self.inner.log.span(id.0).end);
             // The rebuild has abandoned any split that was in progress.
-            let unseal =
-                LogEntry::new_normal(LogId::new_term_index(term, position.index + 1), Payload(encode(&Entry::Unseal)));
-            log.blocking_append([LogEntry::new_membership(position, members), unseal])
+            let unseal = RaftLogEntry::new_normal(
+                LogId::new_term_index(term, position.index + 1),
+                RaftPayload(encode(&Entry::Unseal)),
+            );
+            log.blocking_append([RaftLogEntry::new_membership(position, members), unseal])
                 .await
                 .map_err(io::Error::other)?;
             let handed_over = tokio::task::spawn_blocking(move || records.hand_over(id, replica)).await;
@@ -67,7 +70,8 @@ impl Groups {
         })
     }
 
-    /// From now on, a replica of the group on this node neither votes nor asks for votes or follows, if its id is below `first`.
+    /// Fences the group's replicas with an id below `first`. On this node they no longer vote, request votes or follow
+    /// a leader.
     pub fn fence(&self, id: GroupId, first: ReplicaId) {
         self.inner.links.fence(id, first);
     }

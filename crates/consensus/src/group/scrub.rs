@@ -1,4 +1,5 @@
-//! Removes from this node's files the rows that its replicas have deleted or overwritten.
+//! Scrubs this node: removes deleted and overwritten rows from the files of the record store, the Raft log and the
+//! local snapshots.
 
 use std::io;
 use std::sync::Arc;
@@ -11,28 +12,29 @@ use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 
-use super::Group;
-use super::checkpoint::{CheckpointError, Scrubbed, checkpoint, has_less_room};
-use super::groups::Groups;
+use super::GroupHandle;
+use super::checkpoint::{CheckpointError, ScrubTargets, checkpoint, is_free_space_below};
+use super::groups::RaftGroups;
 use crate::state_machine::generations::ReplicaStore;
-use crate::state_machine::threads::JobLost;
+use crate::state_machine::threads::StorageJobError;
 
-/// The pauses between checkpoints double from the first to the second.
+/// The first pause between the checkpoints that purge the log. It doubles up to `PAUSE_MAX`.
 const PAUSE_MIN: Duration = Duration::from_millis(500);
 const PAUSE_MAX: Duration = Duration::from_secs(8);
 
-/// How long a scrub waits for the archive: three rounds by default.
+/// How long a scrub keeps entries that the archive (the continuous backup) has not read: three archiving rounds by
+/// default.
 const ARCHIVE_WAIT_MAX: Duration = Duration::from_secs(15);
 
 /// The free space that must remain, as for a compaction.
-const ROOM_MIN_BYTES: u64 = 1 << 30;
+const FREE_BYTES_MIN: u64 = 1 << 30;
 
 /// A local snapshot is not compressed, so it is assumed to be this many times as large as the rows on disk.
 const SNAPSHOT_FACTOR: u64 = 4;
 
 /// Why a node's files may still have deleted rows.
 #[derive(Debug, thiserror::Error)]
-pub enum ScrubFailed {
+pub enum NodeScrubError {
     /// The record store was not rewritten.
     #[error(transparent)]
     Records(#[from] ScrubError),
@@ -45,28 +47,29 @@ pub enum ScrubFailed {
     /// A local snapshot remains.
     #[error("cannot delete old snapshots: {0}")]
     Snapshots(#[from] io::Error),
-    /// The storage threads did not answer.
+    /// The storage job did not complete.
     #[error(transparent)]
-    Lost(#[from] JobLost),
+    Lost(#[from] StorageJobError),
 }
 
-impl Groups {
-    /// Returns when the record store, the log and the snapshots have no row that an applied entry deleted or overwrote before the call.
+impl RaftGroups {
+    /// Removes every row that was deleted or overwritten before the call from the record store, the log and the
+    /// snapshots.
     ///
-    /// The log is kept for a member that lacks it until `is_urgent` returns `true`. `waits_for` is kept up to date. Dropping the future
-    /// cancels the scrub.
+    /// Entries that a member lacks are kept until `is_urgent` returns `true`. `waits_for` reports what is delaying the
+    /// scrub. Dropping the future cancels it.
     pub fn scrub<'a>(
         &'a self,
         records: &Arc<ReplicaStore>,
         is_urgent: impl Fn() -> bool + Send + Sync + 'a,
         waits_for: &'a watch::Sender<Option<ScrubWait>>,
-    ) -> BoxFuture<'a, Result<(), ScrubFailed>> {
+    ) -> BoxFuture<'a, Result<(), NodeScrubError>> {
         let records = Arc::clone(records);
         let running = Arc::new(waits_for.clone());
         Box::pin(async move {
             for group in self.all() {
-                // An interrupted transfer may never be resumed. One that is running starts again.
-                group.inner().incoming.lock().await.take();
+                // Deletes a partly received snapshot, whose transfer may never resume. A running transfer starts again.
+                group.inner().incoming_snapshot.lock().await.take();
             }
             // This flushes the applied deletions to the record store.
             self.checkpoint().await?;
@@ -81,27 +84,27 @@ impl Groups {
         &self,
         is_urgent: &(dyn Fn() -> bool + Sync),
         waits_for: &watch::Sender<Option<ScrubWait>>,
-    ) -> Result<(), ScrubFailed> {
+    ) -> Result<(), NodeScrubError> {
         let inner = &*self.inner;
         let local = self.inner.config.local_snapshots.clone();
-        let largest = self.all().iter().map(Group::disk_bytes).max().filter(|_| local.is_some());
-        while has_less_room(inner, ROOM_MIN_BYTES + SNAPSHOT_FACTOR * largest.unwrap_or(0)).await {
+        let largest = self.all().iter().map(GroupHandle::disk_bytes).max().filter(|_| local.is_some());
+        while is_free_space_below(inner, FREE_BYTES_MIN + SNAPSHOT_FACTOR * largest.unwrap_or(0)).await {
             waits_for.send_replace(Some(ScrubWait::DiskSpace));
             sleep(PAUSE_MAX).await;
         }
         waits_for.send_replace(None);
         let first = inner.log.start_new_file().await?;
-        let last_entry = |group: &Group| Some((group.id(), inner.log.span(group.id().0).end.checked_sub(1)?));
-        let mut scrubbed =
-            Scrubbed { through: self.all().iter().filter_map(last_entry).collect(), ..Scrubbed::default() };
+        let last_entry = |group: &GroupHandle| Some((group.id(), inner.log.span(group.id().0).end.checked_sub(1)?));
+        let mut targets =
+            ScrubTargets { through: self.all().iter().filter_map(last_entry).collect(), ..ScrubTargets::default() };
         let mut pause = PAUSE_MIN;
         let began = tokio::time::Instant::now();
         loop {
-            scrubbed.is_urgent = is_urgent();
-            scrubbed.overrides_archive = began.elapsed() >= ARCHIVE_WAIT_MAX;
-            checkpoint(inner, &scrubbed).await?;
+            targets.is_urgent = is_urgent();
+            targets.overrides_archive = began.elapsed() >= ARCHIVE_WAIT_MAX;
+            checkpoint(inner, &targets).await?;
             let no_checkpoint_runs = inner.checkpointing.lock().await;
-            if inner.log.oldest_segment() >= first && self.remove_old_snapshots(&scrubbed).await? {
+            if inner.log.oldest_segment() >= first && self.remove_old_snapshots(&targets).await? {
                 return Ok(());
             }
             drop(no_checkpoint_runs);
@@ -111,11 +114,12 @@ impl Groups {
         }
     }
 
-    /// Deletes the local snapshots of replicas that have left. Returns whether the checkpoints have replaced all others.
-    async fn remove_old_snapshots(&self, scrubbed: &Scrubbed) -> io::Result<bool> {
+    /// Deletes the local snapshots of replicas that have left. Returns whether the checkpoints have replaced all
+    /// others.
+    async fn remove_old_snapshots(&self, targets: &ScrubTargets) -> io::Result<bool> {
         let Some(local) = self.inner.config.local_snapshots.clone() else { return Ok(true) };
-        let groups: Vec<_> = self.all().iter().map(Group::id).collect();
-        let through = scrubbed.through.clone();
+        let groups: Vec<_> = self.all().iter().map(GroupHandle::id).collect();
+        let through = targets.through.clone();
         let remove = move || {
             local.keep_only(&groups)?;
             for (group, through) in through {

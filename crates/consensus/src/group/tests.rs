@@ -1,4 +1,5 @@
-//! Groups of one node, on a disk that can lose its power and on real records.
+//! Tests of Raft groups on one node and on several in-process nodes, with simulated power losses and network
+//! partitions.
 
 mod lifecycle;
 mod local_snapshots;
@@ -6,10 +7,10 @@ pub(crate) mod memory_store;
 mod moves;
 mod network;
 mod node;
-mod parts;
 mod power_loss;
 mod proposals;
 mod replaced_tail;
+mod scans;
+mod snapshot_link;
 mod snapshots;
 mod three_nodes;
-mod walks;

@@ -1,9 +1,10 @@
-//! Which replicas tick.
+//! Pauses openraft's timer ticks on followers that are in contact with their leader.
 //!
-//! openraft ticks in each group: a leader to give signs of life, the others to see whether it still does. A replica that has just
-//! followed its leader has nothing to see, and most replicas of an idle node have, so their ticks rest: they were half of what an
-//! idle node cost. They go on once the leader has been silent for half the shortest election timeout, and an election begins when it
-//! would have. Where the group has a preferred successor, only that one's go on; the others let it stand for election first.
+//! A leader ticks to send heartbeats, and a follower to detect an election timeout. Right after a heartbeat a
+//! follower's ticks do nothing, but they would make up half the cost of an idle node.
+//!
+//! Ticks resume once the leader has been silent for half the shortest election timeout, so elections are not delayed.
+//! If the group has a preferred successor, the other followers resume later, so that it starts its election first.
 
 use std::sync::{Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
@@ -12,98 +13,99 @@ use baton_model::ids::ReplicaId;
 use tokio::sync::watch;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 
-use super::groups::Inner;
+use super::groups::GroupsState;
 
-/// Looks within the silence that is allowed. After it there is time for one more, and for the first tick, before the timeout ends.
-const LOOKS_PER_SILENCE: u32 = 3;
+/// How often groups are polled within the successor's delay. This leaves time for one more poll and the first tick
+/// before the election timeout.
+const POLLS_PER_DELAY: u32 = 3;
 
-/// When a replica last followed its leader.
+/// Tracks when a replica last accepted a request from its leader.
 #[derive(Debug, Default)]
-pub(crate) struct LastFollowed(Mutex<Followed>);
+pub(crate) struct LeaderContact(Mutex<ContactState>);
 
 #[derive(Debug, Clone, Copy, Default)]
-struct Followed {
+struct ContactState {
     at: Option<Instant>,
-    /// Somebody else stood for election since.
-    is_doubted: bool,
+    /// Whether the replica has rejected a vote request since `at`.
+    has_rejected_candidate: bool,
 }
 
-impl LastFollowed {
-    /// It did now.
-    pub(crate) fn set(&self) {
-        *self.lock() = Followed { at: Some(Instant::now()), is_doubted: false };
+impl LeaderContact {
+    /// Records that the replica has just accepted a request from its leader.
+    pub(crate) fn record(&self) {
+        *self.lock() = ContactState { at: Some(Instant::now()), has_rejected_candidate: false };
     }
 
-    /// There may be nobody to follow: it ticks from now on.
-    pub(crate) fn doubt(&self) {
-        self.lock().is_doubted = true;
+    /// Makes ticks resume, because a candidate suggests that the leader is gone.
+    pub(crate) fn record_rejected_candidate(&self) {
+        self.lock().has_rejected_candidate = true;
     }
 
-    /// For how long it has not heard its leader; `None` if it never did.
-    pub(crate) fn silence(&self) -> Option<Duration> {
-        self.lock().at.map(|followed| followed.elapsed())
+    /// Returns the time since the last contact, or `None` if there never was one.
+    pub(crate) fn elapsed(&self) -> Option<Duration> {
+        self.lock().at.map(|contact| contact.elapsed())
     }
 
-    /// The same while it may rest.
-    fn rest(&self) -> Option<Duration> {
-        let followed = *self.lock();
-        followed.at.filter(|_| !followed.is_doubted).map(|followed| followed.elapsed())
+    /// Like [`Self::elapsed`], but returns `None` if a candidate was rejected since the last contact.
+    fn elapsed_if_unchallenged(&self) -> Option<Duration> {
+        let contact = *self.lock();
+        contact.at.filter(|_| !contact.has_rejected_candidate).map(|contact| contact.elapsed())
     }
 
-    fn lock(&self) -> MutexGuard<'_, Followed> {
+    fn lock(&self) -> MutexGuard<'_, ContactState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Who should lead a group: the preferred leader first, then who stands in for it.
+/// The replicas that should lead a group, in order of preference.
 #[derive(Debug, Default)]
 pub(crate) struct Succession(Mutex<Vec<ReplicaId>>);
 
 impl Succession {
-    /// From now on it is these.
     pub(crate) fn set(&self, replicas: Vec<ReplicaId>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = replicas;
     }
 
-    /// All of them.
     pub(crate) fn all(&self) -> Vec<ReplicaId> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// The preferred successor of that leader.
-    pub(crate) fn after(&self, leader: Option<ReplicaId>) -> Option<ReplicaId> {
+    /// Returns the preferred successor: the first replica other than `leader`.
+    pub(crate) fn successor_of(&self, leader: Option<ReplicaId>) -> Option<ReplicaId> {
         self.all().into_iter().find(|replica| Some(*replica) != leader)
     }
 }
 
-/// How long a leader may be silent before replicas tick.
+/// How long a leader may be silent before its followers resume ticking.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Patience {
-    /// The preferred successor.
+pub(crate) struct TickDelays {
+    /// The delay of the preferred successor, or of every follower if there is none.
     pub(crate) successor: Duration,
-    /// The others: by then the successor has stood for election, if it can. If it did and they refused it, they tick at once.
+    /// The delay of the other followers, which gives the successor time to start an election. If they reject it, they
+    /// resume at once.
     pub(crate) others: Duration,
 }
 
-/// Lets replicas tick or rest until told to stop or the groups are gone.
-pub(super) async fn run(groups: Weak<Inner>, patience: Patience, mut stop: watch::Receiver<bool>) {
-    let mut looks = interval(patience.successor / LOOKS_PER_SILENCE);
-    looks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+/// Pauses and resumes the ticks of all groups, until `stop` is set or the groups are dropped.
+pub(super) async fn run(groups: Weak<GroupsState>, delays: TickDelays, mut stop: watch::Receiver<bool>) {
+    let mut polls = interval(delays.successor / POLLS_PER_DELAY);
+    polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
         tokio::select! {
-            _ = looks.tick() => {}
+            _ = polls.tick() => {}
             _ = stop.wait_for(|stop| *stop) => return,
         }
         let Some(inner) = groups.upgrade() else { return };
         for group in inner.all() {
-            let silence_max = if group.gives_way() { patience.others } else { patience.successor };
-            let ticks = ticks(group.leads(), group.inner().followed.rest(), silence_max);
+            let silence_max = if group.yields_to_successor() { delays.others } else { delays.successor };
+            let ticks =
+                should_tick(group.is_leader(), group.inner().leader_contact.elapsed_if_unchallenged(), silence_max);
             group.inner().raft.runtime_config().tick(ticks);
         }
     }
 }
 
-fn ticks(leads: bool, silence: Option<Duration>, silence_max: Duration) -> bool {
+fn should_tick(leads: bool, silence: Option<Duration>, silence_max: Duration) -> bool {
     leads || silence.is_none_or(|silence| silence >= silence_max)
 }
 
@@ -112,9 +114,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_replica_that_hears_its_leader_rests() {
-        let ticks =
-            |leads, silence: Option<u64>| ticks(leads, silence.map(Duration::from_millis), Duration::from_millis(225));
+    fn ticks_pause_only_on_followers_with_recent_leader_contact() {
+        let ticks = |leads, silence: Option<u64>| {
+            should_tick(leads, silence.map(Duration::from_millis), Duration::from_millis(225))
+        };
         assert!(!ticks(false, Some(0)));
         assert!(!ticks(false, Some(224)));
         assert!(ticks(false, Some(225)), "its leader is silent");

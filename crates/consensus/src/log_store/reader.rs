@@ -1,4 +1,4 @@
-//! Reading a group's log: by replication, by the state machine, and by openraft when it starts.
+//! Reads a group's log for replication, for the state machine, and for openraft's start-up.
 
 use std::fmt::Debug;
 use std::io;
@@ -12,14 +12,14 @@ use openraft::{OptionalSend, alias};
 
 use super::LogStore;
 use crate::codec;
-use crate::type_config::{LogEntry, TypeConfig, Vote};
+use crate::type_config::{RaftLogEntry, TypeConfig, Vote};
 
-/// Encoded bytes of entries that are read at a time: what fits one replication message and keeps a replay of a long log
-/// from holding all of it. The reader asks again for the rest; one larger entry is read alone.
+/// The most encoded bytes per read. This fits one replication message, and bounds memory while a long log is replayed.
+/// A larger entry is read alone.
 const READ_BYTES_MAX: usize = 1 << 20;
 
 impl RaftLogReader<TypeConfig> for LogStore {
-    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<LogEntry>, io::Error>
+    async fn try_get_log_entries<RB>(&mut self, range: RB) -> Result<Vec<RaftLogEntry>, io::Error>
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
@@ -31,7 +31,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
         vote.map(|bytes| codec::decode(&bytes)).transpose()
     }
 
-    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<LogEntry>, io::Error> {
+    async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<RaftLogEntry>, io::Error> {
         entries(&self.log, self.group, start..end, READ_BYTES_MAX).await
     }
 
@@ -52,7 +52,7 @@ pub(crate) async fn entries(
     group: u32,
     range: Range<u64>,
     bytes_max: usize,
-) -> Result<Vec<LogEntry>, io::Error> {
+) -> Result<Vec<RaftLogEntry>, io::Error> {
     let read = log.entries(group, range, bytes_max).await.map_err(|e| match e {
         ReadError::Damaged { .. } => io::Error::new(io::ErrorKind::InvalidData, e),
         ReadError::Disk { .. } | ReadError::Failed(_) => io::Error::other(e),
@@ -60,11 +60,11 @@ pub(crate) async fn entries(
     read.iter().map(|entry| codec::decode(&entry.bytes)).collect()
 }
 
-/// The entries of `range`, read in portions.
-fn stream(log: RaftLog, group: u32, range: Range<u64>) -> impl Stream<Item = Result<LogEntry, io::Error>> + Send {
+/// Streams the entries of `range`, reading them in bounded batches.
+fn stream(log: RaftLog, group: u32, range: Range<u64>) -> impl Stream<Item = Result<RaftLogEntry, io::Error>> + Send {
     use futures::TryStreamExt as _;
 
-    let portions = stream::try_unfold(range, move |rest| {
+    let batches = stream::try_unfold(range, move |rest| {
         let log = log.clone();
         async move {
             let read = entries(&log, group, rest.clone(), READ_BYTES_MAX).await?;
@@ -72,7 +72,7 @@ fn stream(log: RaftLog, group: u32, range: Range<u64>) -> impl Stream<Item = Res
             Ok::<_, io::Error>(next.map(|next| (stream::iter(read.into_iter().map(Ok)), next)))
         }
     });
-    Box::pin(portions.try_flatten())
+    Box::pin(batches.try_flatten())
 }
 
 fn half_open(range: &impl RangeBounds<u64>) -> Range<u64> {

@@ -1,7 +1,10 @@
-//! Entries for one member: several requests in flight, answered in order.
+//! Pipelines append requests to one member of a group, and returns the responses in order.
 //!
-//! openraft opens one such stream for its entries and a short one for each heartbeat. Both are driven by whoever reads the
-//! answers, so that dropping them ends everything at once.
+//! openraft opens one long stream for entries, and a short one for each heartbeat. Polling the responses drives the
+//! sending, so dropping a stream cancels all its work.
+//!
+//! The requests of a stream share a *lane* number, within which the receiver preserves their order. Lane 0 is
+//! unordered.
 
 use std::time::Duration;
 
@@ -13,46 +16,53 @@ use openraft::errors::RPCError;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendError, StreamAppendResult};
 use tokio::time::{Instant, timeout_at};
 
-use super::peer::{CallError, Peer, decode, encode, unexpected};
+use super::peer::{RaftCallError, RaftPeerClient, decode, encode, unexpected};
 use crate::type_config::{LogId, TypeConfig};
 
 /// Requests of one stream that may be in flight. Each carries at most about 1 MiB of entries.
 pub(super) const IN_FLIGHT_MAX: usize = 16;
-/// How long the answer to one request may take. Far above a slow sync, and below what a person waits for: after it the
-/// stream is opened anew and entries are sent again, which costs traffic and nothing else.
-const ANSWER_MAX: Duration = Duration::from_secs(5);
-/// How long a new commit index may wait for further entries to travel with. Followers need it to apply entries, which nobody waits for;
-/// and a heartbeat brings it anyway.
+/// The timeout of one request: far above a slow sync, but below a user's patience. After it the stream is reopened and
+/// the entries are resent, which only costs traffic.
+const RESPONSE_WAIT_MAX: Duration = Duration::from_secs(5);
+/// How long a new commit index may wait to be sent with further entries. Followers need it only to apply entries, which
+/// no caller waits for, and heartbeats carry it too.
 const COMMIT_LINGER: Duration = Duration::from_millis(50);
 
-type Request = AppendEntriesRequest<TypeConfig>;
-type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+type AppendRequest = AppendEntriesRequest<TypeConfig>;
+type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
-/// Sends the requests of `input` and returns their answers, in order. Ends with the first that is no success. In place of entries that the
-/// member is known to have goes the question whether it has the last of them.
-pub(super) fn stream<S>(peer: &Peer, input: S) -> BoxStream<'_, Appended>
+/// Sends the requests of `input` and yields their responses in order, ending after the first failure. Entries that the
+/// member is known to have are replaced by an empty request that checks for the last of them.
+pub(super) fn stream<S>(peer: &RaftPeerClient, input: S) -> BoxStream<'_, AppendResult>
 where
-    S: Stream<Item = Request> + OptionalSend + Unpin + 'static,
+    S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
 {
-    let input = linger(input).boxed();
-    let session = Session { peer, input, lane: None, first: true, in_flight: FuturesOrdered::new(), exhausted: false };
+    let input = coalesce_commit_updates(input).boxed();
+    let session = AppendSession {
+        peer,
+        input,
+        lane: None,
+        is_first_request: true,
+        in_flight: FuturesOrdered::new(),
+        exhausted: false,
+    };
     unfold(Some(session), |session| async move {
         let mut session = session?;
-        let answer = session.next().await?;
-        let goes_on = matches!(answer, Ok(Ok(_)));
-        Some((answer, goes_on.then_some(session)))
+        let response = session.next_response().await?;
+        let succeeded = matches!(response, Ok(Ok(_)));
+        Some((response, succeeded.then_some(session)))
     })
     .boxed()
 }
 
-/// The same requests, but those that only bring a new commit index linger for the next one, which brings it too. Not the first one:
-/// that may be a heartbeat, which is a stream of its own.
-fn linger<S: Stream<Item = Request> + Unpin>(input: S) -> impl Stream<Item = Request> {
+/// Delays requests that only carry a commit index, so that the next request can replace them. The first request is
+/// never delayed, because it may be a heartbeat.
+fn coalesce_commit_updates<S: Stream<Item = AppendRequest> + Unpin>(input: S) -> impl Stream<Item = AppendRequest> {
     unfold((input.fuse(), true), |(mut input, first)| async move {
         let mut request = input.next().await?;
-        let leaves_at = Instant::now() + COMMIT_LINGER;
+        let deadline = Instant::now() + COMMIT_LINGER;
         while !first && request.entries.is_empty() {
-            match timeout_at(leaves_at, input.next()).await {
+            match timeout_at(deadline, input.next()).await {
                 Ok(Some(newer)) => request = newer,
                 Ok(None) | Err(_) => break,
             }
@@ -61,25 +71,26 @@ fn linger<S: Stream<Item = Request> + Unpin>(input: S) -> impl Stream<Item = Req
     })
 }
 
-struct Session<'s, S> {
-    peer: &'s Peer,
+/// The state of one stream of append requests.
+struct AppendSession<'s, S> {
+    peer: &'s RaftPeerClient,
     input: S,
-    /// Taken with the first request that must keep its place among others.
+    /// Allocated by the first request that needs ordering.
     lane: Option<u64>,
-    first: bool,
-    in_flight: FuturesOrdered<BoxFuture<'static, Appended>>,
+    is_first_request: bool,
+    in_flight: FuturesOrdered<BoxFuture<'static, AppendResult>>,
     exhausted: bool,
 }
 
-impl<S: Stream<Item = Request> + Unpin> Session<'_, S> {
-    /// The next answer; sends while it waits.
-    async fn next(&mut self) -> Option<Appended> {
+impl<S: Stream<Item = AppendRequest> + Unpin> AppendSession<'_, S> {
+    /// Waits for the next response, and sends further requests meanwhile.
+    async fn next_response(&mut self) -> Option<AppendResult> {
         loop {
-            let room = !self.exhausted && self.in_flight.len() < IN_FLIGHT_MAX;
+            let has_room = !self.exhausted && self.in_flight.len() < IN_FLIGHT_MAX;
             tokio::select! {
                 biased;
-                Some(answer) = self.in_flight.next() => return Some(answer),
-                request = self.input.next(), if room => match request {
+                Some(response) = self.in_flight.next() => return Some(response),
+                request = self.input.next(), if has_room => match request {
                     Some(request) => {
                         if let Err(error) = self.send(&request).await {
                             return Some(Err(error.into()));
@@ -92,25 +103,26 @@ impl<S: Stream<Item = Request> + Unpin> Session<'_, S> {
         }
     }
 
-    async fn send(&mut self, request: &Request) -> Result<(), CallError> {
-        let lane = self.lane_of(request);
+    async fn send(&mut self, request: &AppendRequest) -> Result<(), RaftCallError> {
+        let lane = self.lane_for(request);
         let last = request.entries.last().map(|entry| entry.log_id);
-        let known = last.filter(|last| self.peer.peers.agreed.has(self.peer.target, &request.vote, *last));
+        let known = last
+            .filter(|last| self.peer.factory.match_hints.has_entries_through(self.peer.target, &request.vote, *last));
         let request = match known {
-            // It is asked all the same: its answer is a sign of life, on which leases rest, and says whether this is so.
+            // The request is still sent, because the lease depends on a real response, which also verifies the hint.
             Some(_) => {
-                let Request { vote, leader_commit, .. } = *request;
-                encode(&Request { vote, prev_log_id: known, entries: Vec::new(), leader_commit })
+                let AppendRequest { vote, leader_commit, .. } = *request;
+                encode(&AppendRequest { vote, prev_log_id: known, entries: Vec::new(), leader_commit })
             }
             None => encode(request),
         };
         let message = self.peer.message(lane, Body::Append(request?));
-        let answered = self.peer.link.send(message).await;
+        let receiver = self.peer.link.send(message).await;
         self.in_flight.push_back(Box::pin(async move {
-            let body = match tokio::time::timeout(ANSWER_MAX, answered).await {
-                Ok(Ok(answer)) => answer.map_err(CallError::from)?,
-                Ok(Err(_)) => return Err(CallError::other("the connection to the peer has closed").into()),
-                Err(_) => return Err(CallError::Other(format!("no response within {ANSWER_MAX:?}")).into()),
+            let body = match tokio::time::timeout(RESPONSE_WAIT_MAX, receiver).await {
+                Ok(Ok(response)) => response.map_err(RaftCallError::from)?,
+                Ok(Err(_)) => return Err(RaftCallError::other("the connection to the peer has closed").into()),
+                Err(_) => return Err(RaftCallError::Other(format!("no response within {RESPONSE_WAIT_MAX:?}")).into()),
             };
             match body {
                 Body::Appended(bytes) => Ok(decode(&bytes)?),
@@ -120,17 +132,19 @@ impl<S: Stream<Item = Request> + Unpin> Session<'_, S> {
         Ok(())
     }
 
-    /// A heartbeat is the only request of its stream and carries nothing, so its place among others does not matter.
-    fn lane_of(&mut self, request: &Request) -> u64 {
-        if std::mem::take(&mut self.first) && request.entries.is_empty() {
+    /// Returns the lane for a request. A heartbeat is empty and the only request of its stream, so it uses the
+    /// unordered lane 0.
+    fn lane_for(&mut self, request: &AppendRequest) -> u64 {
+        if std::mem::take(&mut self.is_first_request) && request.entries.is_empty() {
             return 0;
         }
-        *self.lane.get_or_insert_with(|| self.peer.link.number())
+        *self.lane.get_or_insert_with(|| self.peer.link.next_id())
     }
 }
 
-/// The answer of a single request, in the words of its own call. `last` is the entry up to which it was to match.
-pub(super) fn response_of(
+/// Converts a result of openraft's streaming API into a response of its single-request API. `last` is the last entry
+/// that the request covered.
+pub(super) fn to_append_response(
     appended: &StreamAppendResult<TypeConfig>,
     last: Option<LogId>,
 ) -> AppendEntriesResponse<TypeConfig> {
@@ -142,8 +156,8 @@ pub(super) fn response_of(
     }
 }
 
-/// The same the other way: what a single request came to, in the words of a stream.
-pub(super) fn result_of(
+/// The inverse of [`to_append_response`]. `prev` is the entry before those of the request.
+pub(super) fn to_stream_result(
     response: &AppendEntriesResponse<TypeConfig>,
     prev: Option<LogId>,
     last: Option<LogId>,

@@ -1,8 +1,9 @@
-//! The answer to a heartbeat, which no slow disk delays.
+//! Responds to heartbeats without waiting for a slow disk.
 //!
-//! openraft answers an append once all that it has accepted is durable, entries of other requests too. A leader would therefore hear nothing
-//! while its voters sync, and could neither read nor write: its lease rests on what they say. But a heartbeat asks only whether a replica
-//! follows, and has the log up to an entry that it has acknowledged before. So it is answered as soon as that is certain.
+//! openraft responds to an append only when all accepted entries are durable, including those of other requests. While
+//! its voters sync, a leader could therefore lose its lease, and neither read nor write. But a heartbeat only checks
+//! that the replica follows the leader and has an entry that it acknowledged earlier, so this module responds as soon
+//! as both are certain.
 
 use std::time::Duration;
 
@@ -10,36 +11,38 @@ use openraft::errors::RaftError;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::time::timeout;
 
-use crate::group::Raft;
+use crate::group::RaftHandle;
 use crate::type_config::{LogId, TypeConfig, Vote};
 
-/// How long openraft gets to answer by itself, as it does on a disk that is not busy. Short beside the lease for which a leader reads.
-const SOON: Duration = Duration::from_millis(10);
+/// How long to wait for openraft's own response, which is prompt on an idle disk. Much shorter than the leader's read
+/// lease.
+const OPENRAFT_WAIT_MAX: Duration = Duration::from_millis(10);
 
-/// Hands a request to openraft, and returns what came of it. A heartbeat is one without entries.
+/// Passes an append request to openraft and returns the response. A request without entries is a heartbeat, and may be
+/// acknowledged early.
 pub(super) async fn append(
-    raft: &Raft,
+    raft: &RaftHandle,
     request: AppendEntriesRequest<TypeConfig>,
 ) -> Result<AppendEntriesResponse<TypeConfig>, RaftError<TypeConfig>> {
     let leader = request.vote;
     let matched = request.prev_log_id;
     let is_heartbeat = request.entries.is_empty();
-    let mut answer = Box::pin(raft.append_entries(request));
+    let mut response = Box::pin(raft.append_entries(request));
     if !is_heartbeat {
-        return answer.await;
+        return response.await;
     }
-    match timeout(SOON, &mut answer).await {
-        Ok(answer) => answer,
-        Err(_) if follows(raft, leader, matched).await => Ok(AppendEntriesResponse::Success),
-        Err(_) => answer.await,
+    match timeout(OPENRAFT_WAIT_MAX, &mut response).await {
+        Ok(response) => response,
+        Err(_) if can_acknowledge(raft, leader, matched).await => Ok(AppendEntriesResponse::Success),
+        Err(_) => response.await,
     }
 }
 
-/// Whether this replica has heard the heartbeat of that leader, follows it, and has its log up to that entry on the disk.
-async fn follows(raft: &Raft, leader: Vote, matched: Option<LogId>) -> bool {
-    // openraft takes requests in order, so it has taken the heartbeat when it says whom it follows.
+/// Returns whether this replica has processed the heartbeat, follows `leader`, and has a durable log through `matched`.
+async fn can_acknowledge(raft: &RaftHandle, leader: Vote, matched: Option<LogId>) -> bool {
+    // openraft handles requests in order, so it has processed the heartbeat by the time this closure runs.
     let follows = raft.with_raft_state(move |state| *state.vote_ref() == leader).await.unwrap_or(false);
-    // What was written under this leader agrees with its log.
+    // A log that was last written under this leader's vote matches the leader's log.
     let durable = raft.watch_log_progress().get();
     follows && durable.is_some_and(|durable| durable.vote == leader && durable.last_log_id >= matched)
 }

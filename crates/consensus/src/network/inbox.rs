@@ -1,7 +1,8 @@
-//! What peers ask of the replicas of this node.
+//! Dispatches Raft requests from peers to the replicas of this node.
 //!
-//! Appends of one lane are taken in order and answered in order, several in flight; everything else stands by itself. A
-//! request to a replica that is not here is refused and never makes one.
+//! A *lane* is a numbered stream of pipelined appends to one group, which are processed and acknowledged in order. All
+//! other requests have lane 0 and run independently. A request for an unknown replica is refused, and never creates the
+//! replica.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::path::PathBuf;
@@ -20,56 +21,56 @@ use openraft::raft::{AppendEntriesRequest, TransferLeaderRequest, VoteRequest, V
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
-use super::append::{IN_FLIGHT_MAX, result_of};
+use super::append::{IN_FLIGHT_MAX, to_stream_result};
 use super::heartbeat;
-use super::incoming_snapshot::{IncomingSnapshot, Taken};
-use super::link::size;
-use super::peer::Transfer;
-use super::transport::{Inbox, TransportError};
+use super::incoming_snapshot::{IncomingSnapshot, ReceiveStatus};
+use super::link::estimated_size;
+use super::peer::LeaderTransferBody;
+use super::transport::{RaftInbox, TransportError};
 use crate::codec;
-use crate::group::Group;
-use crate::group::freshness::Sign;
-use crate::group::groups::Groups;
+use crate::group::GroupHandle;
+use crate::group::freshness::CommitNotice;
+use crate::group::groups::RaftGroups;
 use crate::snapshot::{SnapshotData, SnapshotMeta};
 use crate::state_machine::generations::GroupId;
 use crate::type_config::{TypeConfig, Vote};
 
-/// Answers that wait to be sent. When it is full, no further request of that peer is taken until it reads.
-const ANSWERS_MAX: usize = 1024;
-/// Bytes of answers that go as one frame.
+/// The capacity of the response queue of one peer. When it is full, that peer's requests stall until it reads.
+const QUEUED_RESPONSES_MAX: usize = 1024;
+/// The size at which a frame of responses is closed.
 const FRAME_BYTES_MAX: usize = 1 << 20;
-/// Requests of one peer outside of lanes that are worked on at a time: heartbeats and votes of each group, and some. Further
-/// ones are refused.
+/// The most concurrent requests of one peer outside lanes: enough for the heartbeats and votes of every group. Further
+/// requests are refused.
 const CALLS_MAX: usize = 4096;
 
-/// Takes requests to the groups of a node.
+/// Handles the requests of peers to the Raft groups of this node.
 #[derive(Clone)]
 pub struct GroupsInbox {
-    groups: Groups,
-    /// Where snapshots are put while they come.
-    folder: PathBuf,
+    groups: RaftGroups,
+    /// Holds snapshots while they are being received.
+    snapshot_directory: PathBuf,
 }
 
 impl GroupsInbox {
-    pub(crate) fn new(groups: Groups, folder: PathBuf) -> Self {
-        Self { groups, folder }
+    pub(crate) fn new(groups: RaftGroups, snapshot_directory: PathBuf) -> Self {
+        Self { groups, snapshot_directory }
     }
 
-    fn replica(&self, group: u32, replica: u64) -> Option<Group> {
+    fn replica(&self, group: u32, replica: u64) -> Option<GroupHandle> {
         let group = self.groups.group(GroupId(group)).filter(|group| group.replica_id() == ReplicaId(replica))?;
         (!self.groups.is_fenced(group.id(), group.replica_id())).then_some(group)
     }
 }
 
-impl Inbox for GroupsInbox {
+impl RaftInbox for GroupsInbox {
     fn accept(&self, incoming: BoxStream<'static, Result<RaftFrame, TransportError>>) -> BoxStream<'static, RaftFrame> {
-        let (answers, waiting) = mpsc::channel(ANSWERS_MAX);
+        let (responses, waiting) = mpsc::channel(QUEUED_RESPONSES_MAX);
         let mut reader = JoinSet::new();
-        reader.spawn(Conversation::new(self.clone(), answers).run(incoming));
-        // The reader ends with the stream of answers, which ends when the peer no longer reads them.
+        reader.spawn(PeerSession::new(self.clone(), responses).run(incoming));
+        // The response stream owns the reader task, which is therefore aborted when the peer stops reading.
         unfold((waiting, reader), |(mut waiting, reader)| async move {
             let first = waiting.recv().await?;
-            Some((collect(first, &mut waiting), (waiting, reader)))
+            Some((collect_frame(first, &mut waiting), (waiting, reader)))
         })
         .boxed()
     }
@@ -78,62 +79,63 @@ impl Inbox for GroupsInbox {
         let inbox = self.clone();
         let put = async move {
             let Some(group) = inbox.replica(part.group, part.to) else {
-                return SnapshotResult::Refusal(unknown(part.group, part.to));
+                return SnapshotResult::Refusal(unknown_replica(part.group, part.to));
             };
-            let taken = take_part(&group, inbox.folder, part).await;
-            taken.unwrap_or_else(|reason| SnapshotResult::Refusal(failed(&reason)))
+            let status = receive_snapshot_part(&group, inbox.snapshot_directory, part).await;
+            status.unwrap_or_else(|reason| SnapshotResult::Refusal(failed(&reason)))
         };
         put.map(|result| SnapshotAnswer { result: Some(result) }).boxed()
     }
 }
 
-/// The requests of one peer over one stream.
-struct Conversation {
+/// Serves one peer's stream of requests.
+struct PeerSession {
     inbox: GroupsInbox,
-    answers: mpsc::Sender<RaftMessage>,
-    lanes: BTreeMap<u32, Lane>,
-    /// Every request in flight; they end with the stream.
+    responses: mpsc::Sender<RaftMessage>,
+    lanes: BTreeMap<u32, AppendLane>,
+    /// The requests in flight, which are aborted when the stream ends.
     tasks: JoinSet<()>,
 }
 
-/// Appends of one group in order.
-struct Lane {
+/// The current lane of one group. It queues (request id, leader's commit index, request).
+struct AppendLane {
     number: u64,
-    requests: mpsc::Sender<(u64, Option<Sign>, AppendEntriesRequest<TypeConfig>)>,
+    requests: mpsc::Sender<(u64, Option<CommitNotice>, AppendEntriesRequest<TypeConfig>)>,
 }
 
-impl Conversation {
-    fn new(inbox: GroupsInbox, answers: mpsc::Sender<RaftMessage>) -> Self {
-        Self { inbox, answers, lanes: BTreeMap::new(), tasks: JoinSet::new() }
+impl PeerSession {
+    fn new(inbox: GroupsInbox, responses: mpsc::Sender<RaftMessage>) -> Self {
+        Self { inbox, responses, lanes: BTreeMap::new(), tasks: JoinSet::new() }
     }
 
     async fn run(mut self, mut incoming: BoxStream<'static, Result<RaftFrame, TransportError>>) {
         while let Some(Ok(frame)) = incoming.next().await {
             while self.tasks.try_join_next().is_some() {}
             for message in frame.messages {
-                let head = Head::of(&message);
-                if let Err(refusal) = self.take(&head, message) {
-                    // Fails when nobody reads the answers any more; the loop then ends with the stream.
-                    let _ = self.answers.send(head.answer(Body::Refusal(refusal))).await;
+                let header = MessageHeader::from_message(&message);
+                if let Err(refusal) = self.dispatch(&header, message) {
+                    // Fails if the response stream was dropped, which also ends this task.
+                    let _ = self.responses.send(header.response(Body::Refusal(refusal))).await;
                 }
             }
         }
     }
 
-    fn take(&mut self, head: &Head, message: RaftMessage) -> Result<(), Refusal> {
-        let group = self.inbox.replica(head.group, head.to).ok_or_else(|| unknown(head.group, head.to))?;
+    fn dispatch(&mut self, header: &MessageHeader, message: RaftMessage) -> Result<(), Refusal> {
+        let group =
+            self.inbox.replica(header.group, header.to).ok_or_else(|| unknown_replica(header.group, header.to))?;
         match message.body {
-            Some(Body::Append(bytes)) if head.lane > 0 => self.append_in_order(head, &group, decode(&bytes)?),
+            Some(Body::Append(bytes)) if header.lane > 0 => self.append_in_order(header, &group, decode(&bytes)?),
             Some(body) => {
                 if self.tasks.len() >= CALLS_MAX {
                     return Err(refusal(Code::Busy, "too many requests from this node are in flight"));
                 }
-                let head = head.clone();
-                let answers = self.answers.clone();
+                let header = header.clone();
+                let responses = self.responses.clone();
                 self.tasks.spawn(async move {
-                    let answer = serve(&group, body).await.unwrap_or_else(Body::Refusal);
-                    // Fails when nobody reads the answers any more.
-                    let _ = answers.send(head.answer(answer)).await;
+                    let response = serve(&group, body).await.unwrap_or_else(Body::Refusal);
+                    // Fails only if the response stream was dropped.
+                    let _ = responses.send(header.response(response)).await;
                 });
                 Ok(())
             }
@@ -143,68 +145,68 @@ impl Conversation {
 
     fn append_in_order(
         &mut self,
-        head: &Head,
-        group: &Group,
+        header: &MessageHeader,
+        group: &GroupHandle,
         request: AppendEntriesRequest<TypeConfig>,
     ) -> Result<(), Refusal> {
-        if self.lanes.get(&head.group).is_none_or(|lane| lane.number < head.lane) {
+        if self.lanes.get(&header.group).is_none_or(|lane| lane.number < header.lane) {
             let (requests, waiting) = mpsc::channel(IN_FLIGHT_MAX);
-            self.tasks.spawn(serve_lane(group.clone(), head.clone(), waiting, self.answers.clone()));
-            self.lanes.insert(head.group, Lane { number: head.lane, requests });
+            self.tasks.spawn(serve_lane(group.clone(), header.clone(), waiting, self.responses.clone()));
+            self.lanes.insert(header.group, AppendLane { number: header.lane, requests });
         }
-        let lane = self.lanes.get(&head.group).filter(|lane| lane.number == head.lane);
+        let lane = self.lanes.get(&header.group).filter(|lane| lane.number == header.lane);
         let lane = lane.ok_or_else(|| failed("a newer stream has started for this group"))?;
-        let sign = Sign::of(&request);
-        lane.requests.try_send((head.id, sign, request)).map_err(|error| match error {
+        let notice = CommitNotice::from_request(&request);
+        lane.requests.try_send((header.id, notice, request)).map_err(|error| match error {
             mpsc::error::TrySendError::Full(_) => refusal(Code::Busy, "too many appends are in flight for this group"),
             mpsc::error::TrySendError::Closed(_) => failed("this append stream has failed"),
         })
     }
 }
 
-/// An append that is not answered yet.
-struct InFlight {
+/// An append that is waiting for openraft's result.
+struct PendingAppend {
     id: u64,
-    sign: Option<Sign>,
+    notice: Option<CommitNotice>,
 }
 
-/// Appends what comes, in order, and answers in order, until one is no success.
+/// Passes a lane's appends to openraft and responds in order, until one fails.
 async fn serve_lane(
-    group: Group,
-    head: Head,
-    requests: mpsc::Receiver<(u64, Option<Sign>, AppendEntriesRequest<TypeConfig>)>,
-    answers: mpsc::Sender<RaftMessage>,
+    group: GroupHandle,
+    header: MessageHeader,
+    requests: mpsc::Receiver<(u64, Option<CommitNotice>, AppendEntriesRequest<TypeConfig>)>,
+    responses: mpsc::Sender<RaftMessage>,
 ) {
-    let in_flight: Arc<Mutex<VecDeque<InFlight>>> = Arc::default();
-    let taken = in_flight.clone();
+    let in_flight: Arc<Mutex<VecDeque<PendingAppend>>> = Arc::default();
+    let pending = in_flight.clone();
     let input = unfold(requests, move |mut requests| {
-        let taken = taken.clone();
+        let pending = pending.clone();
         async move {
-            let (id, sign, request) = requests.recv().await?;
-            taken.lock().unwrap_or_else(PoisonError::into_inner).push_back(InFlight { id, sign });
+            let (id, notice, request) = requests.recv().await?;
+            pending.lock().unwrap_or_else(PoisonError::into_inner).push_back(PendingAppend { id, notice });
             Some((request, requests))
         }
     });
     // The peer's stream outlives a replica that is removed, and this task would keep the replica's files on disk.
     let mut results = Box::pin(group.inner().raft.stream_append(input.take_until(group.inner().until_released())));
     while let Some(result) = results.next().await {
-        let answered = in_flight.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
-        let InFlight { id, sign } = answered.expect("each result is of a request that was taken before");
+        let completed = in_flight.lock().unwrap_or_else(PoisonError::into_inner).pop_front();
+        let PendingAppend { id, notice } = completed.expect("each result is of a request that was taken before");
         if matches!(result, Ok(Ok(_))) {
-            group.followed(sign);
+            group.record_leader_contact(notice);
         }
         let body = match result {
             Ok(result) => encode(&result).map_or_else(Body::Refusal, Body::Appended),
             Err(fatal) => Body::Refusal(failed(&fatal.to_string())),
         };
-        if answers.send(Head { id, ..head.clone() }.answer(body)).await.is_err() {
+        if responses.send(MessageHeader { id, ..header.clone() }.response(body)).await.is_err() {
             return;
         }
     }
 }
 
-/// Serves a request that stands by itself.
-async fn serve(group: &Group, body: Body) -> Result<Body, Refusal> {
+/// Serves a request that is not part of a lane.
+async fn serve(group: &GroupHandle, body: Body) -> Result<Body, Refusal> {
     let raft = &group.inner().raft;
     let stopped = |fatal: String| failed(&fatal);
     match body {
@@ -212,26 +214,26 @@ async fn serve(group: &Group, body: Body) -> Result<Body, Refusal> {
             let request: AppendEntriesRequest<TypeConfig> = decode(&bytes)?;
             let prev = request.prev_log_id;
             let last = request.entries.last().map(|entry| entry.log_id).or(prev);
-            let sign = Sign::of(&request);
+            let notice = CommitNotice::from_request(&request);
             let response = heartbeat::append(raft, request).await.map_err(|fatal| stopped(fatal.to_string()))?;
-            let result = result_of(&response, prev, last);
+            let result = to_stream_result(&response, prev, last);
             if result.is_ok() {
-                group.followed(sign);
+                group.record_leader_contact(notice);
             }
             Ok(Body::Appended(encode(&result)?))
         }
         Body::Vote(bytes) => {
             let request = vote_request(group, &bytes)?;
             let response = raft.vote(request).await.map_err(|fatal| stopped(fatal.to_string()))?;
-            voted(group, &response)
+            vote_response(group, &response)
         }
         Body::PreVote(bytes) => {
             let request = vote_request(group, &bytes)?;
             let response = raft.pre_vote(request).await.map_err(|fatal| stopped(fatal.to_string()))?;
-            voted(group, &response)
+            vote_response(group, &response)
         }
         Body::Transfer(bytes) => {
-            let (from, to, last): Transfer = decode(&bytes)?;
+            let (from, to, last): LeaderTransferBody = decode(&bytes)?;
             if to == group.replica_id().0 && !group.inner().may_lead() {
                 return Err(failed("this node cannot become leader right now"));
             }
@@ -243,16 +245,17 @@ async fn serve(group: &Group, body: Body) -> Result<Body, Refusal> {
     }
 }
 
-/// The answer to a candidate. Whoever refuses one has no reason to let it stand first any longer.
-fn voted(group: &Group, response: &VoteResponse<TypeConfig>) -> Result<Body, Refusal> {
+/// Encodes the response to a candidate. A replica that rejects the candidate stops delaying its own election.
+fn vote_response(group: &GroupHandle, response: &VoteResponse<TypeConfig>) -> Result<Body, Refusal> {
     if !response.vote_granted {
-        group.inner().followed.doubt();
+        group.inner().leader_contact.record_rejected_candidate();
     }
     Ok(Body::Voted(encode(response)?))
 }
 
-/// A vote request, if the replica may answer one: right after its start it has forgotten which leader it promised its lease.
-fn vote_request(group: &Group, bytes: &Bytes) -> Result<VoteRequest<TypeConfig>, Refusal> {
+/// Decodes a vote request. Refuses it right after a restart, when the replica has forgotten which leader it granted a
+/// lease.
+fn vote_request(group: &GroupHandle, bytes: &Bytes) -> Result<VoteRequest<TypeConfig>, Refusal> {
     let request: VoteRequest<TypeConfig> = decode(bytes)?;
     if !request.leadership_transfer && !group.inner().may_vote() {
         return Err(refusal(
@@ -263,33 +266,38 @@ fn vote_request(group: &Group, bytes: &Bytes) -> Result<VoteRequest<TypeConfig>,
     Ok(request)
 }
 
-async fn take_part(group: &Group, folder: PathBuf, part: SnapshotPart) -> Result<SnapshotResult, String> {
-    let mut incoming = group.inner().incoming.lock().await;
-    let current = incoming.take().filter(|current| current.is_of(&part));
+/// Stores one part of a snapshot, and installs the snapshot after its last part.
+async fn receive_snapshot_part(
+    group: &GroupHandle,
+    snapshot_directory: PathBuf,
+    part: SnapshotPart,
+) -> Result<SnapshotResult, String> {
+    let mut incoming = group.inner().incoming_snapshot.lock().await;
+    let current = incoming.take().filter(|current| current.is_same_transfer(&part));
     let vote = part.vote.clone();
     let meta = part.meta.clone();
     let writing = group.inner().readers.run(move || {
         let mut current = match current {
             Some(current) => current,
-            None => IncomingSnapshot::begin(&folder, &part)?,
+            None => IncomingSnapshot::begin(&snapshot_directory, &part)?,
         };
-        let taken = current.take(&part)?;
-        Ok::<_, crate::snapshot::SnapshotError>((current, taken))
+        let status = current.write_part(&part)?;
+        Ok::<_, crate::snapshot::SnapshotError>((current, status))
     });
-    let (current, taken) = writing.await.map_err(|lost| lost.to_string())?.map_err(|error| error.to_string())?;
-    match taken {
-        Taken::Next(next) => {
+    let (current, status) = writing.await.map_err(|lost| lost.to_string())?.map_err(|error| error.to_string())?;
+    match status {
+        ReceiveStatus::NeedsPart(next) => {
             *incoming = Some(current);
             Ok(SnapshotResult::Next(next))
         }
-        Taken::Whole => {
+        ReceiveStatus::Complete => {
             let vote = install(group, &current, &vote, &meta).await?;
             Ok(SnapshotResult::Installed(vote))
         }
     }
 }
 
-async fn install(group: &Group, snapshot: &IncomingSnapshot, vote: &[u8], meta: &[u8]) -> Result<Bytes, String> {
+async fn install(group: &GroupHandle, snapshot: &IncomingSnapshot, vote: &[u8], meta: &[u8]) -> Result<Bytes, String> {
     let vote: Vote = codec::decode(vote).map_err(|error| error.to_string())?;
     let meta: SnapshotMeta = codec::decode(meta).map_err(|error| error.to_string())?;
     let snapshot = snapshot.read().map_err(|error| error.to_string())?;
@@ -299,9 +307,9 @@ async fn install(group: &Group, snapshot: &IncomingSnapshot, vote: &[u8], meta: 
     codec::encode(&installed.vote).map_err(|error| error.to_string())
 }
 
-/// What an answer repeats of its request.
+/// The fields of a request that are needed to address its response.
 #[derive(Clone)]
-struct Head {
+struct MessageHeader {
     group: u32,
     from: u64,
     to: u64,
@@ -309,24 +317,24 @@ struct Head {
     lane: u64,
 }
 
-impl Head {
-    fn of(message: &RaftMessage) -> Self {
+impl MessageHeader {
+    fn from_message(message: &RaftMessage) -> Self {
         Self { group: message.group, from: message.from, to: message.to, id: message.id, lane: message.lane }
     }
 
-    fn answer(&self, body: Body) -> RaftMessage {
+    fn response(&self, body: Body) -> RaftMessage {
         let Self { group, from, to, id, lane } = *self;
         RaftMessage { group, from: to, to: from, id, lane, body: Some(body) }
     }
 }
 
-/// One frame of the answers that wait.
-fn collect(first: RaftMessage, waiting: &mut mpsc::Receiver<RaftMessage>) -> RaftFrame {
-    let mut bytes = size(&first);
+/// Builds a frame from `first` and the responses that are already queued.
+fn collect_frame(first: RaftMessage, waiting: &mut mpsc::Receiver<RaftMessage>) -> RaftFrame {
+    let mut bytes = estimated_size(&first);
     let mut messages = vec![first];
     while bytes < FRAME_BYTES_MAX {
         let Ok(message) = waiting.try_recv() else { break };
-        bytes += size(&message);
+        bytes += estimated_size(&message);
         messages.push(message);
     }
     RaftFrame { messages }
@@ -340,7 +348,7 @@ fn encode<T: serde::Serialize>(value: &T) -> Result<Bytes, Refusal> {
     codec::encode(value).map_err(|error| failed(&format!("cannot encode the response: {error}")))
 }
 
-fn unknown(group: u32, replica: u64) -> Refusal {
+fn unknown_replica(group: u32, replica: u64) -> Refusal {
     refusal(Code::UnknownReplica, &format!("this node does not have replica {replica} of group {group}"))
 }
 

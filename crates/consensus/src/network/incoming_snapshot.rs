@@ -1,7 +1,7 @@
-//! A snapshot that comes from a leader: its parts go into a file, and the file is installed when it is whole.
+//! Receives the parts of a leader's snapshot into a file.
 //!
-//! The file is read back as any snapshot is, with every checksum, so that nothing of the old rows is touched before all of
-//! the new ones are here. An interrupted transfer resumes with the part that is due.
+//! The snapshot is installed only when the file is complete, and its checksums are verified again then, so the old rows
+//! stay intact until all new rows have arrived. An interrupted transfer resumes at the first missing part.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -13,69 +13,69 @@ use bytes::Bytes;
 use crate::snapshot::{SnapshotData, SnapshotError, file};
 use baton_storage::chunk::{Chunk, HEADER_BYTES};
 
-/// How the file of a transfer ends.
-const ENDING: &str = "incoming";
+/// The file extension of a snapshot that is being received.
+const EXTENSION: &str = "incoming";
 
-/// Removes what transfers left that ended with the process: their place was in memory, so they begin anew.
-pub(crate) fn remove_left(folder: &Path) -> io::Result<()> {
-    let entries = match fs::read_dir(folder) {
+/// Deletes the files of transfers from before a restart. They cannot resume, because their progress was only in memory.
+pub(crate) fn remove_leftovers(directory: &Path) -> io::Result<()> {
+    let entries = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         entries => entries?,
     };
     for entry in entries {
         let path = entry?.path();
-        if path.extension().is_some_and(|ending| ending == ENDING) {
+        if path.extension().is_some_and(|extension| extension == EXTENSION) {
             fs::remove_file(&path)?;
         }
     }
     Ok(())
 }
 
-/// A transfer that has begun.
+/// A snapshot that is being received. Dropping it deletes its file.
 #[derive(Debug)]
 pub(crate) struct IncomingSnapshot {
-    /// Names the transfer.
+    /// The encoded snapshot metadata, which identifies the transfer.
     meta: Bytes,
-    next: u32,
+    next_part: u32,
     file: File,
     path: PathBuf,
 }
 
-/// What to tell the sender.
+/// The state of a transfer after a part has arrived.
 #[derive(Debug)]
-pub(crate) enum Taken {
-    /// The part that is due.
-    Next(u32),
-    /// All parts are here.
-    Whole,
+pub(crate) enum ReceiveStatus {
+    /// The number of the part that the sender must send next.
+    NeedsPart(u32),
+    /// All parts have arrived.
+    Complete,
 }
 
 impl IncomingSnapshot {
-    /// Begins a transfer in that folder; what an earlier one left there is gone.
-    pub(crate) fn begin(folder: &Path, part: &SnapshotPart) -> io::Result<Self> {
-        fs::create_dir_all(folder)?;
-        let path = folder.join(format!("{}-{}.{ENDING}", part.group, part.to));
+    /// Starts a transfer in `directory`, overwriting the file of any earlier transfer to the same replica.
+    pub(crate) fn begin(directory: &Path, part: &SnapshotPart) -> io::Result<Self> {
+        fs::create_dir_all(directory)?;
+        let path = directory.join(format!("{}-{}.{EXTENSION}", part.group, part.to));
         let file = File::create(&path)?;
-        Ok(Self { meta: part.meta.clone(), next: 0, file, path })
+        Ok(Self { meta: part.meta.clone(), next_part: 0, file, path })
     }
 
     /// Whether the part belongs to this transfer.
-    pub(crate) fn is_of(&self, part: &SnapshotPart) -> bool {
+    pub(crate) fn is_same_transfer(&self, part: &SnapshotPart) -> bool {
         self.meta == part.meta
     }
 
-    /// Takes a part if it is the one that is due.
-    pub(crate) fn take(&mut self, part: &SnapshotPart) -> Result<Taken, SnapshotError> {
-        if part.number != self.next {
-            return Ok(Taken::Next(self.next));
+    /// Verifies and stores a part if it is the next one, and otherwise ignores it.
+    pub(crate) fn write_part(&mut self, part: &SnapshotPart) -> Result<ReceiveStatus, SnapshotError> {
+        if part.number != self.next_part {
+            return Ok(ReceiveStatus::NeedsPart(self.next_part));
         }
-        let chunk = checked(part)?;
+        let chunk = decode_chunk(part)?;
         self.file.write_all(&part.chunk)?;
-        self.next += 1;
-        Ok(if chunk.last { Taken::Whole } else { Taken::Next(self.next) })
+        self.next_part += 1;
+        Ok(if chunk.last { ReceiveStatus::Complete } else { ReceiveStatus::NeedsPart(self.next_part) })
     }
 
-    /// What has come, to be installed.
+    /// Opens the received snapshot for installation.
     pub(crate) fn read(&self) -> Result<SnapshotData, SnapshotError> {
         file::read(&self.path)
     }
@@ -89,10 +89,10 @@ impl Drop for IncomingSnapshot {
     }
 }
 
-fn checked(part: &SnapshotPart) -> Result<Chunk, SnapshotError> {
+fn decode_chunk(part: &SnapshotPart) -> Result<Chunk, SnapshotError> {
     let damaged = |source| SnapshotError::Chunk { number: part.number, source };
     let Some((header, _)) = part.chunk.split_first_chunk::<HEADER_BYTES>() else {
-        return Err(SnapshotError::CutShort { expected: part.number });
+        return Err(SnapshotError::Truncated { expected: part.number });
     };
     let chunk = Chunk::decode(header, part.chunk.slice(HEADER_BYTES..)).map_err(damaged)?;
     if chunk.number == part.number {
@@ -107,14 +107,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_start_removes_what_a_crash_left_of_transfers_and_nothing_else() {
-        let folder = tempfile::tempdir().unwrap();
-        remove_left(&folder.path().join("never made")).unwrap();
+    fn only_leftover_transfer_files_are_removed() {
+        let directory = tempfile::tempdir().unwrap();
+        remove_leftovers(&directory.path().join("never made")).unwrap();
         for name in ["1-12.incoming", "notes.txt"] {
-            fs::write(folder.path().join(name), "x").unwrap();
+            fs::write(directory.path().join(name), "x").unwrap();
         }
-        remove_left(folder.path()).unwrap();
-        let left: Vec<_> = fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+        remove_leftovers(directory.path()).unwrap();
+        let left: Vec<_> = fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
         assert_eq!(left, ["notes.txt"]);
     }
 }

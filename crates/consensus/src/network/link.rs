@@ -1,7 +1,8 @@
-//! The stream to one peer: requests of all groups go out as frames, answers come back to whoever waits.
+//! The connection to one peer, which batches the requests of all Raft groups into frames and routes responses back to
+//! their callers.
 //!
-//! A link opens its stream with the first request, and again with the first one after it was cut. A request that was on its
-//! way when the stream was cut fails; whether it arrived is not known, and Raft does not need to know.
+//! A link opens its stream on the first request, and reopens it on the first request after a disconnect. Requests in
+//! flight during a disconnect fail. They may have arrived, which Raft tolerates.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -15,32 +16,34 @@ use futures::StreamExt;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::timeout;
 
-use super::queue::{Entrance, HEARTBEAT_LINGER, Queue, queue};
-use super::transport::{Frames, Transport, TransportError};
+use super::queue::{HEARTBEAT_LINGER, LinkQueueReceiver, LinkQueueSender, queue};
+use super::transport::{FrameStream, RaftTransport, TransportError};
 use crate::state_machine::generations::GroupId;
-use crate::type_config::Member;
+use crate::type_config::MemberLocation;
 
-/// Bytes of requests that go as one frame. A frame is never split, so this and one larger message bound its size.
+/// The size at which a frame is closed. Its last message may exceed this, because messages are never split.
 const FRAME_BYTES_MAX: usize = 2 << 20;
-/// Requests that wait for their answer. Each group has a handful, so this is met only by a peer that takes and never answers;
-/// further requests then fail at once.
-const UNANSWERED_MAX: usize = 16 * 1024;
+/// The most requests that may await a response. Further requests fail immediately. Each group has only a few, so only a
+/// peer that never responds reaches the limit.
+const PENDING_REQUESTS_MAX: usize = 16 * 1024;
 /// How long opening a stream may take. A heartbeat that waits longer is of no use.
-const OPEN_MAX: Duration = Duration::from_secs(1);
-/// How long a link that could not be opened rests: a peer that is gone is not called for every heartbeat of every group.
-const REST: Duration = Duration::from_millis(50);
+const CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
+/// The pause after a failed connection attempt, so that an unreachable peer is not dialled for every heartbeat of every
+/// group.
+const RECONNECT_DELAY: Duration = Duration::from_millis(50);
 
 /// Every link of this node, one per peer.
 #[derive(Clone)]
-pub(crate) struct Links {
-    transport: Arc<dyn Transport>,
-    by_peer: Arc<Mutex<BTreeMap<(NodeId, String), Link>>>,
-    /// The lowest valid replica id of each group that was rebuilt.
+pub(crate) struct PeerLinks {
+    transport: Arc<dyn RaftTransport>,
+    by_peer: Arc<Mutex<BTreeMap<(NodeId, String), PeerLink>>>,
+    /// The lowest valid replica id of each group that was rebuilt after losing its majority. Older replicas are fenced
+    /// off.
     fences: Arc<RwLock<BTreeMap<GroupId, ReplicaId>>>,
 }
 
-impl Links {
-    pub(crate) fn new(transport: Arc<dyn Transport>) -> Self {
+impl PeerLinks {
+    pub(crate) fn new(transport: Arc<dyn RaftTransport>) -> Self {
         Self { transport, by_peer: Arc::default(), fences: Arc::default() }
     }
 
@@ -53,136 +56,139 @@ impl Links {
         self.fences.read().unwrap_or_else(PoisonError::into_inner).get(&group).is_some_and(|first| replica < *first)
     }
 
-    /// The way on which links are opened.
-    pub(crate) fn transport(&self) -> &Arc<dyn Transport> {
+    pub(crate) fn transport(&self) -> &Arc<dyn RaftTransport> {
         &self.transport
     }
 
-    /// The link to the node of a member. Must be called within a tokio runtime.
-    pub(crate) fn to(&self, member: &Member) -> Link {
+    /// Returns the link to a member's node, starting it if necessary. Must be called within a tokio runtime.
+    pub(crate) fn link_to(&self, member: &MemberLocation) -> PeerLink {
         let mut links = self.by_peer.lock().unwrap_or_else(PoisonError::into_inner);
-        let start = || Link::start(self.transport.clone(), member.clone());
+        let start = || PeerLink::start(self.transport.clone(), member.clone());
         links.entry((member.node, member.address.clone())).or_insert_with(start).clone()
     }
 }
 
-/// The way of requests to one peer. Clones share it.
+/// Sends requests to one peer. Clones share the connection.
 #[derive(Clone)]
-pub(crate) struct Link {
-    queue: Entrance,
-    next: Arc<AtomicU64>,
-    /// One permit: a snapshot to this peer.
+pub(crate) struct PeerLink {
+    queue: LinkQueueSender,
+    id_counter: Arc<AtomicU64>,
+    /// Has a single permit: see [`SnapshotPermit`].
     snapshots: Arc<Semaphore>,
 }
 
-/// The right to send a snapshot to a peer, which one group has at a time: a node that was away needs one of each, and all at
-/// once would share its network, the readers here and the installer there, and none would be done before the last.
-pub(crate) struct Turn {
+/// The exclusive right to send a snapshot to a peer.
+///
+/// A returning node may need a snapshot of every group. Concurrent transfers would compete for the network and the
+/// storage threads, and all would finish late.
+pub(crate) struct SnapshotPermit {
     _permit: OwnedSemaphorePermit,
 }
 
-pub(super) struct Request {
+pub(super) struct QueuedRequest {
     pub(super) message: RaftMessage,
-    pub(super) answer: oneshot::Sender<Answer>,
+    pub(super) reply: oneshot::Sender<LinkResponse>,
 }
 
-/// The answer to a request, or why there is none.
-pub(crate) type Answer = Result<Body, TransportError>;
+/// The response to a request, or the reason why there is none.
+pub(crate) type LinkResponse = Result<Body, TransportError>;
 
-impl Link {
-    fn start(transport: Arc<dyn Transport>, member: Member) -> Self {
+impl PeerLink {
+    fn start(transport: Arc<dyn RaftTransport>, member: MemberLocation) -> Self {
         let (queue, waiting) = queue(HEARTBEAT_LINGER);
         tokio::spawn(run(transport, member, waiting));
-        Self { queue, next: Arc::new(AtomicU64::new(1)), snapshots: Arc::new(Semaphore::new(1)) }
+        Self { queue, id_counter: Arc::new(AtomicU64::new(1)), snapshots: Arc::new(Semaphore::new(1)) }
     }
 
-    /// The turn to send a snapshot, if nobody has it.
-    pub(crate) fn try_turn(&self) -> Option<Turn> {
-        self.snapshots.clone().try_acquire_owned().ok().map(|permit| Turn { _permit: permit })
+    /// Takes the snapshot permit if it is free.
+    pub(crate) fn try_snapshot_permit(&self) -> Option<SnapshotPermit> {
+        self.snapshots.clone().try_acquire_owned().ok().map(|permit| SnapshotPermit { _permit: permit })
     }
 
-    /// The same, after those who waited before.
-    pub(crate) async fn turn(&self) -> Turn {
+    /// Waits for the snapshot permit, first come, first served.
+    pub(crate) async fn snapshot_permit(&self) -> SnapshotPermit {
         let permit = self.snapshots.clone().acquire_owned().await;
-        Turn { _permit: permit.expect("the semaphore is never closed") }
+        SnapshotPermit { _permit: permit.expect("the semaphore is never closed") }
     }
 
-    /// A number that no other request and no other lane of this link has.
-    pub(crate) fn number(&self) -> u64 {
-        self.next.fetch_add(1, Ordering::Relaxed)
+    /// Returns an id for a request or an append stream that is unique on this link.
+    pub(crate) fn next_id(&self) -> u64 {
+        self.id_counter.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Queues a request behind those of its kind; the answer comes later.
-    pub(crate) async fn send(&self, message: RaftMessage) -> oneshot::Receiver<Answer> {
-        let (answer, answered) = oneshot::channel();
-        self.queue.put(Request { message, answer }).await;
-        answered
+    /// Queues a request, and returns the receiver of its response.
+    pub(crate) async fn send(&self, message: RaftMessage) -> oneshot::Receiver<LinkResponse> {
+        let (reply, receiver) = oneshot::channel();
+        self.queue.push(QueuedRequest { message, reply }).await;
+        receiver
     }
 }
 
-/// Sends what is queued, over one stream after the other, until no handle is left.
-async fn run(transport: Arc<dyn Transport>, member: Member, mut requests: Queue) {
+/// Sends queued requests, reconnecting as needed, until all clones of the link are dropped.
+async fn run(transport: Arc<dyn RaftTransport>, member: MemberLocation, mut requests: LinkQueueReceiver) {
     while let Some(first) = requests.next().await {
-        let opened = match timeout(OPEN_MAX, transport.open(&member)).await {
+        let opened = match timeout(CONNECT_WAIT_MAX, transport.open(&member)).await {
             Ok(opened) => opened,
-            Err(_) => Err(failed(&format!("no connection to node {} within {OPEN_MAX:?}", member.node))),
+            Err(_) => {
+                Err(transport_error(&format!("no connection to node {} within {CONNECT_WAIT_MAX:?}", member.node)))
+            }
         };
         match opened {
             Ok(frames) => {
                 tracing::debug!(node = %member.node, address = member.address, "connected to a peer");
-                let cut = converse(frames, first, &mut requests).await;
+                let cut = run_stream(frames, first, &mut requests).await;
                 tracing::debug!(node = %member.node, reason = %cut, "lost the connection to a peer");
             }
             Err(error) => {
                 let waiting = std::iter::once(first).chain(std::iter::from_fn(|| requests.try_next()));
-                waiting.for_each(|request| fail(request.answer, &error));
-                tokio::time::sleep(REST).await;
+                waiting.for_each(|request| fail(request.reply, &error));
+                tokio::time::sleep(RECONNECT_DELAY).await;
             }
         }
     }
 }
 
-/// Uses one stream until it is cut. Says why it was.
-async fn converse(frames: Frames, first: Request, requests: &mut Queue) -> TransportError {
-    let Frames { outgoing, mut incoming } = frames;
-    let unanswered = Unanswered::default();
-    let asking = async {
+/// Exchanges frames on one stream until it closes, and returns the reason.
+async fn run_stream(frames: FrameStream, first: QueuedRequest, requests: &mut LinkQueueReceiver) -> TransportError {
+    let FrameStream { outgoing, mut incoming } = frames;
+    let pending = PendingRequests::default();
+    let sending = async {
         let mut next = Some(first);
         while let Some(request) = next {
-            let frame = collect(request, requests, &unanswered);
+            let frame = collect_frame(request, requests, &pending);
             if outgoing.send(frame).await.is_err() {
-                return failed("the stream is closed");
+                return transport_error("the stream is closed");
             }
             next = requests.next().await;
         }
-        failed("this node has stopped sending requests")
+        transport_error("this node has stopped sending requests")
     };
-    let hearing = async {
+    let receiving = async {
         while let Some(frame) = incoming.next().await {
             match frame {
-                Ok(frame) => frame.messages.into_iter().for_each(|message| unanswered.answer(message)),
+                Ok(frame) => frame.messages.into_iter().for_each(|message| pending.complete(message)),
                 Err(error) => return error,
             }
         }
-        failed("the peer closed the stream")
+        transport_error("the peer closed the stream")
     };
     let reason = tokio::select! {
-        reason = asking => reason,
-        reason = hearing => reason,
+        reason = sending => reason,
+        reason = receiving => reason,
     };
-    unanswered.fail_all(&reason);
+    pending.fail_all(&reason);
     reason
 }
 
-/// One frame of what waits.
-fn collect(first: Request, requests: &mut Queue, unanswered: &Unanswered) -> RaftFrame {
+/// Builds a frame from `first` and the queued requests, and registers them as pending.
+fn collect_frame(first: QueuedRequest, requests: &mut LinkQueueReceiver, pending: &PendingRequests) -> RaftFrame {
     let mut frame = RaftFrame::default();
     let mut bytes = 0;
     let mut next = Some(first);
-    while let Some(Request { message, answer }) = next {
-        // Whoever has gone meanwhile wants nothing sent.
-        if !answer.is_closed() && unanswered.wait(message.id, answer) {
-            bytes += size(&message);
+    while let Some(QueuedRequest { message, reply }) = next {
+        // Skips requests whose caller has stopped waiting.
+        if !reply.is_closed() && pending.register(message.id, reply) {
+            bytes += estimated_size(&message);
             frame.messages.push(message);
         }
         next = if bytes < FRAME_BYTES_MAX { requests.try_next() } else { None };
@@ -190,10 +196,10 @@ fn collect(first: Request, requests: &mut Queue, unanswered: &Unanswered) -> Raf
     frame
 }
 
-/// About the bytes that a message takes in a frame.
-pub(super) fn size(message: &RaftMessage) -> usize {
-    const AROUND: usize = 32;
-    AROUND
+/// Returns the approximate size of a message in a frame, in bytes.
+pub(super) fn estimated_size(message: &RaftMessage) -> usize {
+    const OVERHEAD_BYTES: usize = 32;
+    OVERHEAD_BYTES
         + match &message.body {
             Some(
                 Body::Append(bytes)
@@ -209,52 +215,52 @@ pub(super) fn size(message: &RaftMessage) -> usize {
         }
 }
 
-/// Requests that were sent and not answered.
+/// The requests that await a response, by id.
 #[derive(Default)]
-struct Unanswered {
-    waiting: Mutex<BTreeMap<u64, oneshot::Sender<Answer>>>,
+struct PendingRequests {
+    waiting: Mutex<BTreeMap<u64, oneshot::Sender<LinkResponse>>>,
 }
 
-impl Unanswered {
-    /// Waits for an answer. `false` when too many wait; then the request has failed.
-    fn wait(&self, id: u64, answer: oneshot::Sender<Answer>) -> bool {
+impl PendingRequests {
+    /// Registers a request. If too many are pending, fails it and returns `false`.
+    fn register(&self, id: u64, reply: oneshot::Sender<LinkResponse>) -> bool {
         let mut waiting = self.waiting();
-        if waiting.len() >= UNANSWERED_MAX {
-            waiting.retain(|_, answer| !answer.is_closed());
+        if waiting.len() >= PENDING_REQUESTS_MAX {
+            waiting.retain(|_, reply| !reply.is_closed());
         }
-        if waiting.len() >= UNANSWERED_MAX {
+        if waiting.len() >= PENDING_REQUESTS_MAX {
             drop(waiting);
-            fail(answer, &failed("the peer accepts requests but does not respond"));
+            fail(reply, &transport_error("the peer accepts requests but does not respond"));
             return false;
         }
-        waiting.insert(id, answer);
+        waiting.insert(id, reply);
         true
     }
 
-    fn answer(&self, message: RaftMessage) {
-        let answer = self.waiting().remove(&message.id);
-        if let (Some(answer), Some(body)) = (answer, message.body) {
-            // Whoever asked may have stopped waiting.
-            let _ = answer.send(Ok(body));
+    fn complete(&self, message: RaftMessage) {
+        let reply = self.waiting().remove(&message.id);
+        if let (Some(reply), Some(body)) = (reply, message.body) {
+            // The caller may have stopped waiting.
+            let _ = reply.send(Ok(body));
         }
     }
 
     fn fail_all(&self, error: &TransportError) {
-        for answer in std::mem::take(&mut *self.waiting()).into_values() {
-            fail(answer, error);
+        for reply in std::mem::take(&mut *self.waiting()).into_values() {
+            fail(reply, error);
         }
     }
 
-    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<Answer>>> {
+    fn waiting(&self) -> MutexGuard<'_, BTreeMap<u64, oneshot::Sender<LinkResponse>>> {
         self.waiting.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn fail(answer: oneshot::Sender<Answer>, error: &TransportError) {
-    // Whoever asked may have stopped waiting.
-    let _ = answer.send(Err(error.clone()));
+fn fail(reply: oneshot::Sender<LinkResponse>, error: &TransportError) {
+    // The caller may have stopped waiting.
+    let _ = reply.send(Err(error.clone()));
 }
 
-fn failed(reason: &str) -> TransportError {
+fn transport_error(reason: &str) -> TransportError {
     TransportError { reason: reason.to_owned() }
 }

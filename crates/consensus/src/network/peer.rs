@@ -1,4 +1,4 @@
-//! One member of a group as openraft reaches it.
+//! Implements openraft's network client, which sends the requests of a local replica to another member of its group.
 
 use std::future::Future;
 use std::sync::Arc;
@@ -21,72 +21,86 @@ use openraft::{AnyError, OptionalSend};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::agreed::Agreed;
 use super::append;
-use super::link::{Link, Links, Turn};
-use super::send_snapshot::{self, Sending};
+use super::link::{PeerLink, PeerLinks, SnapshotPermit};
+use super::match_hints::MatchHints;
+use super::send_snapshot::{self, SnapshotSendSettings};
 use super::transport::TransportError;
 use crate::codec;
 use crate::snapshot::SnapshotData;
 use crate::state_machine::generations::GroupId;
 use crate::state_machine::threads::StorageThreads;
-use crate::type_config::{LogId, Member, TypeConfig, Vote};
+use crate::type_config::{LogId, MemberLocation, TypeConfig, Vote};
 
-/// How long openraft lets a peer rest that was not reached. About a heartbeat: a peer that comes back is missed no longer.
-const UNREACHABLE_REST: Duration = Duration::from_millis(150);
+/// How long openraft waits before it retries an unreachable peer. About one heartbeat, so that a returning peer is
+/// noticed quickly.
+const UNREACHABLE_BACKOFF: Duration = Duration::from_millis(150);
 
-/// Makes the members of one group reachable.
+/// Creates the clients through which one local replica reaches the other members of its group.
 #[derive(Clone)]
-pub(crate) struct Peers {
+pub(crate) struct RaftClientFactory {
     pub(crate) group: GroupId,
     pub(crate) replica: ReplicaId,
-    pub(crate) links: Links,
-    pub(crate) sending: Sending,
-    /// Where snapshots are read.
+    pub(crate) links: PeerLinks,
+    pub(crate) snapshot_settings: SnapshotSendSettings,
+    /// The threads that read outgoing snapshots.
     pub(crate) readers: StorageThreads,
-    pub(crate) agreed: Arc<Agreed>,
+    pub(crate) match_hints: Arc<MatchHints>,
 }
 
-impl RaftNetworkFactory<TypeConfig> for Peers {
-    type Network = Peer;
+impl RaftNetworkFactory<TypeConfig> for RaftClientFactory {
+    type Network = RaftPeerClient;
 
-    async fn new_client(&mut self, target: u64, member: &Member) -> Peer {
-        Peer { peers: self.clone(), target, link: self.links.to(member), turn: None, member: member.clone() }
+    async fn new_client(&mut self, target: u64, member: &MemberLocation) -> RaftPeerClient {
+        RaftPeerClient {
+            factory: self.clone(),
+            target,
+            link: self.links.link_to(member),
+            snapshot_permit: None,
+            member: member.clone(),
+        }
     }
 }
 
-/// One member.
-pub(crate) struct Peer {
-    pub(super) peers: Peers,
+/// The client for one remote replica, whose id is `target`.
+pub(crate) struct RaftPeerClient {
+    pub(super) factory: RaftClientFactory,
     pub(super) target: u64,
-    pub(super) link: Link,
-    /// The turn to send a snapshot that was waited for.
-    pub(super) turn: Option<Turn>,
-    pub(super) member: Member,
+    pub(super) link: PeerLink,
+    /// The permit to send a snapshot, if an earlier attempt has waited for it.
+    pub(super) snapshot_permit: Option<SnapshotPermit>,
+    pub(super) member: MemberLocation,
 }
 
-impl Peer {
-    /// A request to this member.
+impl RaftPeerClient {
+    /// Builds a request to this member. The receiver processes requests with the same non-zero `lane` in order.
     pub(super) fn message(&self, lane: u64, body: Body) -> RaftMessage {
-        let Peers { group, replica, .. } = &self.peers;
-        RaftMessage { group: group.0, from: replica.0, to: self.target, id: self.link.number(), lane, body: Some(body) }
+        let RaftClientFactory { group, replica, .. } = &self.factory;
+        RaftMessage {
+            group: group.0,
+            from: replica.0,
+            to: self.target,
+            id: self.link.next_id(),
+            lane,
+            body: Some(body),
+        }
     }
 
-    /// Asks and waits, at most as long as openraft is willing to.
-    async fn ask(&self, body: Body, option: &RPCOption) -> Result<Body, CallError> {
-        if self.peers.links.is_fenced(self.peers.group, self.peers.replica) {
-            return Err(CallError::other("the group was rebuilt without this replica"));
+    /// Sends a request and waits for the response, up to openraft's timeout.
+    async fn call(&self, body: Body, option: &RPCOption) -> Result<Body, RaftCallError> {
+        if self.factory.links.is_fenced(self.factory.group, self.factory.replica) {
+            return Err(RaftCallError::other("the group was rebuilt without this replica"));
         }
-        let answered = async { self.link.send(self.message(0, body)).await.await };
-        match tokio::time::timeout(option.soft_ttl(), answered).await {
-            Ok(Ok(answer)) => Ok(answer?),
-            Ok(Err(_)) => Err(CallError::other("the connection to the peer has closed")),
-            Err(_) => Err(CallError::other(&format!("no response within {:?}", option.soft_ttl()))),
+        let exchange = async { self.link.send(self.message(0, body)).await.await };
+        match tokio::time::timeout(option.soft_ttl(), exchange).await {
+            Ok(Ok(response)) => Ok(response?),
+            Ok(Err(_)) => Err(RaftCallError::other("the connection to the peer has closed")),
+            Err(_) => Err(RaftCallError::other(&format!("no response within {:?}", option.soft_ttl()))),
         }
     }
 }
 
-impl RaftNetworkV2<TypeConfig> for Peer {
+impl RaftNetworkV2<TypeConfig> for RaftPeerClient {
     type SnapshotData = SnapshotData;
 
     async fn append_entries(
@@ -94,13 +108,20 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: AppendEntriesRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<AppendEntriesResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let answer = self.ask(Body::Append(encode(&request)?), &option).await?;
-        let Body::Appended(bytes) = answer else { return Err(unexpected(answer).into()) };
+        let response = self.call(Body::Append(encode(&request)?), &option).await?;
+        let Body::Appended(bytes) = response else { return Err(unexpected(response).into()) };
         let appended: StreamAppendResult<TypeConfig> = decode(&bytes)?;
-        Ok(append::response_of(&appended, request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id)))
+        Ok(append::to_append_response(
+            &appended,
+            request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id),
+        ))
     }
 
-    fn stream_append<S>(&mut self, input: S, _option: RPCOption) -> BoxFuture<'_, Result<Answers<'_>, Error>>
+    fn stream_append<S>(
+        &mut self,
+        input: S,
+        _option: RPCOption,
+    ) -> BoxFuture<'_, Result<AppendResults<'_>, OpenraftRpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -112,11 +133,11 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let answer = self.ask(Body::Vote(encode(&request)?), &option).await?;
-        let Body::Voted(bytes) = answer else { return Err(unexpected(answer).into()) };
-        let answer = decode(&bytes)?;
-        self.peers.agreed.note(self.target, &request, &answer);
-        Ok(answer)
+        let response = self.call(Body::Vote(encode(&request)?), &option).await?;
+        let Body::Voted(bytes) = response else { return Err(unexpected(response).into()) };
+        let response = decode(&bytes)?;
+        self.factory.match_hints.record_vote(self.target, &request, &response);
+        Ok(response)
     }
 
     async fn pre_vote(
@@ -124,7 +145,7 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        match self.ask(Body::PreVote(encode(&request)?), &option).await? {
+        match self.call(Body::PreVote(encode(&request)?), &option).await? {
             Body::Voted(bytes) => Ok(decode(&bytes)?),
             other => Err(unexpected(other).into()),
         }
@@ -150,45 +171,47 @@ impl RaftNetworkV2<TypeConfig> for Peer {
         request: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let asked: Transfer = (*request.from_leader(), *request.to_node_id(), request.last_log_id().copied());
-        match self.ask(Body::Transfer(encode(&asked)?), &option).await? {
+        let transfer: LeaderTransferBody =
+            (*request.from_leader(), *request.to_node_id(), request.last_log_id().copied());
+        match self.call(Body::Transfer(encode(&transfer)?), &option).await? {
             Body::Transferred(bytes) => Ok(decode(&bytes)?),
             other => Err(unexpected(other).into()),
         }
     }
 
     fn backoff(&self) -> Option<Backoff> {
-        Some(Backoff::new(std::iter::repeat(UNREACHABLE_REST)))
+        Some(Backoff::new(std::iter::repeat(UNREACHABLE_BACKOFF)))
     }
 }
 
-/// The answers to a stream of requests, in order.
-type Answers<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, Error>>;
+/// The responses to a stream of append requests, in order.
+type AppendResults<'s> = BoxStream<'s, Result<StreamAppendResult<TypeConfig>, OpenraftRpcError>>;
 
-/// How openraft is told that a request was not answered.
-type Error = RPCError<TypeConfig>;
+/// openraft's error for a failed request.
+type OpenraftRpcError = RPCError<TypeConfig>;
 
-/// What a transfer says: the leader's vote, to whom it goes, and what that replica must hold.
-pub(super) type Transfer = (Vote, u64, Option<LogId>);
+/// A leadership transfer on the wire: (the leader's vote, the target's replica id, the last entry that the target must
+/// have).
+pub(super) type LeaderTransferBody = (Vote, u64, Option<LogId>);
 
-/// Why a member did not answer.
+/// Why a request to a member failed.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum CallError {
-    /// The network.
+pub(super) enum RaftCallError {
+    /// The connection failed.
     #[error(transparent)]
     Transport(#[from] TransportError),
     /// The member refused.
     #[error("the replica refused: {detail}")]
     Refused {
-        /// Why.
+        /// The member's explanation.
         detail: String,
     },
-    /// Anything else.
+    /// Any other failure, such as a timeout or an encoding error.
     #[error("{0}")]
     Other(String),
 }
 
-impl CallError {
+impl RaftCallError {
     pub(super) fn other(reason: &str) -> Self {
         Self::Other(reason.to_owned())
     }
@@ -198,24 +221,24 @@ impl CallError {
     }
 }
 
-impl From<CallError> for RPCError<TypeConfig> {
-    fn from(error: CallError) -> Self {
+impl From<RaftCallError> for RPCError<TypeConfig> {
+    fn from(error: RaftCallError) -> Self {
         Self::Unreachable(error.unreachable())
     }
 }
 
-/// What to make of an answer that is none.
-pub(super) fn unexpected(answer: Body) -> CallError {
-    match answer {
-        Body::Refusal(Refusal { detail, .. }) => CallError::Refused { detail },
-        _ => CallError::other("the response type does not match the request"),
+/// Converts a refusal, or a response of the wrong type, into an error.
+pub(super) fn unexpected(response: Body) -> RaftCallError {
+    match response {
+        Body::Refusal(Refusal { detail, .. }) => RaftCallError::Refused { detail },
+        _ => RaftCallError::other("the response type does not match the request"),
     }
 }
 
-pub(super) fn encode<T: Serialize>(value: &T) -> Result<Bytes, CallError> {
-    codec::encode(value).map_err(|error| CallError::Other(format!("cannot encode a request: {error}")))
+pub(super) fn encode<T: Serialize>(value: &T) -> Result<Bytes, RaftCallError> {
+    codec::encode(value).map_err(|error| RaftCallError::Other(format!("cannot encode a request: {error}")))
 }
 
-pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CallError> {
-    codec::decode(bytes).map_err(|error| CallError::Other(format!("cannot decode a response: {error}")))
+pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, RaftCallError> {
+    codec::decode(bytes).map_err(|error| RaftCallError::Other(format!("cannot decode a response: {error}")))
 }

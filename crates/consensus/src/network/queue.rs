@@ -1,7 +1,8 @@
-//! What waits to be sent to one peer: requests, and heartbeats, which linger to leave as one batch.
+//! The queue of Raft requests to one peer, which batches heartbeats.
 //!
-//! Each group beats for itself, so a node with many groups would wake its peer, and be woken by it, hundreds of times a second
-//! for nothing. A heartbeat therefore lingers for those of other groups, and leaves with whatever else is sent first.
+//! Each group sends its own heartbeats, so nodes with many groups would wake each other hundreds of times a second. A
+//! heartbeat therefore *lingers*: it waits briefly for those of other groups. Any other request ends the wait, and
+//! shares its frame with the heartbeats.
 
 use std::time::Duration;
 
@@ -10,51 +11,51 @@ use baton_wire::pb::peer::v1::raft_message::Body;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-use super::link::Request;
+use super::link::QueuedRequest;
 
-/// How long a heartbeat lingers for others. Together with the time between two of them (150 ms by default) it stays below the
-/// [`READ_LEASE_MS`](crate::config::READ_LEASE_MS) for which a leader may answer reads on the last acknowledgement of its followers.
+/// How long a heartbeat waits for others. This plus the heartbeat interval (150 ms by default) stays below the leader's
+/// read lease, [`READ_LEASE_MS`](crate::config::READ_LEASE_MS).
 pub(super) const HEARTBEAT_LINGER: Duration = Duration::from_millis(20);
 
-/// Requests that wait to be sent, and heartbeats as well. When it is full, senders wait: the network is slower than the groups.
+/// The capacity for heartbeats, and separately for other requests. Senders wait when it is reached.
 const QUEUE_MAX: usize = 1024;
 
-/// The end where requests are put.
+/// The sending half of the queue.
 #[derive(Clone)]
-pub(super) struct Entrance {
-    requests: mpsc::Sender<Request>,
-    heartbeats: mpsc::Sender<Request>,
+pub(super) struct LinkQueueSender {
+    requests: mpsc::Sender<QueuedRequest>,
+    heartbeats: mpsc::Sender<QueuedRequest>,
 }
 
-/// The end where they are taken.
-pub(super) struct Queue {
-    requests: mpsc::Receiver<Request>,
-    heartbeats: mpsc::Receiver<Request>,
-    /// The heartbeat that was waiting for others when something else came.
-    interrupted: Option<Request>,
+/// The receiving half of the queue.
+pub(super) struct LinkQueueReceiver {
+    requests: mpsc::Receiver<QueuedRequest>,
+    heartbeats: mpsc::Receiver<QueuedRequest>,
+    /// The heartbeat that was lingering when another request arrived.
+    pending_heartbeat: Option<QueuedRequest>,
     heartbeat_linger: Duration,
 }
 
-/// An empty queue, in which a heartbeat lingers for so long.
-pub(super) fn queue(heartbeat_linger: Duration) -> (Entrance, Queue) {
+/// Creates an empty queue.
+pub(super) fn queue(heartbeat_linger: Duration) -> (LinkQueueSender, LinkQueueReceiver) {
     let (to_requests, requests) = mpsc::channel(QUEUE_MAX);
     let (to_heartbeats, heartbeats) = mpsc::channel(QUEUE_MAX);
-    let entrance = Entrance { requests: to_requests, heartbeats: to_heartbeats };
-    (entrance, Queue { requests, heartbeats, interrupted: None, heartbeat_linger })
+    let sender = LinkQueueSender { requests: to_requests, heartbeats: to_heartbeats };
+    (sender, LinkQueueReceiver { requests, heartbeats, pending_heartbeat: None, heartbeat_linger })
 }
 
-impl Entrance {
-    /// Puts a request behind those of its kind.
-    pub(super) async fn put(&self, request: Request) {
+impl LinkQueueSender {
+    /// Queues a request, waiting for room if necessary.
+    pub(super) async fn push(&self, request: QueuedRequest) {
         let queue = if is_heartbeat(&request.message) { &self.heartbeats } else { &self.requests };
-        // Fails when the runtime ends; then nobody answers, which whoever asked sees.
+        // Fails only when the runtime shuts down. The caller then sees its response channel close.
         let _ = queue.send(request).await;
     }
 }
 
-impl Queue {
-    /// The first request of the next frame, when it is time to send one. `None` when nobody can put any more.
-    pub(super) async fn next(&mut self) -> Option<Request> {
+impl LinkQueueReceiver {
+    /// Waits until a frame is due, and returns its first request. Returns `None` when all senders are dropped.
+    pub(super) async fn next(&mut self) -> Option<QueuedRequest> {
         let heartbeat = tokio::select! {
             biased;
             request = self.requests.recv() => return request,
@@ -62,21 +63,21 @@ impl Queue {
         };
         match timeout(self.heartbeat_linger, self.requests.recv()).await {
             Ok(Some(request)) => {
-                self.interrupted = Some(heartbeat);
+                self.pending_heartbeat = Some(heartbeat);
                 Some(request)
             }
             Ok(None) | Err(_) => Some(heartbeat),
         }
     }
 
-    /// One more for the same frame.
-    pub(super) fn try_next(&mut self) -> Option<Request> {
-        let heartbeat = self.interrupted.take().or_else(|| self.heartbeats.try_recv().ok());
+    /// Returns another request for the same frame, without waiting.
+    pub(super) fn try_next(&mut self) -> Option<QueuedRequest> {
+        let heartbeat = self.pending_heartbeat.take().or_else(|| self.heartbeats.try_recv().ok());
         heartbeat.or_else(|| self.requests.try_recv().ok())
     }
 }
 
-/// An append outside of any lane carries nothing: see [`super::append`].
+/// Recognises a heartbeat by its lane 0 (unordered). Streams of entries use numbered lanes to keep their order.
 fn is_heartbeat(message: &RaftMessage) -> bool {
     message.lane == 0 && matches!(message.body, Some(Body::Append(_)))
 }

@@ -1,7 +1,8 @@
-//! Sends a snapshot to a member, a chunk at a time, at a bounded rate, and resumes after an interruption.
+//! Sends a snapshot to a member at a bounded rate, and resumes after an interruption. Each chunk of rows travels as one
+//! *part*.
 //!
-//! The rows are read as they are sent, on a storage thread, from a view that stands still: nothing else waits for it. One
-//! group at a time sends to a peer.
+//! Rows are read lazily from an immutable view on a storage thread, so the transfer does not block applying. Only one
+//! group at a time sends to a given peer.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -14,7 +15,7 @@ use bytes::Bytes;
 use openraft::alias::SnapshotOf;
 use openraft::raft::SnapshotResponse;
 
-use super::peer::{CallError, Peer, decode, encode};
+use super::peer::{RaftCallError, RaftPeerClient, decode, encode};
 use crate::snapshot::SnapshotData;
 use crate::type_config::{TypeConfig, Vote};
 use baton_storage::chunk::Chunk;
@@ -22,28 +23,28 @@ use baton_storage::chunk::Chunk;
 /// How often one part is sent before the transfer is given up. openraft then begins another.
 const TRIES_MAX: u32 = 5;
 /// How long to wait before a part is sent again.
-const TRY_AGAIN_AFTER: Duration = Duration::from_millis(500);
-/// How long a part may take. The last one is answered when all of them are installed, and has a time of its own.
-const PART_MAX: Duration = Duration::from_mins(1);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
+/// The timeout of one part. The last part has a different timeout, because its response waits for the installation.
+const PART_WAIT_MAX: Duration = Duration::from_mins(1);
 
-/// The slowest installation that is waited for, in bytes as they travel.
+/// The slowest installation that the timeout allows for, measured in transferred bytes.
 const INSTALL_BYTES_PER_SECOND_MIN: u64 = 2 << 20;
 
-/// How all groups of a node send snapshots. A change holds from the next part on.
+/// The settings for outgoing snapshots, shared by all groups of a node. A change applies from the next part on.
 #[derive(Debug, Clone)]
-pub(crate) struct Sending(Arc<Rules>);
+pub(crate) struct SnapshotSendSettings(Arc<SharedSettings>);
 
 #[derive(Debug)]
-struct Rules {
-    /// What one transfer takes of the network.
+struct SharedSettings {
+    /// The bandwidth limit of one transfer.
     bytes_per_second: AtomicU64,
-    /// Every peer reads compressed rows.
+    /// Whether to compress chunks, which every peer must support.
     compressed: AtomicBool,
 }
 
-impl Sending {
+impl SnapshotSendSettings {
     pub(crate) fn new(bytes_per_second: u64) -> Self {
-        Self(Arc::new(Rules { bytes_per_second: bytes_per_second.into(), compressed: false.into() }))
+        Self(Arc::new(SharedSettings { bytes_per_second: bytes_per_second.into(), compressed: false.into() }))
     }
 
     pub(crate) fn set(&self, bytes_per_second: u64, compressed: bool) {
@@ -51,100 +52,102 @@ impl Sending {
         self.0.compressed.store(compressed, Ordering::Relaxed);
     }
 
-    /// How long a part of so many bytes takes of the network.
-    pub(crate) fn time_of(&self, bytes: usize) -> Duration {
+    /// Returns how long `bytes` take at the bandwidth limit.
+    pub(crate) fn transfer_time(&self, bytes: usize) -> Duration {
         Duration::from_micros(bytes as u64 * 1_000_000 / self.0.bytes_per_second.load(Ordering::Relaxed).max(1))
     }
 
-    /// A chunk as peers read it.
-    fn readable(&self, chunk: Chunk) -> Chunk {
+    fn compress_if_enabled(&self, chunk: Chunk) -> Chunk {
         if self.0.compressed.load(Ordering::Relaxed) { chunk.packed() } else { chunk }
     }
 }
 
-/// Sends all of it and returns when the member has installed it, which may take `install_max` and more for its size.
+/// Sends a snapshot and waits until the member has installed it. The installation may take `install_max` plus an
+/// allowance for its size.
 pub(super) async fn send(
-    peer: &mut Peer,
+    peer: &mut RaftPeerClient,
     vote: Vote,
     mut snapshot: SnapshotOf<TypeConfig, SnapshotData>,
     install_max: Duration,
-) -> Result<SnapshotResponse<TypeConfig>, CallError> {
-    let Some(_turn) = peer.turn.take().or_else(|| peer.link.try_turn()) else {
-        // By then these rows are old, and the log above them would have been kept for nothing. openraft tries again with newer
-        // ones.
+) -> Result<SnapshotResponse<TypeConfig>, RaftCallError> {
+    let Some(_permit) = peer.snapshot_permit.take().or_else(|| peer.link.try_snapshot_permit()) else {
+        // This snapshot would grow stale during the wait, and keep the log from being purged. So drop it, wait for the
+        // permit, and fail, which makes openraft retry with a newer one.
         drop(snapshot);
-        peer.turn = Some(peer.link.turn().await);
-        return Err(CallError::other("the snapshot had to wait for those of other groups"));
+        peer.snapshot_permit = Some(peer.link.snapshot_permit().await);
+        return Err(RaftCallError::other("the snapshot had to wait for those of other groups"));
     };
-    let lent = snapshot.snapshot.lent.take();
+    let pin = snapshot.snapshot.pin.take();
     let vote = encode(&vote)?;
     let meta = encode(&snapshot.meta)?;
     let mut chunks = snapshot.snapshot.into_chunks();
     let member = ReplicaId(peer.target);
-    let mut due = 0;
+    let mut next_needed = 0;
     let mut sent = 0;
     loop {
-        let sending = peer.peers.sending.clone();
-        let pulled = peer.peers.readers.run(move || {
-            let chunk = chunks.next().map(|chunk| chunk.map(|chunk| sending.readable(chunk)));
+        let settings = peer.factory.snapshot_settings.clone();
+        let pulled = peer.factory.readers.run(move || {
+            let chunk = chunks.next().map(|chunk| chunk.map(|chunk| settings.compress_if_enabled(chunk)));
             (chunks, chunk)
         });
-        let (rest, chunk) = pulled.await.map_err(|lost| CallError::Other(lost.to_string()))?;
+        let (rest, chunk) = pulled.await.map_err(|lost| RaftCallError::Other(lost.to_string()))?;
         chunks = rest;
-        let Some(chunk) = chunk else { return Err(CallError::other("the snapshot ends before its last chunk")) };
-        let chunk = chunk.map_err(|error| CallError::Other(error.to_string()))?;
+        let Some(chunk) = chunk else { return Err(RaftCallError::other("the snapshot ends before its last chunk")) };
+        let chunk = chunk.map_err(|error| RaftCallError::Other(error.to_string()))?;
         sent += chunk.size() as u64;
-        // The member kept these from a transfer that was interrupted.
-        if chunk.number < due {
+        // The member already has this chunk from an interrupted transfer.
+        if chunk.number < next_needed {
             continue;
         }
         let number = chunk.number;
-        let time_max = if chunk.last { install_time(install_max, sent) } else { PART_MAX };
+        let time_max = if chunk.last { install_timeout(install_max, sent) } else { PART_WAIT_MAX };
         let part = SnapshotPart {
-            group: peer.peers.group.0,
-            from: peer.peers.replica.0,
+            group: peer.factory.group.0,
+            from: peer.factory.replica.0,
             to: peer.target,
             vote: vote.clone(),
             meta: meta.clone(),
             number,
             chunk: Bytes::from(chunk.encode().concat()),
         };
-        let pause = peer.peers.sending.time_of(part.chunk.len());
-        let answer = put(peer, part, time_max).await?;
-        match (&answer, &lent) {
-            (Answer::Installed(_), Some(lent)) => lent.installed(member),
-            (Answer::Next(_), Some(lent)) => lent.took(member, sent),
+        let pause = peer.factory.snapshot_settings.transfer_time(part.chunk.len());
+        let response = send_part(peer, part, time_max).await?;
+        match (&response, &pin) {
+            (Answer::Installed(_), Some(pin)) => pin.record_installed(member),
+            (Answer::Next(_), Some(pin)) => pin.record_progress(member, sent),
             _ => {}
         }
-        match answer {
+        match response {
             Answer::Installed(vote) => return Ok(SnapshotResponse::new(decode::<Vote>(&vote)?)),
-            Answer::Next(next) if next > number => due = next,
-            Answer::Next(_) => return Err(CallError::other("the receiving replica restarted the snapshot transfer")),
-            Answer::Refusal(refusal) => return Err(CallError::Refused { detail: refusal.detail }),
+            Answer::Next(next) if next > number => next_needed = next,
+            Answer::Next(_) => {
+                return Err(RaftCallError::other("the receiving replica restarted the snapshot transfer"));
+            }
+            Answer::Refusal(refusal) => return Err(RaftCallError::Refused { detail: refusal.detail }),
         }
         tokio::time::sleep(pause).await;
     }
 }
 
-async fn put(peer: &Peer, part: SnapshotPart, time_max: Duration) -> Result<Answer, CallError> {
+async fn send_part(peer: &RaftPeerClient, part: SnapshotPart, time_max: Duration) -> Result<Answer, RaftCallError> {
     let mut tries = 0;
     loop {
-        let sending = peer.peers.links.transport().put_snapshot(&peer.member, part.clone());
+        let sending = peer.factory.links.transport().put_snapshot(&peer.member, part.clone());
         let failure = match tokio::time::timeout(time_max, sending).await {
-            Ok(Ok(SnapshotAnswer { result: Some(answer) })) => return Ok(answer),
-            Ok(Ok(SnapshotAnswer { result: None })) => CallError::other("the response is empty"),
+            Ok(Ok(SnapshotAnswer { result: Some(response) })) => return Ok(response),
+            Ok(Ok(SnapshotAnswer { result: None })) => RaftCallError::other("the response is empty"),
             Ok(Err(error)) => error.into(),
-            Err(_) => CallError::Other(format!("no response within {time_max:?}")),
+            Err(_) => RaftCallError::Other(format!("no response within {time_max:?}")),
         };
         tries += 1;
         if tries == TRIES_MAX {
             return Err(failure);
         }
-        tokio::time::sleep(TRY_AGAIN_AFTER).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
-fn install_time(base: Duration, bytes: u64) -> Duration {
+fn install_timeout(base: Duration, bytes: u64) -> Duration {
     base + Duration::from_secs(bytes / INSTALL_BYTES_PER_SECOND_MIN)
 }
 
@@ -155,6 +158,6 @@ mod tests {
     #[test]
     fn a_large_snapshot_may_be_installed_on_a_slow_disk() {
         let bytes = 200 << 30;
-        assert!(install_time(Duration::from_mins(10), bytes).as_secs() > bytes / (20 << 20));
+        assert!(install_timeout(Duration::from_mins(10), bytes).as_secs() > bytes / (20 << 20));
     }
 }

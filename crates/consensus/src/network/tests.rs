@@ -1,4 +1,4 @@
-//! The bytes that replicas of different releases send each other. They never change.
+//! Golden bytes of Raft messages. They must never change, because nodes of different releases exchange them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -13,13 +13,14 @@ use openraft::{EntryPayload, Membership, StoredMembership};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::peer::Transfer;
+use super::peer::LeaderTransferBody;
 use crate::codec::{decode, encode};
 use crate::snapshot::SnapshotMeta;
-use crate::type_config::{LogEntry, LogId, Member, Payload, TypeConfig, Vote};
+use crate::type_config::{LogId, MemberLocation, RaftLogEntry, RaftPayload, TypeConfig, Vote};
 
-/// The leader of term 4 and a candidate for term 5.
+/// The replica id of the leader of term 4.
 const LEADER: u64 = 11;
+/// The replica id of a candidate in term 5.
 const CANDIDATE: u64 = 12;
 
 fn id(term: u64, index: u64) -> LogId {
@@ -42,9 +43,10 @@ fn check<T: Serialize + DeserializeOwned + Debug>(value: &T, expected: &str) {
 }
 
 #[test]
-fn what_replicas_say_to_each_other_is_what_they_always_said() {
+fn golden_bytes_of_appends_votes_and_transfers() {
     let vote = Vote::new_committed(4, LEADER);
-    let entry = LogEntry { log_id: id(4, 300), payload: EntryPayload::Normal(Payload(Bytes::from_static(b"batch"))) };
+    let entry =
+        RaftLogEntry { log_id: id(4, 300), payload: EntryPayload::Normal(RaftPayload(Bytes::from_static(b"batch"))) };
     let prev_log_id = Some(id(3, 299));
     let leader_commit = Some(id(3, 290));
     let append = AppendEntriesRequest::<TypeConfig> { vote, prev_log_id, entries: vec![entry], leader_commit };
@@ -55,7 +57,7 @@ fn what_replicas_say_to_each_other_is_what_they_always_said() {
     let voted =
         VoteResponse::<TypeConfig> { vote: Vote::new(5, CANDIDATE), vote_granted: true, last_log_id: prev_log_id };
     check(&voted, "0105010c00010103ab02");
-    let transfer: Transfer = (vote, CANDIDATE, prev_log_id);
+    let transfer: LeaderTransferBody = (vote, CANDIDATE, prev_log_id);
     check(&transfer, "0104010b010c0103ab02");
     check::<TransferLeaderResponse<TypeConfig>>(&Ok(()), "0100");
     let changed = TransferLeaderError::VoteChanged { expected: vote, actual: Vote::new(5, CANDIDATE) };
@@ -65,8 +67,9 @@ fn what_replicas_say_to_each_other_is_what_they_always_said() {
 }
 
 #[test]
-fn a_snapshot_is_announced_as_it_always_was() {
-    let member = |node, zone: &str| Member { node: NodeId(node), address: format!("n{node}:7"), zone: zone.to_owned() };
+fn golden_bytes_of_snapshot_metadata() {
+    let member =
+        |node, zone: &str| MemberLocation { node: NodeId(node), address: format!("n{node}:7"), zone: zone.to_owned() };
     let members = BTreeMap::from([(LEADER, member(1, "a")), (CANDIDATE, member(2, "b"))]);
     let membership = Membership::new(vec![BTreeSet::from([LEADER])], members).unwrap();
     let last_membership = StoredMembership::new(Some(id(1, 2)), membership);
@@ -78,7 +81,7 @@ fn a_snapshot_is_announced_as_it_always_was() {
 }
 
 #[test]
-fn an_append_comes_to_what_it_always_came_to() {
+fn golden_bytes_of_append_results() {
     let check = check::<StreamAppendResult<TypeConfig>>;
     check(&Ok(Some(id(4, 300))), "01000104ac02");
     check(&Ok(None), "010000");
@@ -87,10 +90,10 @@ fn an_append_comes_to_what_it_always_came_to() {
 }
 
 #[test]
-fn a_candidate_asks_as_it_always_did() {
+fn golden_bytes_of_vote_requests() {
     let mut request = VoteRequest::<TypeConfig>::new(Vote::new(5, CANDIDATE), Some(id(4, 300)));
     check(&request, "0105010c000104ac0200");
-    // A leader that transfers its leadership asked for the election.
+    // An election that a leadership transfer has triggered.
     request.leadership_transfer = true;
     check(&request, "0105010c000104ac0201");
 }

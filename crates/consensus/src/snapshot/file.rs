@@ -1,4 +1,5 @@
-//! A snapshot as a file: its chunks in order. One that does not end with the last chunk is not a snapshot.
+//! Reads a snapshot file, which is a sequence of checksummed chunks of rows. The file is complete only if its final
+//! chunk is marked as last.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read};
@@ -9,7 +10,7 @@ use bytes::Bytes;
 use super::{SnapshotData, SnapshotError};
 use baton_storage::chunk::{Chunk, HEADER_BYTES};
 
-/// Its chunks, read as they are pulled.
+/// Opens a snapshot file. Its chunks are read lazily.
 pub(crate) fn read(path: &Path) -> Result<SnapshotData, SnapshotError> {
     let mut file = BufReader::new(File::open(path)?);
     let mut number = 0;
@@ -25,7 +26,7 @@ pub(crate) fn read(path: &Path) -> Result<SnapshotData, SnapshotError> {
     })))
 }
 
-/// The next chunk; `None` where the file ends.
+/// Reads the next chunk, or returns `None` at the end of the file.
 fn read_chunk(file: &mut impl Read, number: u32) -> Result<Option<Chunk>, SnapshotError> {
     let mut header = [0; HEADER_BYTES];
     match file.read_exact(&mut header) {

@@ -1,10 +1,11 @@
-//! The snapshots that a replica is sending, as long as they may be needed.
+//! Tracks the snapshots that a replica is sending to other members.
 //!
-//! A member that has installed a snapshot goes on with the log above it. openraft lets that log be purged while the snapshot
-//! is on its way, and wants other rows for each new try. So a replica remembers what it sends: checkpoints keep the log above
-//! it, and a transfer that is tried again sends the same rows, of which the member has kept the first parts.
+//! After installing a snapshot, a member needs the log entries that follow it. But openraft allows them to be purged
+//! during the transfer, and requests a new snapshot for each retry. Tracking the snapshots keeps those entries, and
+//! lets a retry send the same snapshot, whose first parts the member already has.
 //!
-//! That ends: a snapshot has finitely many parts, and one of which no member takes a part is forgotten.
+//! The log is not pinned for ever: a snapshot has finitely many parts, and is forgotten when no member accepts any
+//! more.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -16,79 +17,79 @@ use tokio::time::Instant;
 
 use super::{SnapshotData, SnapshotMeta};
 
-/// How long after a member took a part the rows are kept for the next try, which comes within seconds, and the log for a
-/// member that has just installed them.
-const KEPT: Duration = Duration::from_mins(1);
+/// How long a snapshot stays pinned after a member accepted a part. This covers a retry, which comes within seconds,
+/// and catching up after the installation.
+const RETENTION: Duration = Duration::from_mins(1);
 
-/// What one replica sends. Clones are the same.
+/// The outgoing snapshots of one replica. Clones share their state.
 #[derive(Clone, Default)]
-pub(crate) struct Outgoing {
+pub(crate) struct OutgoingSnapshots {
     state: Arc<Mutex<State>>,
 }
 
 #[derive(Default)]
 struct State {
-    /// All that transfers hold.
-    lent: Vec<Weak<Still>>,
-    /// The rows of which a member took a part last, and when.
-    begun: Option<(Arc<Still>, Instant)>,
-    /// What has arrived at members that have not all of it, and when the last part did.
-    arrived: BTreeMap<ReplicaId, (Arrived, Instant)>,
+    /// The snapshots of running transfers.
+    pinned: Vec<Weak<SnapshotView>>,
+    /// The snapshot of which a part was accepted most recently, and when.
+    resumable: Option<(Arc<SnapshotView>, Instant)>,
+    /// The progress of each unfinished transfer, and when it last advanced.
+    progress: BTreeMap<ReplicaId, (SnapshotSendProgress, Instant)>,
 }
 
-/// How much has arrived at a member, and how much it will be, about. Bytes of chunks.
-pub type Arrived = (u64, u64);
+/// The progress of a transfer: (bytes received, estimated total bytes).
+pub type SnapshotSendProgress = (u64, u64);
 
-/// The rows at one instant.
-struct Still {
+/// An immutable view of a replica's rows.
+struct SnapshotView {
     meta: SnapshotMeta,
     view: Arc<dyn Records>,
-    /// What they take on the disk, which is about what they take as chunks: both are compressed alike.
+    /// The size on disk. It approximates the size of the chunks, which are compressed in the same way.
     bytes: u64,
 }
 
-/// The rows that one transfer sends. As long as it is there, the log above them is, too.
-pub(crate) struct Lent {
-    still: Arc<Still>,
-    outgoing: Outgoing,
+/// Held by a running transfer, to keep the log after its snapshot from being purged.
+pub(crate) struct SnapshotPin {
+    snapshot: Arc<SnapshotView>,
+    outgoing: OutgoingSnapshots,
 }
 
-impl Outgoing {
-    /// The snapshot of which a member has taken some parts a moment ago.
-    pub(crate) fn begun(&self) -> Option<(SnapshotMeta, SnapshotData)> {
-        let still = self.state().begun()?;
-        Some(self.lend(still))
+impl OutgoingSnapshots {
+    /// Returns the snapshot that a retry should send, if a member has recently accepted a part of one.
+    pub(crate) fn resumable(&self) -> Option<(SnapshotMeta, SnapshotData)> {
+        let snapshot = self.state().resumable()?;
+        Some(self.pin(snapshot))
     }
 
-    /// Another one, of these rows.
+    /// Registers and returns a new snapshot of `view`, whose estimated size is `bytes`.
     pub(crate) fn begin(&self, meta: SnapshotMeta, view: Arc<dyn Records>, bytes: u64) -> (SnapshotMeta, SnapshotData) {
-        self.lend(Arc::new(Still { meta, view, bytes }))
+        self.pin(Arc::new(SnapshotView { meta, view, bytes }))
     }
 
-    /// What is on its way, by the member to which it goes.
-    pub(crate) fn arrived(&self) -> BTreeMap<ReplicaId, Arrived> {
+    /// Returns the progress of unfinished transfers, by receiving member.
+    pub(crate) fn progress(&self) -> BTreeMap<ReplicaId, SnapshotSendProgress> {
         let mut state = self.state();
-        state.arrived.retain(|_, (_, taken_at)| taken_at.elapsed() < KEPT);
-        state.arrived.iter().map(|(member, (arrived, _))| (*member, *arrived)).collect()
+        state.progress.retain(|_, (_, acked_at)| acked_at.elapsed() < RETENTION);
+        state.progress.iter().map(|(member, (received, _))| (*member, *received)).collect()
     }
 
-    /// The last entry that the log need not hold for any member that is being sent a snapshot; `None` when there is none.
+    /// Returns the last index of the oldest pinned snapshot, if any. The log must not be purged beyond it.
     pub(crate) fn last_index_min(&self) -> Option<u64> {
         let mut state = self.state();
-        let begun = state.begun();
-        state.lent.retain(|still| still.strong_count() > 0);
-        let lent = state.lent.iter().filter_map(Weak::upgrade);
-        lent.chain(begun).filter_map(|still| still.meta.last_log_id).map(|last| last.index).min()
+        let resumable = state.resumable();
+        state.pinned.retain(|snapshot| snapshot.strong_count() > 0);
+        let pinned = state.pinned.iter().filter_map(Weak::upgrade);
+        pinned.chain(resumable).filter_map(|snapshot| snapshot.meta.last_log_id).map(|last| last.index).min()
     }
 
-    fn lend(&self, still: Arc<Still>) -> (SnapshotMeta, SnapshotData) {
+    fn pin(&self, snapshot: Arc<SnapshotView>) -> (SnapshotMeta, SnapshotData) {
         let mut state = self.state();
-        state.lent.retain(|still| still.strong_count() > 0);
-        state.lent.push(Arc::downgrade(&still));
+        state.pinned.retain(|snapshot| snapshot.strong_count() > 0);
+        state.pinned.push(Arc::downgrade(&snapshot));
         drop(state);
-        let meta = still.meta.clone();
-        let mut data = SnapshotData::of(&*still.view);
-        data.lent = Some(Lent { still, outgoing: self.clone() });
+        let meta = snapshot.meta.clone();
+        let mut data = SnapshotData::from_view(&*snapshot.view);
+        data.pin = Some(SnapshotPin { snapshot, outgoing: self.clone() });
         (meta, data)
     }
 
@@ -98,29 +99,30 @@ impl Outgoing {
 }
 
 impl State {
-    fn begun(&mut self) -> Option<Arc<Still>> {
-        self.begun = self.begun.take().filter(|(_, taken_at)| taken_at.elapsed() < KEPT);
-        self.begun.as_ref().map(|(still, _)| Arc::clone(still))
+    fn resumable(&mut self) -> Option<Arc<SnapshotView>> {
+        self.resumable = self.resumable.take().filter(|(_, acked_at)| acked_at.elapsed() < RETENTION);
+        self.resumable.as_ref().map(|(snapshot, _)| Arc::clone(snapshot))
     }
 }
 
-impl Lent {
-    /// A member has taken so many bytes of it: a further try is one of these rows. Such a try begins with the first part, though the member
-    /// has more.
-    pub(crate) fn took(&self, member: ReplicaId, bytes: u64) {
+impl SnapshotPin {
+    /// Records that `member` has received `bytes` in total, and makes retries reuse this snapshot. A retry starts at
+    /// the first part again, which must not reduce the recorded progress.
+    pub(crate) fn record_progress(&self, member: ReplicaId, bytes: u64) {
         let mut state = self.outgoing.state();
         let now = Instant::now();
-        let again = state.begun.as_ref().is_some_and(|(begun, _)| Arc::ptr_eq(begun, &self.still));
-        let before = state.arrived.get(&member).filter(|_| again).map_or(0, |((arrived, _), _)| *arrived);
-        let arrived = bytes.max(before);
-        state.begun = Some((Arc::clone(&self.still), now));
-        state.arrived.insert(member, ((arrived, self.still.bytes.max(arrived)), now));
+        let is_same_snapshot =
+            state.resumable.as_ref().is_some_and(|(resumable, _)| Arc::ptr_eq(resumable, &self.snapshot));
+        let before = state.progress.get(&member).filter(|_| is_same_snapshot).map_or(0, |((received, _), _)| *received);
+        let received = bytes.max(before);
+        state.resumable = Some((Arc::clone(&self.snapshot), now));
+        state.progress.insert(member, ((received, self.snapshot.bytes.max(received)), now));
     }
 
-    /// A member has all of it.
-    pub(crate) fn installed(&self, member: ReplicaId) {
+    /// Records that `member` has installed the snapshot.
+    pub(crate) fn record_installed(&self, member: ReplicaId) {
         let mut state = self.outgoing.state();
-        state.begun = Some((Arc::clone(&self.still), Instant::now()));
-        state.arrived.remove(&member);
+        state.resumable = Some((Arc::clone(&self.snapshot), Instant::now()));
+        state.progress.remove(&member);
     }
 }

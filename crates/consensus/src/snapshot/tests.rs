@@ -1,4 +1,4 @@
-//! Cutting, checking, and what is refused.
+//! Tests how snapshots are split into chunks, encoded and verified, using rows in memory.
 
 use std::sync::Arc;
 
@@ -6,14 +6,14 @@ use baton_model::ids::ReplicaId;
 use baton_ports::record_store::Row;
 use bytes::Bytes;
 
-use super::outgoing::Outgoing;
+use super::outgoing::OutgoingSnapshots;
 use super::*;
 use baton_storage::chunk::HEADER_BYTES;
 
-/// Rows in memory.
-struct Fixed(Vec<Row>);
+/// A fixed list of rows. `range` always returns all of them.
+struct FakeRecords(Vec<Row>);
 
-impl Records for Fixed {
+impl Records for FakeRecords {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
         Ok(self.0.iter().find(|row| row.key == key).map(|row| row.value.clone()))
     }
@@ -28,7 +28,7 @@ fn row(number: usize, value_bytes: usize) -> Row {
 }
 
 fn chunks_of(rows: Vec<Row>) -> Vec<Chunk> {
-    SnapshotData::of(&Fixed(rows)).into_chunks().map(Result::unwrap).collect()
+    SnapshotData::from_view(&FakeRecords(rows)).into_chunks().map(Result::unwrap).collect()
 }
 
 fn read(chunks: Vec<Chunk>) -> Result<Vec<Row>, SnapshotError> {
@@ -40,7 +40,7 @@ fn read(chunks: Vec<Chunk>) -> Result<Vec<Row>, SnapshotError> {
 }
 
 #[test]
-fn rows_come_back_as_they_were() {
+fn rows_round_trip_through_chunks() {
     #[track_caller]
     fn check(rows: &[Row], chunks: usize) {
         let cut = chunks_of(rows.to_vec());
@@ -57,13 +57,14 @@ fn rows_come_back_as_they_were() {
 }
 
 #[test]
-fn a_transfer_that_is_tried_again_has_not_lost_what_arrived() {
-    let outgoing = Outgoing::default();
+fn a_retried_transfer_keeps_its_progress() {
+    let outgoing = OutgoingSnapshots::default();
     let member = ReplicaId(2);
-    let took = |(_, data): (SnapshotMeta, SnapshotData), bytes| data.lent.unwrap().took(member, bytes);
-    took(outgoing.begin(SnapshotMeta::default(), Arc::new(Fixed(Vec::new())), 1_000), 600);
-    took(outgoing.begun().unwrap(), 10);
-    assert_eq!(outgoing.arrived()[&member], (600, 1_000));
+    let record_progress =
+        |(_, data): (SnapshotMeta, SnapshotData), bytes| data.pin.unwrap().record_progress(member, bytes);
+    record_progress(outgoing.begin(SnapshotMeta::default(), Arc::new(FakeRecords(Vec::new())), 1_000), 600);
+    record_progress(outgoing.resumable().unwrap(), 10);
+    assert_eq!(outgoing.progress()[&member], (600, 1_000));
 }
 
 #[test]
@@ -81,7 +82,7 @@ fn an_incomplete_snapshot_is_refused() {
 }
 
 #[test]
-fn every_flipped_byte_of_a_chunk_is_found() {
+fn every_flipped_byte_of_a_chunk_is_detected() {
     let chunk = chunks_of(vec![row(7, 3)]).remove(0);
     let [header, body] = chunk.encode();
     let whole = [header, body].concat();
@@ -97,14 +98,14 @@ fn every_flipped_byte_of_a_chunk_is_found() {
     }
 }
 
-/// These bytes are on disks: a change of this test is a new format version, never an edit.
+/// Existing files contain these bytes. Never edit them: a new encoding needs a new format version.
 #[test]
 fn golden_bytes_of_versions_1_and_2() {
     let row = Row { key: Bytes::from_static(b"k"), value: Bytes::from_static(b"val") };
     let rows = [0, 0, 0, 1, 0, 0, 0, 3, b'k', b'v', b'a', b'l'];
-    // How long the rows are, and one run of 12 literals.
-    let packed = [&[12, 0, 0, 0, 12 << 4], &rows[..]].concat();
-    for (version, body) in [(1, rows.to_vec()), (2, packed)] {
+    // Version 2 compresses with LZ4: the uncompressed length, then one run of 12 literals.
+    let compressed = [&[12, 0, 0, 0, 12 << 4], &rows[..]].concat();
+    for (version, body) in [(1, rows.to_vec()), (2, compressed)] {
         let mut bytes = vec![version, 1, 0, 0, 0, 3, 0, 0, 0, u8::try_from(body.len()).unwrap()];
         let checksum = crc32fast::hash(&[&bytes[..], &body].concat());
         bytes.extend(checksum.to_be_bytes());

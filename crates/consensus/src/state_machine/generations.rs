@@ -1,11 +1,12 @@
-//! Which keyspace holds a replica's rows.
+//! Tracks which keyspace of the record store holds each replica's rows.
 //!
-//! Each replica has one keyspace per *generation*: installing a snapshot fills the next one, and one row, in a keyspace of
-//! its own, says which generation is taken. Writing that row is the instant at which a snapshot counts. A keyspace that
-//! no row names is what a crash left behind, and is deleted when the store is opened.
+//! A replica has one keyspace per *generation*. Installing a snapshot fills the next generation, and then commits it by
+//! updating the group's row in the `generations` keyspace. A keyspace that no such row refers to was left by a crash,
+//! and is deleted when the store is opened.
 //!
-//! Row: group (u32, big endian) → format version byte, then (replica, generation) in postcard's form. One per group.
-//! After a rebuild, the replica that created the keyspace follows.
+//! The row's key is the group id (`u32`, big endian). Its value is a format version byte and (replica, generation) in
+//! postcard. A *rebuild* of a group that has lost its majority gives the rows to a new replica id, and appends the id
+//! of the keyspace's creator.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -16,14 +17,14 @@ use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordError, R
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-/// The keyspace of the rows.
+/// The keyspace that lists the active generation of each group.
 const KEYSPACE: &str = "generations";
 /// The format that is written.
 const VERSION: u8 = 1;
 /// The generation of a replica that has never installed a snapshot.
-const FIRST: u64 = 1;
+const FIRST_GENERATION: u64 = 1;
 
-/// A Raft group: a shard's or the system group.
+/// The id of a Raft group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct GroupId(pub u32);
 
@@ -33,35 +34,36 @@ impl fmt::Display for GroupId {
     }
 }
 
-/// The replicas whose rows one record store holds.
+/// A record store, with the table of which keyspace belongs to which replica.
 pub struct ReplicaStore {
     store: Arc<dyn RecordStore>,
     rows: Arc<dyn Keyspace>,
 }
 
-/// One filling of a replica's keyspace.
+/// Identifies the keyspace of one generation of a replica's rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Generation {
+pub struct KeyspaceGeneration {
     /// The replica's group.
     pub group: GroupId,
     /// The replica.
     pub replica: ReplicaId,
-    /// From 1; each installed snapshot is the next one.
+    /// Starts at 1, and increases with each installed snapshot.
     pub number: u64,
     /// The replica that created the keyspace, if a rebuild has handed it over.
     pub creator: Option<ReplicaId>,
 }
 
 impl ReplicaStore {
-    /// Takes over a record store and deletes every keyspace that belongs to no taken generation.
+    /// Takes over a record store, and deletes every keyspace that belongs to no active generation.
     pub fn open(store: Arc<dyn RecordStore>) -> Result<Self, GenerationError> {
         let own = KeyspaceName::new(KEYSPACE).expect("the name is spelled as names are");
         let rows = store.open(&own)?;
         let this = Self { store, rows };
-        let mut taken: BTreeSet<KeyspaceName> = this.taken()?.into_iter().map(Generation::keyspace).collect();
-        taken.insert(own);
+        let mut active: BTreeSet<KeyspaceName> =
+            this.active_generations()?.into_iter().map(KeyspaceGeneration::keyspace).collect();
+        active.insert(own);
         for name in this.store.names()? {
-            if !taken.contains(&name) {
+            if !active.contains(&name) {
                 tracing::warn!(keyspace = %name, "deleting records that belong to no replica");
                 this.store.drop_keyspace(&name)?;
             }
@@ -69,23 +71,25 @@ impl ReplicaStore {
         Ok(this)
     }
 
-    /// The store itself.
+    /// Returns the underlying record store.
     pub fn store(&self) -> &Arc<dyn RecordStore> {
         &self.store
     }
 
-    /// The generation of every replica in this store, by group.
-    pub fn taken(&self) -> Result<Vec<Generation>, GenerationError> {
+    /// Returns the active generation of every replica in this store, ordered by group.
+    pub fn active_generations(&self) -> Result<Vec<KeyspaceGeneration>, GenerationError> {
         self.rows.range(KeyRange::all()).map(|row| row.map(|row| decode(&row.key, &row.value))?).collect()
     }
 
-    /// The generation of a group's replica. The first time, the replica is made, empty and durable. A group whose rows
-    /// belong to another replica is refused: a replica id is never used again, so those are another member's rows.
-    pub fn claim(&self, group: GroupId, replica: ReplicaId) -> Result<Generation, GenerationError> {
+    /// Returns the active generation of a replica, durably creating an empty one on first use.
+    ///
+    /// Fails if the group's rows belong to another replica id. Ids are never reused, so those are another member's
+    /// rows.
+    pub fn claim(&self, group: GroupId, replica: ReplicaId) -> Result<KeyspaceGeneration, GenerationError> {
         let Some(value) = self.rows.get(&group.0.to_be_bytes())? else {
-            let first = Generation { group, replica, number: FIRST, creator: None };
+            let first = KeyspaceGeneration { group, replica, number: FIRST_GENERATION, creator: None };
             self.store.open(&first.keyspace())?;
-            self.name(first)?;
+            self.write_row(first)?;
             return Ok(first);
         };
         let found = decode(&group.0.to_be_bytes(), &value)?;
@@ -95,13 +99,13 @@ impl ReplicaStore {
         Ok(found)
     }
 
-    /// Makes `generation` the one that holds the replica's rows, durably, with everything written to it before.
-    pub fn take(&self, generation: Generation) -> Result<(), GenerationError> {
+    /// Persists everything written to `generation`, and then durably makes it the active one.
+    pub fn activate(&self, generation: KeyspaceGeneration) -> Result<(), GenerationError> {
         self.store.persist()?;
-        self.name(generation)
+        self.write_row(generation)
     }
 
-    fn name(&self, generation: Generation) -> Result<(), GenerationError> {
+    fn write_row(&self, generation: KeyspaceGeneration) -> Result<(), GenerationError> {
         let form = (generation.replica.0, generation.number);
         let mut value = postcard::to_extend(&form, vec![VERSION]).expect("two numbers always fit a vector");
         value.extend(generation.creator.into_iter().flat_map(|creator| creator.0.to_be_bytes()));
@@ -113,9 +117,9 @@ impl ReplicaStore {
 
     /// Gives a group's rows to another replica id, without copying them.
     pub(crate) fn hand_over(&self, group: GroupId, replica: ReplicaId) -> Result<(), GenerationError> {
-        let known = self.taken()?.into_iter().find(|generation| generation.group == group);
-        let known = known.ok_or(GenerationError::Malformed)?;
-        self.take(Generation { replica, creator: known.creator.or(Some(known.replica)), ..known })
+        let current = self.active_generations()?.into_iter().find(|generation| generation.group == group);
+        let current = current.ok_or(GenerationError::Malformed)?;
+        self.activate(KeyspaceGeneration { replica, creator: current.creator.or(Some(current.replica)), ..current })
     }
 
     /// Forgets a group's replica and drops its rows.
@@ -130,14 +134,14 @@ impl ReplicaStore {
     }
 }
 
-impl Generation {
-    /// The one after this.
+impl KeyspaceGeneration {
+    /// Returns the following generation.
     #[must_use]
     pub fn next(self) -> Self {
         Self { number: self.number + 1, ..self }
     }
 
-    /// The keyspace of its rows.
+    /// Returns the name of this generation's keyspace.
     pub fn keyspace(self) -> KeyspaceName {
         let Self { group, replica, number, creator } = self;
         let replica = creator.unwrap_or(replica);
@@ -146,7 +150,7 @@ impl Generation {
     }
 }
 
-/// Why the keyspace of a replica is not known.
+/// Why the table of generations cannot be read or updated.
 #[derive(Debug, thiserror::Error)]
 pub enum GenerationError {
     /// The store failed.
@@ -157,22 +161,22 @@ pub enum GenerationError {
     OtherReplica {
         /// The group.
         group: GroupId,
-        /// Whose rows they are.
+        /// The replica that owns the rows.
         found: ReplicaId,
-        /// Who asked for them.
+        /// The replica that tried to claim them.
         asked: ReplicaId,
     },
-    /// A row is not what this build writes.
+    /// A row is missing or cannot be decoded.
     #[error("the table of record generations cannot be read: run the newest version of Baton, or rebuild this node")]
     Malformed,
 }
 
-fn decode(key: &[u8], value: &[u8]) -> Result<Generation, GenerationError> {
+fn decode(key: &[u8], value: &[u8]) -> Result<KeyspaceGeneration, GenerationError> {
     let group = key.try_into().map(u32::from_be_bytes).map_err(|_| GenerationError::Malformed)?;
     let Some((&VERSION, body)) = value.split_first() else { return Err(GenerationError::Malformed) };
     let ((replica, number), rest) = postcard::take_from_bytes(body).map_err(|_| GenerationError::Malformed)?;
     let creator = rest.try_into().ok().map(u64::from_be_bytes).map(ReplicaId);
-    Ok(Generation { group: GroupId(group), replica: ReplicaId(replica), number, creator })
+    Ok(KeyspaceGeneration { group: GroupId(group), replica: ReplicaId(replica), number, creator })
 }
 
 #[cfg(test)]

@@ -1,24 +1,22 @@
-//! One replica's rows: entries are applied to them, snapshots are taken of them and installed into them.
+//! The rows of one replica, to which log entries are applied and snapshots are installed.
 //!
-//! ```text
-//! entries ──▶ gate ──rows that it accepts──▶ write buffer ──flush: it is full, or a checkpoint──▶ record store
-//!                                                 └────────────────── read as one ──────────────────┘
-//! ```
+//! Each entry passes the *gate*, which rejects batches that are out of sequence or from a former leader. Accepted rows
+//! go to a write buffer, which is flushed to the record store when it is full and at checkpoints. Readers see the
+//! buffer and the store as one.
 //!
-//! Applied rows may wait in memory because the Raft log has them already, and many rows at once cost the store far less than a few at a
-//! time.
+//! Buffering is safe because the Raft log already has the rows, and large writes cost the store far less than small
+//! ones.
 //!
-//! What touches the rows blocks on the disk: call it on storage threads. openraft applies and installs one at a time; the
-//! lock `changing` makes that a fact instead of a promise. The lock `state` is held for moments only, never over a write to
-//! the disk, so async workers may ask what is applied while a batch or a whole snapshot is being written.
-//! Whoever needs several locks takes them in the order of the fields.
+//! Methods that touch the rows block on the disk, so call them on storage threads. openraft never applies and installs
+//! concurrently, and `write_lock` enforces that. The `state` lock is never held during a disk write, so async workers
+//! can always query the applied state. Take multiple locks in the order of the fields.
 
 pub(crate) mod apply;
 pub mod error;
 mod flush;
 mod local_snapshots;
 mod snapshots;
-pub(crate) mod stop;
+pub(crate) mod view_at_index;
 
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -29,118 +27,119 @@ use baton_ports::replica::ApplyListener;
 use baton_shard_protocol::gate::Gate;
 use tokio::sync::watch;
 
-use self::error::ReplicaError;
-use self::stop::Stop;
-use super::generations::{Generation, GroupId, ReplicaStore};
-use super::rows::{AppliedState, RESERVED};
+use self::error::StateMachineError;
+use self::view_at_index::ViewRequest;
+use super::generations::{GroupId, KeyspaceGeneration, ReplicaStore};
+use super::rows::{AppliedState, RESERVED_PREFIX};
 use super::write_buffer::WriteBuffer;
 use crate::snapshot::SnapshotMeta;
-use crate::snapshot::outgoing::Outgoing;
+use crate::snapshot::outgoing::OutgoingSnapshots;
 use crate::type_config::LogId;
 
-/// A replica of a group on this node.
-pub struct Replica {
+/// The applied rows and consensus state of one replica on this node.
+pub struct StoredReplica {
     store: Arc<ReplicaStore>,
-    /// Held by whoever applies or installs, from the first row to the new state.
-    changing: Mutex<()>,
+    /// Held throughout applying entries or installing a snapshot.
+    write_lock: Mutex<()>,
     /// Rows that are applied and not flushed.
     buffer: Mutex<WriteBuffer>,
     state: Mutex<State>,
-    /// The keyspace of the current generation. Readers take a handle and let go of the lock.
+    /// The keyspace with the flushed rows, which installing a snapshot replaces. Readers clone the handle and release
+    /// the lock.
     keyspace: RwLock<Arc<dyn Keyspace>>,
     applied_index: watch::Sender<Option<u64>>,
     listener: RwLock<Option<Arc<dyn ApplyListener>>>,
 
-    outgoing: Outgoing,
-    /// Where somebody wants to look at the rows.
-    stop: Stop,
-    /// Whether an entry of the log cannot be applied, now or ever.
+    outgoing: OutgoingSnapshots,
+    /// A pending request for a view of the rows at a given log index.
+    view_request: ViewRequest,
+    /// Set when a log entry can never be applied.
     is_stuck: Arc<AtomicBool>,
 }
 
 struct State {
-    generation: Generation,
+    generation: KeyspaceGeneration,
     applied: AppliedState,
-    /// Up to where the disk holds the rows; `None` until the first persist since the start.
+    /// The position up to which the rows are durable. `None` until the first persist after start-up.
     durable: Option<SnapshotMeta>,
 }
 
-impl Replica {
-    /// Opens the replica's rows, and makes them when it is new.
-    pub fn open(store: Arc<ReplicaStore>, group: GroupId, replica: ReplicaId) -> Result<Self, ReplicaError> {
+impl StoredReplica {
+    /// Opens the replica's rows, creating its keyspace if it is new.
+    pub fn open(store: Arc<ReplicaStore>, group: GroupId, replica: ReplicaId) -> Result<Self, StateMachineError> {
         let generation = store.claim(group, replica)?;
         let keyspace = store.store().open(&generation.keyspace())?;
         let applied = AppliedState::read(&*keyspace)?;
         Ok(Self {
             store,
-            changing: Mutex::default(),
-            buffer: Mutex::new(WriteBuffer::above(applied.clone())),
+            write_lock: Mutex::default(),
+            buffer: Mutex::new(WriteBuffer::new(applied.clone())),
             applied_index: watch::Sender::new(index_of(applied.position)),
             state: Mutex::new(State { generation, applied, durable: None }),
             keyspace: RwLock::new(keyspace),
             listener: RwLock::default(),
 
-            outgoing: Outgoing::default(),
-            stop: Stop::default(),
+            outgoing: OutgoingSnapshots::default(),
+            view_request: ViewRequest::default(),
             is_stuck: Arc::default(),
         })
     }
 
-    /// The group it belongs to.
+    /// Returns the id of the replica's group.
     pub fn group(&self) -> GroupId {
         self.state().generation.group
     }
 
-    /// Where its records are.
+    /// Returns the store that holds the rows.
     pub fn store(&self) -> &Arc<ReplicaStore> {
         &self.store
     }
 
-    /// The applied rows as they are at this instant: committed by construction.
+    /// Returns an immutable view of the applied, and therefore committed, rows.
     pub fn view(&self) -> Result<Arc<dyn Records>, RecordError> {
         let mut buffer = self.buffer();
         Ok(buffer.overlay(self.keyspace().snapshot()?))
     }
 
-    /// The gate, position and membership as of the last applied entry.
+    /// Returns the gate, log position and membership as of the last applied entry.
     pub fn applied_state(&self) -> AppliedState {
         self.state().applied.clone()
     }
 
-    /// The fence as of the last applied entry.
+    /// Returns the gate as of the last applied entry.
     pub fn gate(&self) -> Gate {
         self.state().applied.gate
     }
 
-    /// The index of the last applied entry, as it moves.
+    /// Returns a receiver of the index of the last applied entry.
     pub fn applied(&self) -> watch::Receiver<Option<u64>> {
         self.applied_index.subscribe()
     }
 
-    /// What the rows take on the disk, about.
+    /// Returns the approximate size of the rows on disk.
     pub(crate) fn disk_bytes(&self) -> u64 {
         self.keyspace().disk_bytes()
     }
 
-    /// Becomes true when the next entry of the log cannot be applied, by whatever process.
+    /// Returns a flag that is set when the next entry cannot be applied, even after a restart.
     pub(crate) fn is_stuck(&self) -> Arc<AtomicBool> {
         Arc::clone(&self.is_stuck)
     }
 
-    /// What members are being sent.
-    pub(crate) fn outgoing(&self) -> &Outgoing {
+    /// Returns the snapshots that are being sent to other members.
+    pub(crate) fn outgoing(&self) -> &OutgoingSnapshots {
         &self.outgoing
     }
 
-    /// Has that one, and nobody else any more, told of the rows.
+    /// Sets the listener for row changes, replacing any previous one.
     pub fn set_apply_listener(&self, listener: Arc<dyn ApplyListener>) {
         *self.listener.write().unwrap_or_else(PoisonError::into_inner) = Some(listener);
     }
 
-    /// Only under the lock `buffer`, without which nobody reads.
-    fn notify(&self, tell: impl FnOnce(&dyn ApplyListener)) {
+    /// Calls the listener. The caller must hold the `buffer` lock, so that no reader sees the change first.
+    fn notify(&self, callback: impl FnOnce(&dyn ApplyListener)) {
         if let Some(listener) = &*self.listener.read().unwrap_or_else(PoisonError::into_inner) {
-            tell(&**listener);
+            callback(&**listener);
         }
     }
 
@@ -148,9 +147,9 @@ impl Replica {
         self.keyspace.read().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    fn changing(&self) -> MutexGuard<'_, ()> {
-        // A panic on the way to a new state leaves the old one.
-        self.changing.lock().unwrap_or_else(PoisonError::into_inner)
+    fn write_lock(&self) -> MutexGuard<'_, ()> {
+        // Poisoning is harmless, because a panic during a change leaves the old state.
+        self.write_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn buffer(&self) -> MutexGuard<'_, WriteBuffer> {
@@ -164,9 +163,10 @@ impl Replica {
     }
 }
 
-/// Whether a key is one that the group may write: not empty, and not below the reserved first byte.
+/// Returns whether an entry may write this key. It must not be empty, or start with the byte that is reserved for
+/// consensus.
 pub fn is_group_key(key: &[u8]) -> bool {
-    key.first().is_some_and(|first| *first != RESERVED)
+    key.first().is_some_and(|first| *first != RESERVED_PREFIX)
 }
 
 fn index_of(position: Option<LogId>) -> Option<u64> {

@@ -1,7 +1,8 @@
-//! The rows that consensus keeps beside a group's own, under the reserved first byte [`RESERVED`]: the gate, the position
-//! up to which entries are applied, and the membership. They are written in the batch of the entries they speak of.
+//! The three rows in which each replica stores its consensus state: the gate, the last applied log position and the
+//! membership.
 //!
-//! Each value is a format version byte and a tuple in postcard's compact form. Cardinality: one of each per replica.
+//! Their keys start with [`RESERVED_PREFIX`], and they are written atomically with the rows of the applied entries.
+//! Each value is a format version byte, followed by a tuple in postcard.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -16,14 +17,14 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::snapshot::SnapshotMeta;
-use crate::type_config::{LogId, Member};
+use crate::type_config::{LogId, MemberLocation};
 
-/// The first byte of consensus' own keys. Every other first byte belongs to the group.
-pub const RESERVED: u8 = 0;
+/// The first byte of the keys that are reserved for consensus. Entries may write all other keys.
+pub const RESERVED_PREFIX: u8 = 0;
 
-const GATE: &[u8] = &[RESERVED, 1];
-const POSITION: &[u8] = &[RESERVED, 2];
-const MEMBERSHIP: &[u8] = &[RESERVED, 3];
+const GATE: &[u8] = &[RESERVED_PREFIX, 1];
+const POSITION: &[u8] = &[RESERVED_PREFIX, 2];
+const MEMBERSHIP: &[u8] = &[RESERVED_PREFIX, 3];
 
 /// The format that is written.
 const VERSION: u8 = 1;
@@ -31,10 +32,10 @@ const VERSION: u8 = 1;
 /// A membership and the log entry that made it.
 pub type StoredMembership = openraft::alias::StoredMembershipOf<crate::type_config::TypeConfig>;
 
-/// How far a replica has applied the log, as its rows say it.
+/// A replica's consensus state as of its last applied entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AppliedState {
-    /// Which entries the replica takes.
+    /// Decides which batch is accepted next: the next in sequence of the current epoch (one activation of a leader).
     pub gate: Gate,
     /// The last applied entry; `None` before the first.
     pub position: Option<LogId>,
@@ -43,93 +44,96 @@ pub struct AppliedState {
 }
 
 impl AppliedState {
-    /// Reads it from a replica's rows; the default when there are none.
-    pub fn read(records: &dyn Records) -> Result<Self, RowError> {
-        let gate = read::<GateForm>(records, GATE, "gate")?.map(gate_from).transpose()?;
-        let position = read::<PositionForm>(records, POSITION, "position")?.map(position_from);
-        let membership = read::<MembershipForm>(records, MEMBERSHIP, "membership")?.map(membership_from).transpose()?;
+    /// Reads the state from a replica's rows, with defaults for missing rows.
+    pub fn read(records: &dyn Records) -> Result<Self, AppliedStateError> {
+        let gate = read::<GateRow>(records, GATE, "gate")?.map(gate_from_row).transpose()?;
+        let position = read::<PositionRow>(records, POSITION, "position")?.map(position_from_row);
+        let membership =
+            read::<MembershipRow>(records, MEMBERSHIP, "membership")?.map(membership_from_row).transpose()?;
         Ok(Self { gate: gate.unwrap_or_default(), position, membership: membership.unwrap_or_default() })
     }
 
-    /// The rows that say so, where they said something else `before`.
+    /// Returns the writes for the fields that differ from `before`.
     pub fn rows_since(&self, before: &Self) -> impl Iterator<Item = RowWrite> {
-        let gate = (self.gate != before.gate).then(|| row(GATE, &gate_form(&self.gate)));
+        let gate = (self.gate != before.gate).then(|| row(GATE, &gate_to_row(&self.gate)));
         let membership =
-            (self.membership != before.membership).then(|| row(MEMBERSHIP, &membership_form(&self.membership)));
+            (self.membership != before.membership).then(|| row(MEMBERSHIP, &membership_to_row(&self.membership)));
         let position = self.position.filter(|_| self.position != before.position);
-        [gate, membership, position.map(|position| row(POSITION, &position_form(position)))].into_iter().flatten()
+        [gate, membership, position.map(|position| row(POSITION, &position_to_row(position)))].into_iter().flatten()
     }
 
-    /// What a snapshot of these rows is announced with.
+    /// Returns the metadata for a snapshot in this state.
     pub(super) fn snapshot_meta(&self) -> SnapshotMeta {
         SnapshotMeta { last_log_id: self.position, last_membership: self.membership.clone() }
     }
 }
 
-/// Why a row of consensus cannot be read.
+/// Why the stored consensus state cannot be read.
 #[derive(Debug, thiserror::Error)]
-pub enum RowError {
+pub enum AppliedStateError {
     /// The store failed.
     #[error(transparent)]
     Records(#[from] RecordError),
-    /// A later Baton wrote it.
+    /// A newer version of Baton wrote the row.
     #[error("the {row} row has format {version}, but this build reads format {VERSION}: run a newer version of Baton")]
     UnknownVersion {
-        /// Which row.
+        /// The name of the row.
         row: &'static str,
-        /// Its first byte.
+        /// The row's format version.
         version: u8,
     },
-    /// Its bytes are not what this build writes.
+    /// The row cannot be decoded.
     #[error("the {row} row cannot be read: rebuild this replica from its peers or a snapshot")]
     Malformed {
-        /// Which row.
+        /// The name of the row.
         row: &'static str,
     },
 }
 
 /// Epoch, seq, definitions version, shard time in milliseconds since 1970.
-type GateForm = (u64, u64, u64, i64);
+type GateRow = (u64, u64, u64, i64);
 /// Term, index.
-type PositionForm = (u64, u64);
-/// The entry that made it; the voters (two sets while it changes); each member's node, address and zone.
-type MembershipForm = (Option<PositionForm>, Vec<BTreeSet<u64>>, BTreeMap<u64, (u64, String, String)>);
+type PositionRow = (u64, u64);
+/// The position of the membership entry; the voters (two sets during a change); each member's node, address and zone,
+/// by replica id.
+type MembershipRow = (Option<PositionRow>, Vec<BTreeSet<u64>>, BTreeMap<u64, (u64, String, String)>);
 
-fn gate_form(gate: &Gate) -> GateForm {
+fn gate_to_row(gate: &Gate) -> GateRow {
     (gate.epoch.0, gate.seq.0, gate.definitions_version.0, gate.at.as_millisecond())
 }
 
-fn gate_from((epoch, seq, definitions_version, at_ms): GateForm) -> Result<Gate, RowError> {
+fn gate_from_row((epoch, seq, definitions_version, at_ms): GateRow) -> Result<Gate, AppliedStateError> {
     Ok(Gate {
         epoch: Epoch(epoch),
         seq: Seq(seq),
         definitions_version: DefinitionsVersion(definitions_version),
-        at: Timestamp::from_millisecond(at_ms).map_err(|_| RowError::Malformed { row: "gate" })?,
+        at: Timestamp::from_millisecond(at_ms).map_err(|_| AppliedStateError::Malformed { row: "gate" })?,
     })
 }
 
-fn position_form(position: LogId) -> PositionForm {
+fn position_to_row(position: LogId) -> PositionRow {
     (position.committed_leader_id().term, position.index)
 }
 
-fn position_from((term, index): PositionForm) -> LogId {
+fn position_from_row((term, index): PositionRow) -> LogId {
     LogId::new_term_index(term, index)
 }
 
-fn membership_form(stored: &StoredMembership) -> MembershipForm {
+fn membership_to_row(stored: &StoredMembership) -> MembershipRow {
     let members = stored
         .nodes()
         .map(|(replica, member)| (*replica, (member.node.0, member.address.clone(), member.zone.clone())));
-    (stored.log_id().map(position_form), stored.membership().get_joint_config().clone(), members.collect())
+    (stored.log_id().map(position_to_row), stored.membership().get_joint_config().clone(), members.collect())
 }
 
-fn membership_from((made_by, voters, members): MembershipForm) -> Result<StoredMembership, RowError> {
-    let members: BTreeMap<u64, Member> = members
+fn membership_from_row((made_by, voters, members): MembershipRow) -> Result<StoredMembership, AppliedStateError> {
+    let members: BTreeMap<u64, MemberLocation> = members
         .into_iter()
-        .map(|(replica, (node, address, zone))| (replica, Member { node: NodeId(node), address, zone }))
+        .map(|(replica, (node, address, zone))| (replica, MemberLocation { node: NodeId(node), address, zone }))
         .collect();
-    let membership = Membership::new(voters, members).map_err(|_| RowError::Malformed { row: "membership" })?;
-    Ok(StoredMembership::new(made_by.map(position_from), membership))
+    let membership =
+        Membership::new(voters, members).map_err(|_| AppliedStateError::Malformed { row: "membership" })?;
+    Ok(StoredMembership::new(made_by.map(position_from_row), membership))
 }
 
 fn row(key: &'static [u8], form: &impl Serialize) -> RowWrite {
@@ -137,12 +141,18 @@ fn row(key: &'static [u8], form: &impl Serialize) -> RowWrite {
     RowWrite { key: Bytes::from_static(key), value: Some(value.into()) }
 }
 
-fn read<T: DeserializeOwned>(records: &dyn Records, key: &[u8], row: &'static str) -> Result<Option<T>, RowError> {
+fn read<T: DeserializeOwned>(
+    records: &dyn Records,
+    key: &[u8],
+    row: &'static str,
+) -> Result<Option<T>, AppliedStateError> {
     let Some(value) = records.get(key)? else { return Ok(None) };
     match value.split_first() {
-        Some((&VERSION, body)) => postcard::from_bytes(body).map(Some).map_err(|_| RowError::Malformed { row }),
-        Some((&version, _)) => Err(RowError::UnknownVersion { row, version }),
-        None => Err(RowError::Malformed { row }),
+        Some((&VERSION, body)) => {
+            postcard::from_bytes(body).map(Some).map_err(|_| AppliedStateError::Malformed { row })
+        }
+        Some((&version, _)) => Err(AppliedStateError::UnknownVersion { row, version }),
+        None => Err(AppliedStateError::Malformed { row }),
     }
 }
 

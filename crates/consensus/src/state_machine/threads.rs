@@ -7,11 +7,11 @@ use std::thread::JoinHandle;
 use crossbeam_channel::{Receiver, Sender, bounded};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
-/// Jobs that wait for a thread. When so many wait, callers wait for one to start before they queue theirs: a group has one
-/// apply job at a time, so this is far more than all groups of a node ask for, and bounds the readers.
+/// The capacity of the job queue. Callers wait while it is full. Each group has only one apply job at a time, so in
+/// practice this limits readers.
 const JOBS_WAITING_MAX: usize = 1024;
 
-/// A few threads that run blocking jobs in the order in which they were given.
+/// A thread pool that starts blocking jobs in submission order.
 #[derive(Clone)]
 pub struct StorageThreads {
     inner: Arc<Inner>,
@@ -19,13 +19,13 @@ pub struct StorageThreads {
 
 struct Inner {
     jobs: Mutex<Option<Sender<Job>>>,
-    /// One permit for each place in the queue; a job gives its place back when it starts.
-    places: Arc<Semaphore>,
+    /// One permit per queued job, released when the job starts.
+    queue_permits: Arc<Semaphore>,
     threads: Mutex<Vec<JoinHandle<()>>>,
 }
 
 struct Job {
-    place: OwnedSemaphorePermit,
+    permit: OwnedSemaphorePermit,
     run: Box<dyn FnOnce() + Send>,
 }
 
@@ -42,48 +42,48 @@ impl StorageThreads {
         Ok(Self {
             inner: Arc::new(Inner {
                 jobs: Mutex::new(Some(sender)),
-                places: Arc::new(Semaphore::new(JOBS_WAITING_MAX)),
+                queue_permits: Arc::new(Semaphore::new(JOBS_WAITING_MAX)),
                 threads: Mutex::new(threads),
             }),
         })
     }
 
-    /// Runs a job on one of the threads. It runs to its end also when the caller stops waiting.
-    pub async fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Result<T, JobLost> {
-        let place = self.inner.places.clone().acquire_owned().await.map_err(|_| JobLost::Stopped)?;
-        let (answer, answered) = oneshot::channel();
+    /// Runs a job on the pool and returns its result. A queued job runs to completion even if the caller stops waiting.
+    pub async fn run<T: Send + 'static>(&self, job: impl FnOnce() -> T + Send + 'static) -> Result<T, StorageJobError> {
+        let permit = self.inner.queue_permits.clone().acquire_owned().await.map_err(|_| StorageJobError::Stopped)?;
+        let (sender, receiver) = oneshot::channel();
         let run = Box::new(move || {
-            // A caller that went away does not want the answer.
-            let _ = answer.send(job());
+            // The caller may have stopped waiting.
+            let _ = sender.send(job());
         });
         let jobs = self.inner.jobs.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        jobs.ok_or(JobLost::Stopped)?.send(Job { place, run }).map_err(|_| JobLost::Stopped)?;
-        answered.await.map_err(|_| JobLost::Panicked)
+        jobs.ok_or(StorageJobError::Stopped)?.send(Job { permit, run }).map_err(|_| StorageJobError::Stopped)?;
+        receiver.await.map_err(|_| StorageJobError::Panicked)
     }
 
-    /// Ends the threads when the jobs that wait have run, and returns when they have ended.
+    /// Rejects new jobs, and waits until the queued jobs have run and the threads have exited.
     pub async fn stop(&self) {
         self.inner.jobs.lock().unwrap_or_else(PoisonError::into_inner).take();
         let threads = std::mem::take(&mut *self.inner.threads.lock().unwrap_or_else(PoisonError::into_inner));
         let joined = tokio::task::spawn_blocking(move || threads.into_iter().for_each(|thread| drop(thread.join())));
-        // The joining itself cannot fail, and what a job panicked with was answered to its caller.
+        // Joining cannot fail, and the panic of a job was already reported to its caller.
         let _ = joined.await;
     }
 }
 
 fn work(jobs: &Receiver<Job>) {
     for job in jobs {
-        drop(job.place);
-        // A panic drops the answer's sender inside the job, which tells the caller; the thread goes on with the next job.
+        drop(job.permit);
+        // A panic drops the job's result sender, which notifies the caller. The thread continues with the next job.
         if catch_unwind(AssertUnwindSafe(job.run)).is_err() {
             tracing::error!("a storage job panicked");
         }
     }
 }
 
-/// Why a job has no answer.
+/// Why a storage job returned no result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum JobLost {
+pub enum StorageJobError {
     /// The threads were stopped before the job could be queued.
     #[error("the storage threads have stopped")]
     Stopped,

@@ -1,4 +1,4 @@
-//! Applied rows that are not yet flushed to the keyspace, and both read as one.
+//! Buffers a replica's applied rows until they are flushed to its keyspace, and gives readers a merged view of both.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,35 +9,36 @@ use bytes::Bytes;
 
 use super::rows::AppliedState;
 
-/// Bytes of entries whose rows are buffered. After a crash as much of the log is applied again.
+/// The capacity, in payload bytes of log entries. After a crash, the buffered entries are applied again from the log.
 const BYTES_MAX: usize = 512 << 10;
 
-/// What each row has become; `None`: it is deleted.
+/// The latest value of each changed key. `None` is a deletion.
 type Changes = BTreeMap<Bytes, Option<Bytes>>;
 
 /// The rows that a replica has applied and not flushed.
 pub(super) struct WriteBuffer {
     /// Shared with readers.
     sorted: Arc<Changes>,
-    /// Newer ones, in the order in which they were applied. They are sorted only for a reader; most are flushed before there is one.
+    /// Writes that are newer than `sorted`, in the order in which they were applied. Only a read sorts them, and most
+    /// are flushed before one comes.
     unsorted: Vec<RowWrite>,
     bytes: usize,
-    /// What the keyspace says of itself.
+    /// The applied state as of the last flush.
     pub(super) flushed: AppliedState,
 }
 
 impl WriteBuffer {
-    /// An empty buffer above a keyspace that says `flushed`.
-    pub(super) fn above(flushed: AppliedState) -> Self {
+    /// Creates an empty buffer for a keyspace in the state `flushed`.
+    pub(super) fn new(flushed: AppliedState) -> Self {
         Self { sorted: Arc::default(), unsorted: Vec::new(), bytes: 0, flushed }
     }
 
-    /// Whether entries of so many bytes fit in before it must be flushed.
+    /// Returns whether `bytes` more of entries fit without a flush.
     pub(super) fn has_room(&self, bytes: usize) -> bool {
         self.bytes + bytes <= BYTES_MAX
     }
 
-    /// Buffers the rows of entries of so many bytes, and gives them back.
+    /// Buffers the rows of entries whose payloads total `bytes`, and returns the added rows.
     pub(super) fn push(&mut self, rows: Vec<RowWrite>, bytes: usize) -> &[RowWrite] {
         let before = self.unsorted.len();
         self.bytes += bytes;
@@ -45,13 +46,13 @@ impl WriteBuffer {
         &self.unsorted[before..]
     }
 
-    /// All buffered rows. Of those with the same key the last one counts.
+    /// Returns all buffered writes. If a key occurs several times, the last write wins.
     pub(super) fn rows(&self) -> Vec<RowWrite> {
         let sorted = self.sorted.iter().map(|(key, value)| RowWrite { key: key.clone(), value: value.clone() });
         sorted.chain(self.unsorted.iter().cloned()).collect()
     }
 
-    /// A snapshot of the keyspace with the buffered rows on top.
+    /// Returns a view of `flushed`, a snapshot of the keyspace, with the buffered rows on top.
     pub(super) fn overlay(&mut self, flushed: Arc<dyn Records>) -> Arc<dyn Records> {
         if !self.unsorted.is_empty() {
             Arc::make_mut(&mut self.sorted).extend(self.unsorted.drain(..).map(|row| (row.key, row.value)));
@@ -80,7 +81,7 @@ impl Records for Overlay {
         if buffered.is_empty() {
             return flushed;
         }
-        until_error(MergingRows { buffered: buffered.into_iter(), flushed, first: None, last: None })
+        until_error(MergingRows { buffered: buffered.into_iter(), flushed, peeked_front: None, peeked_back: None })
     }
 }
 
@@ -90,10 +91,10 @@ type Change = (Bytes, Option<Bytes>);
 struct MergingRows {
     buffered: std::vec::IntoIter<Change>,
     flushed: Rows,
-    /// A flushed row that was read from the beginning, and comes after a buffered change.
-    first: Option<Row>,
-    /// The same from the end.
-    last: Option<Row>,
+    /// A flushed row that `next` has read but not yet returned, because a buffered change comes first.
+    peeked_front: Option<Row>,
+    /// The counterpart of `peeked_front` for `next_back`.
+    peeked_back: Option<Row>,
 }
 
 impl Iterator for MergingRows {
@@ -101,10 +102,15 @@ impl Iterator for MergingRows {
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            let row = self.first.take().map(Ok).or_else(|| self.flushed.next()).or_else(|| self.last.take().map(Ok));
+            let row = self
+                .peeked_front
+                .take()
+                .map(Ok)
+                .or_else(|| self.flushed.next())
+                .or_else(|| self.peeked_back.take().map(Ok));
             let Some((key, _)) = self.buffered.as_slice().first() else { return row };
             match row {
-                Some(Ok(row)) if row.key > *key => self.first = Some(row),
+                Some(Ok(row)) if row.key > *key => self.peeked_front = Some(row),
                 Some(Ok(row)) if row.key == *key => {}
                 None => {}
                 row => return row,
@@ -119,11 +125,15 @@ impl Iterator for MergingRows {
 impl DoubleEndedIterator for MergingRows {
     fn next_back(&mut self) -> Option<Self::Item> {
         loop {
-            let row =
-                self.last.take().map(Ok).or_else(|| self.flushed.next_back()).or_else(|| self.first.take().map(Ok));
+            let row = self
+                .peeked_back
+                .take()
+                .map(Ok)
+                .or_else(|| self.flushed.next_back())
+                .or_else(|| self.peeked_front.take().map(Ok));
             let Some((key, _)) = self.buffered.as_slice().last() else { return row };
             match row {
-                Some(Ok(row)) if row.key < *key => self.last = Some(row),
+                Some(Ok(row)) if row.key < *key => self.peeked_back = Some(row),
                 Some(Ok(row)) if row.key == *key => {}
                 None => {}
                 row => return row,

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
+use baton_consensus::group::GroupHandle;
 use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_model::kill_switch::KillSwitches;
@@ -166,7 +166,7 @@ impl SuppressionList {
             Confirmation { has_quorum: self.has_quorum(&group, of_list), is_current, ..Confirmation::default() };
         if !leads(&group)
             || !unconfirmed.has_quorum
-            || !matches!(timeout(STEP_MAX, group.linearizable()).await, Ok(Ok(())))
+            || !matches!(timeout(STEP_MAX, group.ensure_linearizable()).await, Ok(Ok(())))
         {
             return unconfirmed;
         }
@@ -179,7 +179,7 @@ impl SuppressionList {
         digest.map_or(unconfirmed, |digest| Confirmation { index, digest, has_quorum: true, is_current })
     }
 
-    async fn confirm_copy(&self, group: &Group, of_list: bool) -> Standing {
+    async fn confirm_copy(&self, group: &GroupHandle, of_list: bool) -> Standing {
         let asked_at = Instant::now();
         let (answer, is_of_leader) = match Leader::of(group) {
             Leader::Here => (Some(self.confirmation(of_list).await), false),
@@ -214,7 +214,7 @@ impl SuppressionList {
     }
 
     /// Whether the copy here has ever been complete. A replica gets its vote only once it is.
-    fn was_whole(&self, group: &Group) -> bool {
+    fn was_whole(&self, group: &GroupHandle) -> bool {
         let votes = group.applied().borrow().is_some() && group.members().voters.contains(&group.replica_id());
         votes || self.freshness.borrow().as_of.is_some()
     }
@@ -222,7 +222,7 @@ impl SuppressionList {
     /// Whether this node is still receiving its first copy of the list. One that has a copy and no quorum to confirm it is not.
     pub fn is_being_copied(&self) -> bool {
         let is_arriving =
-            |group: Group| !self.was_whole(&group) && (group.applied().borrow().is_none() || group.has_quorum());
+            |group: GroupHandle| !self.was_whole(&group) && (group.applied().borrow().is_none() || group.has_quorum());
         self.system.topology().list_group.is_some()
             && self.freshness.borrow().as_of.is_none()
             && self.group().is_none_or(is_arriving)
@@ -246,12 +246,12 @@ impl SuppressionList {
     }
 
     /// A leader that has lost its quorum still sends heartbeats, so its own word counts.
-    fn has_quorum(&self, group: &Group, of_list: bool) -> bool {
+    fn has_quorum(&self, group: &GroupHandle, of_list: bool) -> bool {
         group.has_quorum() && !self.leader_lacks_quorum[usize::from(of_list)].load(Ordering::Relaxed)
     }
 
     /// Whether this node, or any that it reaches, hears a leader of the group.
-    async fn is_leader_heard(&self, group: &Group, of_list: bool) -> bool {
+    async fn is_leader_heard(&self, group: &GroupHandle, of_list: bool) -> bool {
         if self.has_quorum(group, of_list) {
             return true;
         }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::candidacy::Standing;
-use baton_consensus::group::error::CreateError;
-use baton_consensus::group::groups::{Beginning, GroupSpec, Groups};
-use baton_consensus::group::leadership::Leadership;
-use baton_consensus::group::membership::ChangeError;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::candidacy::LeaderEligibility;
+use baton_consensus::group::error::CreateGroupError;
+use baton_consensus::group::groups::{GroupSpec, RaftGroups, ReplicaStartMode};
+use baton_consensus::group::leadership::GroupLeadership;
+use baton_consensus::group::membership::MembershipChangeError;
 use baton_consensus::state_machine::generations::{GroupId, ReplicaStore};
 use baton_model::ids::{NodeId, ReplicaId};
 use baton_placement::observed::RaftGroup;
@@ -36,7 +36,7 @@ const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl SuppressionList {
     /// Starts the replica here, if the group is founded and the replica does not run yet.
-    pub async fn start(&self, groups: &Groups, records: &Arc<ReplicaStore>) -> Result<(), CreateError> {
+    pub async fn start(&self, groups: &RaftGroups, records: &Arc<ReplicaStore>) -> Result<(), CreateGroupError> {
         let topology = self.system.topology();
         let Some(ListGroup { founders, first, .. }) = topology.list_group.as_ref().filter(|_| self.group().is_none())
         else {
@@ -45,15 +45,15 @@ impl SuppressionList {
         let replica = self.system.group().replica_id();
         let beginning = if founders.iter().any(|node| node.system_replica == replica) {
             let members = founders.iter().map(|node| (node.system_replica, member_of(node))).collect();
-            Beginning::Founding { members, first: *first }
+            ReplicaStartMode::Bootstrap { members, first_candidate: *first }
         } else {
-            Beginning::Joining
+            ReplicaStartMode::Join
         };
         let spec = GroupSpec {
             group: LIST_GROUP,
             replica,
-            beginning,
-            standing: Standing::Always,
+            start_mode: beginning,
+            eligibility: LeaderEligibility::Always,
             records: Arc::clone(records),
         };
         self.group.send_replace(Some(groups.create_group(spec).await?));
@@ -61,7 +61,7 @@ impl SuppressionList {
     }
 
     /// Starts the replica as soon as the group is founded, and reconciles its members whenever it leads.
-    pub async fn keep_group(self: Arc<Self>, groups: Groups, records: Arc<ReplicaStore>) {
+    pub async fn keep_group(self: Arc<Self>, groups: RaftGroups, records: Arc<ReplicaStore>) {
         if self.system.watch_topology().wait_for(|topology| topology.list_group.is_some()).await.is_err() {
             return;
         }
@@ -81,20 +81,20 @@ impl SuppressionList {
 
     /// The term in which this node leads the group.
     pub fn term(&self) -> Option<u64> {
-        if let Leadership::Leading { term } = *self.group()?.leadership().borrow() { Some(term) } else { None }
+        if let GroupLeadership::Leading { term } = *self.group()?.leadership().borrow() { Some(term) } else { None }
     }
 
     /// The node that leads the group, as far as this one knows.
     pub fn leader(&self) -> Option<NodeId> {
         match &*self.group()?.leadership().borrow() {
-            Leadership::Leading { .. } => Some(self.system.node()),
-            Leadership::Following { leader } => Some(leader.as_ref()?.member.as_ref()?.node),
-            Leadership::Stopped => None,
+            GroupLeadership::Leading { .. } => Some(self.system.node()),
+            GroupLeadership::Following { leader } => Some(leader.as_ref()?.member.as_ref()?.node),
+            GroupLeadership::Stopped => None,
         }
     }
 
     /// The replica here, as soon as it runs.
-    pub(super) async fn running(&self) -> Result<Group, ListError> {
+    pub(super) async fn running(&self) -> Result<GroupHandle, ListError> {
         if let Some(group) = self.group() {
             return Ok(group);
         }
@@ -104,7 +104,7 @@ impl SuppressionList {
 
     /// Waits a few seconds for a removed node to lose its vote, so that it can be stopped.
     pub async fn until_without(&self, node: NodeId) {
-        let votes = |group: Group| {
+        let votes = |group: GroupHandle| {
             let members = group.members();
             let is_its = |voter| members.all.get(voter).is_some_and(|member| member.node == node);
             members.joint || !members.committed || members.voters.iter().any(is_its)
@@ -115,7 +115,7 @@ impl SuppressionList {
         }
     }
 
-    async fn reconcile(&self, group: &Group) -> Result<(), ChangeError> {
+    async fn reconcile(&self, group: &GroupHandle) -> Result<(), MembershipChangeError> {
         let topology = self.system.topology();
         let members = group.members();
         for node in
@@ -149,6 +149,6 @@ impl SuppressionList {
     }
 }
 
-pub(super) fn leads(group: &Group) -> bool {
-    matches!(*group.leadership().borrow(), Leadership::Leading { .. })
+pub(super) fn leads(group: &GroupHandle) -> bool {
+    matches!(*group.leadership().borrow(), GroupLeadership::Leading { .. })
 }

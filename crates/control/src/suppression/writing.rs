@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_model::suppression::SuppressionStatement;
 use baton_rpc::peer::suppressions::change_suppressions;
 use baton_storage::records::suppression_list::{self as rows, Change, Effect};
@@ -41,11 +41,11 @@ pub(crate) enum Leader {
 }
 
 impl Leader {
-    pub(crate) fn of(group: &Group) -> Self {
+    pub(crate) fn of(group: &GroupHandle) -> Self {
         let node = match &*group.leadership().borrow() {
-            Leadership::Leading { .. } => return Self::Here,
-            Leadership::Following { leader: Some(leader) } => leader.member.clone(),
-            Leadership::Following { leader: None } | Leadership::Stopped => None,
+            GroupLeadership::Leading { .. } => return Self::Here,
+            GroupLeadership::Following { leader: Some(leader) } => leader.member.clone(),
+            GroupLeadership::Following { leader: None } | GroupLeadership::Stopped => None,
         };
         node.map_or(Self::Unknown, |member| Self::At(member.address))
     }
@@ -113,7 +113,7 @@ impl SuppressionList {
         }
     }
 
-    async fn try_write(&self, group: &Group, changes: &Vec<Change>) -> Result<Vec<Effect>, ListError> {
+    async fn try_write(&self, group: &GroupHandle, changes: &Vec<Change>) -> Result<Vec<Effect>, ListError> {
         match Leader::of(group) {
             Leader::Here => self.write_here(changes.clone()).await,
             Leader::At(address) => {

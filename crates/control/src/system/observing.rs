@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::groups::Groups;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::state_machine::generations::GroupId;
 use baton_model::ids::NodeId;
 use baton_placement::observed::{NodeStatus, ObservedState, RaftGroup, ReplicaStatus};
@@ -30,7 +30,7 @@ const RESPONSE_MAX: Duration = Duration::from_secs(1);
 #[derive(Clone)]
 pub struct LocalNode {
     /// Its replicas.
-    pub groups: Groups,
+    pub groups: RaftGroups,
     /// Its connections.
     pub channels: PeerChannels,
     /// Its free disk space.
@@ -58,7 +58,7 @@ impl SystemGroup {
             DiskSpace::Enough { free_bytes } => free_bytes.saturating_sub(self.local.free_min_bytes),
             DiskSpace::Low { .. } => 0,
         };
-        let replica = |group: Group| {
+        let replica = |group: GroupHandle| {
             let gate = group.gate();
             let load = RaftGroup::from_number(group.id().0)
                 .shard()

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
-use baton_consensus::type_config::Member;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::type_config::MemberLocation;
 use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
 use baton_placement::layout::Layout;
@@ -29,7 +29,7 @@ const ROUND_EVERY: Duration = Duration::from_millis(200);
 #[derive(Debug, thiserror::Error)]
 enum ReconcileError {
     #[error(transparent)]
-    Members(#[from] baton_consensus::group::membership::ChangeError),
+    Members(#[from] baton_consensus::group::membership::MembershipChangeError),
     #[error(transparent)]
     Write(#[from] WriteError),
     #[error(transparent)]
@@ -163,8 +163,8 @@ impl SystemGroup {
 
 /// How far the log of each member agrees with this leader's, of those that answer. The position of a dead one stays close for as long as
 /// little is written, and must not earn it a vote.
-pub fn answering(group: &Group) -> BTreeMap<ReplicaId, u64> {
-    let silence = group.silence();
+pub fn answering(group: &GroupHandle) -> BTreeMap<ReplicaId, u64> {
+    let silence = group.time_since_contact();
     let allowed = group.election_timeout();
     let answers = |replica: &ReplicaId| {
         *replica == group.replica_id()
@@ -175,11 +175,11 @@ pub fn answering(group: &Group) -> BTreeMap<ReplicaId, u64> {
 }
 
 /// Whether a replica may get a vote in a group that this node leads: it answers, and catches up while its vote is being added.
-pub(crate) fn caught_up(group: &Group, replica: ReplicaId) -> bool {
+pub(crate) fn caught_up(group: &GroupHandle, replica: ReplicaId) -> bool {
     answering(group).get(&replica).is_some_and(|matched| Some(matched + LAG_MAX) >= group.status().last_log_index)
 }
 
 /// A node as a member of groups.
-pub fn member_of(node: &NodeRecord) -> Member {
-    Member { node: node.node, address: node.peer_address.clone(), zone: node.zone.clone() }
+pub fn member_of(node: &NodeRecord) -> MemberLocation {
+    MemberLocation { node: node.node, address: node.peer_address.clone(), zone: node.zone.clone() }
 }

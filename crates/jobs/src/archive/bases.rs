@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use baton_backup::Recipients;
 use baton_backup::archive::{Base, Round};
-use baton_consensus::group::Group;
-use baton_consensus::snapshot::{Chunks, SnapshotData};
+use baton_consensus::group::GroupHandle;
+use baton_consensus::snapshot::{SnapshotChunks, SnapshotData};
 use baton_consensus::state_machine::generations::GroupId;
 use baton_placement::observed::RaftGroup;
 use baton_ports::errors::ClusterError;
@@ -67,7 +67,7 @@ impl Archiver {
         }
     }
 
-    fn start_base(self: &Arc<Self>, runner: &JobRunner, round: &Arc<Round>, group: Group) -> Started {
+    fn start_base(self: &Arc<Self>, runner: &JobRunner, round: &Arc<Round>, group: GroupHandle) -> Started {
         let after_round = round.groups[&group.id().0].round;
         let (scope, instance) = match RaftGroup::from_number(group.id().0) {
             RaftGroup::Shard(shard) => (Scope::ShardLeader, Job::shard_instance(shard)),
@@ -84,7 +84,7 @@ impl Archiver {
         }
     }
 
-    async fn write_base(self: Arc<Self>, round: Arc<Round>, group: Group) -> Result<()> {
+    async fn write_base(self: Arc<Self>, round: Arc<Round>, group: GroupHandle) -> Result<()> {
         let _slot = self.base_slots.acquire().await?;
         let number = group.id().0;
         let after_round = round.groups[&number].round;
@@ -92,7 +92,7 @@ impl Archiver {
             self.open(&round.archive).await?.base_writer(number, after_round, &Recipients::parse(&round.recipients)?);
         self.confirm(&group).await?;
         let mut pieces =
-            pieces(group.read(|records| Ok(SnapshotData::of_ranges(records, archived_rows()).into_chunks())).await?);
+            pieces(group.read(|records| Ok(SnapshotData::from_ranges(records, archived_rows()).into_chunks())).await?);
         let copied: Result<()> = async {
             while let Some(piece) = pieces.try_next().await? {
                 file.push(piece).await?;
@@ -112,7 +112,7 @@ impl Archiver {
 }
 
 /// Chunks as bytes. Each is read and packed when it is pulled, on a thread of low priority.
-pub fn pieces(chunks: Chunks) -> BoxStream<'static, Result<Bytes, ClusterError>> {
+pub fn pieces(chunks: SnapshotChunks) -> BoxStream<'static, Result<Bytes, ClusterError>> {
     let pieces = stream::unfold(Some(chunks), |chunks| async {
         let mut chunks = chunks?;
         match spawn_blocking(move || {

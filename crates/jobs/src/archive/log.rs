@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_backup::archive::{GroupState, LogPiece, PIECE_BYTES, Position, Report, Round};
 use baton_backup::{PartWriter, Recipients};
-use baton_consensus::group::Group;
+use baton_consensus::group::GroupHandle;
 use baton_consensus::state_machine::rows::AppliedState;
 use baton_journey::concerned::Concerned;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
@@ -26,7 +26,7 @@ const READING_MAX: Duration = Duration::from_secs(2);
 
 /// The log of one group in one round.
 struct Tail {
-    group: Group,
+    group: GroupHandle,
     state: GroupState,
     /// The last applied entry.
     end: Position,
@@ -40,7 +40,7 @@ impl Archiver {
         Ok(serde_json::to_string(&self.write_log(&Round::from_text(manifest)?, self.led_shards()).await?)?)
     }
 
-    pub(super) async fn write_log(&self, round: &Round, groups: Vec<Group>) -> Result<Report> {
+    pub(super) async fn write_log(&self, round: &Round, groups: Vec<GroupHandle>) -> Result<Report> {
         // Before the groups are read, so that their logs reach at least as far.
         let bases = self.bases.lock().unwrap_or_else(PoisonError::into_inner).clone().into_values();
         let bases = bases.filter(|(archive, base)| {
@@ -76,7 +76,7 @@ impl Archiver {
     }
 
     /// `None` if the group has no quorum, or another node leads it by now.
-    async fn tail(&self, round: &Round, group: Group) -> Result<Option<Tail>> {
+    async fn tail(&self, round: &Round, group: GroupHandle) -> Result<Option<Tail>> {
         if self.confirm(&group).await.is_err() {
             return Ok(None);
         }
@@ -128,7 +128,8 @@ impl Archiver {
             at,
         };
         let groups = &self.customers.system.local().groups;
-        let Some(mut changes) = groups.changes(tail.group.id(), (index, gate), tail.end.index, PIECE_BYTES).await?
+        let Some(mut changes) =
+            groups.read_changes(tail.group.id(), (index, gate), tail.end.index, PIECE_BYTES).await?
         else {
             tracing::warn!(group = %tail.group.id(), "the log was purged before it was archived; writing a new base");
             tail.restart(round);

@@ -7,7 +7,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
+use baton_consensus::group::GroupHandle;
 use baton_customer::FeedItem;
 use baton_model::feed::{FeedCursorError, FeedOrigin, FeedPosition, PartitionCursor};
 use baton_model::ids::Slot;
@@ -111,7 +111,7 @@ impl Feed {
     }
 
     /// The Raft group of a shard, or else of the suppression list.
-    pub(super) fn group_of(&self, served: Option<&ServedShard>) -> Result<Group, ClusterError> {
+    pub(super) fn group_of(&self, served: Option<&ServedShard>) -> Result<GroupHandle, ClusterError> {
         let group = served.map(|served| served.group.clone()).or_else(|| self.list.group());
         group.ok_or_else(|| ClusterError::unavailable("the suppression list has not started"))
     }

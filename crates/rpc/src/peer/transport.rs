@@ -4,9 +4,9 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::network::transport::Inbox;
-use baton_consensus::network::transport::{Frames, Transport, TransportError};
-use baton_consensus::type_config::Member;
+use baton_consensus::network::transport::RaftInbox;
+use baton_consensus::network::transport::{FrameStream, RaftTransport, TransportError};
+use baton_consensus::type_config::MemberLocation;
 use baton_model::ids::NodeId;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_wire::pb::peer::v1::{RaftFrame, SnapshotAnswer, SnapshotPart};
@@ -52,7 +52,7 @@ impl PeerTransport {
         Self { address_of: Arc::new(address_of), ..self }
     }
 
-    fn client(&self, member: &Member, bytes_max: usize) -> Result<PeerServiceClient<Channel>, TransportError> {
+    fn client(&self, member: &MemberLocation, bytes_max: usize) -> Result<PeerServiceClient<Channel>, TransportError> {
         let address = (self.address_of)(member.node);
         let channel =
             self.peers.to(address.as_ref().unwrap_or(&member.address)).map_err(|error| failed(member, error))?;
@@ -61,8 +61,8 @@ impl PeerTransport {
     }
 }
 
-impl Transport for PeerTransport {
-    fn open(&self, member: &Member) -> BoxFuture<'static, Result<Frames, TransportError>> {
+impl RaftTransport for PeerTransport {
+    fn open(&self, member: &MemberLocation) -> BoxFuture<'static, Result<FrameStream, TransportError>> {
         let client = self.client(member, FRAME_BYTES_MAX);
         let (outgoing, frames) = mpsc::channel::<RaftFrame>(FRAMES_MAX);
         let frames = unfold(frames, |mut frames| async move { Some((frames.recv().await?, frames)) });
@@ -74,14 +74,14 @@ impl Transport for PeerTransport {
                 opened.map_err(|_| failed(&member, format_args!("could not open a stream within {OPEN_MAX:?}")))?;
             let answers = opened.map_err(|status| told(&member, &status))?.into_inner();
             let incoming = answers.map(move |frame| frame.map_err(|status| told(&member, &status))).boxed();
-            Ok(Frames { outgoing, incoming })
+            Ok(FrameStream { outgoing, incoming })
         };
         open.boxed()
     }
 
     fn put_snapshot(
         &self,
-        member: &Member,
+        member: &MemberLocation,
         part: SnapshotPart,
     ) -> BoxFuture<'static, Result<SnapshotAnswer, TransportError>> {
         let client = self.client(member, MESSAGE_BYTES_MAX);
@@ -98,18 +98,18 @@ impl Transport for PeerTransport {
 }
 
 /// What a peer, or the way to it, said.
-fn told(member: &Member, status: &Status) -> TransportError {
+fn told(member: &MemberLocation, status: &Status) -> TransportError {
     failed(member, reason(status))
 }
 
-fn failed(member: &Member, reason: impl fmt::Display) -> TransportError {
-    let Member { node, address, .. } = member;
+fn failed(member: &MemberLocation, reason: impl fmt::Display) -> TransportError {
+    let MemberLocation { node, address, .. } = member;
     TransportError { reason: format!("node {node} at {address}: {reason}") }
 }
 
 /// The receiving side of a stream of frames: the answers of `inbox`, until the server ends.
 pub fn accept(
-    inbox: &dyn Inbox,
+    inbox: &dyn RaftInbox,
     frames: Streaming<RaftFrame>,
     mut ending: watch::Receiver<bool>,
 ) -> BoxStream<'static, Result<RaftFrame, Status>> {
@@ -123,7 +123,10 @@ pub fn accept(
 }
 
 /// The receiving side of one part of a snapshot.
-pub async fn receive_snapshot(inbox: &dyn Inbox, request: Request<SnapshotPart>) -> Result<SnapshotAnswer, Failure> {
+pub async fn receive_snapshot(
+    inbox: &dyn RaftInbox,
+    request: Request<SnapshotPart>,
+) -> Result<SnapshotAnswer, Failure> {
     let deadline = Deadline::of(request.metadata(), PART_MAX)?;
     Ok(deadline.bound(inbox.put_snapshot(request.into_inner())).await?)
 }

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use baton_consensus::type_config::Member;
+use baton_consensus::type_config::MemberLocation;
 use baton_model::ids::{ClusterId, NodeId};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
@@ -58,13 +58,13 @@ impl PeerPort {
     }
 
     /// The node as a member of a group.
-    fn member(&self) -> Member {
+    fn member(&self) -> MemberLocation {
         member(&self.address.to_string())
     }
 }
 
-fn member(address: &str) -> Member {
-    Member { node: NodeId(2), address: address.to_owned(), zone: String::new() }
+fn member(address: &str) -> MemberLocation {
+    MemberLocation { node: NodeId(2), address: address.to_owned(), zone: String::new() }
 }
 
 /// The connections of node 1 of a cluster.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use baton_consensus::network::transport::{Inbox, TransportError};
+use baton_consensus::network::transport::{RaftInbox, TransportError};
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::routing::{PeerNode, Route, Routing};
@@ -127,7 +127,7 @@ pub(crate) struct Echo {
     pub(crate) parts: Mutex<Vec<SnapshotPart>>,
 }
 
-impl Inbox for Echo {
+impl RaftInbox for Echo {
     fn accept(&self, incoming: BoxStream<'static, Result<RaftFrame, TransportError>>) -> BoxStream<'static, RaftFrame> {
         let back = |message: RaftMessage| RaftMessage { from: message.to, to: message.from, ..message };
         let frames = incoming.take_while(|frame| ready(frame.is_ok())).filter_map(|frame| ready(frame.ok()));

@@ -1,7 +1,7 @@
 //! What a node does not survive: a disk of which nobody knows what it holds, a group that has stopped. Another process can go on; this one
 //! ends, so that whoever watches over it starts the next.
 
-use baton_consensus::group::failure::GroupFailed;
+use baton_consensus::group::failure::GroupFatalError;
 use baton_control::membership::incarnations::WrongDisk;
 use baton_storage::engine::fail_stop::RecordsFailed;
 use baton_storage::log::error::LogFailed;
@@ -18,7 +18,7 @@ pub enum NodeFailure {
     Records(#[from] RecordsFailed),
     /// A group has stopped.
     #[error(transparent)]
-    Group(#[from] GroupFailed),
+    Group(#[from] GroupFatalError),
     /// The disk and those of others do not fit together.
     #[error(transparent)]
     Disk(#[from] WrongDisk),
@@ -34,7 +34,7 @@ pub struct Failures {
     /// The store of customer records.
     pub customers: watch::Receiver<Option<RecordsFailed>>,
     /// The Raft groups.
-    pub groups: watch::Receiver<Option<GroupFailed>>,
+    pub groups: watch::Receiver<Option<GroupFatalError>>,
     /// The comparison of this disk with the peers' records.
     pub disk: watch::Receiver<Option<WrongDisk>>,
 }

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_model::ids::ShardId;
 use baton_ports::record_store::KeyRange;
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -102,7 +102,7 @@ impl Watch {
         let shard = served.shard;
         let group = &served.group;
         let leads = leads(served);
-        if let Some(reason) = group.read_trouble(READS_FAIL_MIN).filter(|_| leads) {
+        if let Some(reason) = group.persistent_read_failure(READS_FAIL_MIN).filter(|_| leads) {
             return Some(format!("cannot read the data of shard {shard}: {reason}"));
         }
         // It may wait for documents, also while a backup is restored.
@@ -154,7 +154,7 @@ impl Watch {
 
 /// Whether this node leads a shard, and others follow.
 fn leads(served: &ServedShard) -> bool {
-    matches!(*served.group.leadership().borrow(), Leadership::Leading { .. }) && served.group.has_quorum()
+    matches!(*served.group.leadership().borrow(), GroupLeadership::Leading { .. }) && served.group.has_quorum()
 }
 
 /// Opens some files, and lets them go.

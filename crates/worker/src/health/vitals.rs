@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::peer_watch::{Peer, PeerWatch};
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId};
@@ -107,7 +107,7 @@ impl Vitals {
                 size_bytes,
                 free_min_bytes: self.free_min_bytes,
             }),
-            is_controller: matches!(*system.group().leadership().borrow(), Leadership::Leading { .. }),
+            is_controller: matches!(*system.group().leadership().borrow(), GroupLeadership::Leading { .. }),
             system_has_quorum: system.group().has_quorum(),
             shards: shards.collect(),
             peers: peers.collect(),
@@ -152,7 +152,7 @@ fn peer(peer: Peer, lag: Option<u64>) -> PeerState {
 }
 
 /// What the other members of a group lack of its log; nothing if this node does not lead it.
-fn lags_of(group: &Group) -> Vec<(NodeId, u64)> {
+fn lags_of(group: &GroupHandle) -> Vec<(NodeId, u64)> {
     let length = |last: Option<u64>| last.map_or(0, |last| last + 1);
     let members = group.members();
     let written = length(group.status().last_log_index);

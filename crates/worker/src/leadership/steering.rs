@@ -1,6 +1,6 @@
 //! The steps of a move that the leader of a shard makes, when the controller asks for them.
 
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::controller::operations::Steer;
 use baton_control::system::reconcile::{answering, member_of};
 use baton_model::ids::ShardId;
@@ -74,7 +74,7 @@ impl ShardLeadership {
     fn seen(&self, served: &ServedShard) -> Option<Seen> {
         let group = &served.group;
         let members = group.members();
-        let Leadership::Leading { term } = *group.leadership().borrow() else { return None };
+        let GroupLeadership::Leading { term } = *group.leadership().borrow() else { return None };
         if !members.committed {
             return None;
         }
@@ -88,7 +88,7 @@ impl ShardLeadership {
             last_index: group.status().last_log_index.unwrap_or(0),
             matched: answering(group),
             sending: group
-                .sending()
+                .snapshot_progress()
                 .into_iter()
                 .map(|(replica, (sent, total))| (replica, Sending { sent, total }))
                 .collect(),

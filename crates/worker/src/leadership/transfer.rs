@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use baton_consensus::group::Group;
+use baton_consensus::group::GroupHandle;
 use baton_model::ids::{Epoch, ReplicaId};
 use tokio::time::{Instant, sleep};
 
@@ -62,7 +62,7 @@ async fn transfer_undecided(served: &ServedShard, successor: impl FnOnce() -> Op
 }
 
 /// Waits until an epoch after that one has begun.
-async fn activated_elsewhere(group: &Group, epoch: Epoch) {
+async fn activated_elsewhere(group: &GroupHandle, epoch: Epoch) {
     let began = Instant::now();
     while group.gate().epoch <= epoch && began.elapsed() < ACTIVATION_WAIT_MAX {
         sleep(ACTIVATION_LOOK_EVERY).await;

@@ -1,7 +1,8 @@
-//! Records in memory that can lose their power: as unkind as the port allows.
+//! An in-memory record store that simulates power loss, with the weakest guarantees that `RecordStore` allows.
 //!
-//! After a power loss any prefix of the batches since the last persist is there; making and dropping keyspaces counts at
-//! once, before batches that were written earlier. Any operation can be made to fail, and everything after it.
+//! A power loss keeps an arbitrary prefix of the batches written since the last persist. Creating or dropping a
+//! keyspace is durable immediately, even ahead of earlier batches. A test can also make all changes fail from a chosen
+//! operation on.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,47 +17,48 @@ use bytes::Bytes;
 
 type Table = BTreeMap<Bytes, Bytes>;
 
-/// The store. Clones are the same store.
+/// The in-memory store. Clones share their state.
 #[derive(Clone, Default)]
-pub(crate) struct MemoryStore {
-    disk: Arc<Mutex<Disk>>,
+pub(crate) struct PowerLossStore {
+    disk: Arc<Mutex<StoreState>>,
 }
 
 #[derive(Clone, Default)]
-struct Disk {
-    now: BTreeMap<KeyspaceName, Table>,
+struct StoreState {
+    current: BTreeMap<KeyspaceName, Table>,
     durable: BTreeMap<KeyspaceName, Table>,
-    since: Vec<(KeyspaceName, Vec<RowWrite>)>,
+    unsynced: Vec<(KeyspaceName, Vec<RowWrite>)>,
     operations_left: Option<u64>,
 }
 
-impl MemoryStore {
-    /// Lets this many more changing operations succeed, and none after them.
+impl PowerLossStore {
+    /// Lets this many more mutating operations succeed, and fails all later ones.
     pub(crate) fn fail_after(&self, operations: u64) {
         self.disk().operations_left = Some(operations);
     }
 
-    /// A store of its own, with what a power loss now leaves of this one.
+    /// Returns an independent copy with the data that survives a power loss. `seed` selects how many unsynced batches
+    /// survive.
     pub(crate) fn after_power_loss(&self, seed: u64) -> Self {
         let disk = self.disk();
         let mut kept = disk.durable.clone();
-        let prefix = usize::try_from(seed).unwrap() % (disk.since.len() + 1);
-        for (name, writes) in &disk.since[..prefix] {
+        let prefix = usize::try_from(seed).unwrap() % (disk.unsynced.len() + 1);
+        for (name, writes) in &disk.unsynced[..prefix] {
             if let Some(table) = kept.get_mut(name) {
                 write(table, writes);
             }
         }
-        let disk = Disk { now: kept.clone(), durable: kept, ..Disk::default() };
+        let disk = StoreState { current: kept.clone(), durable: kept, ..StoreState::default() };
         Self { disk: Arc::new(Mutex::new(disk)) }
     }
 
-    fn disk(&self) -> MutexGuard<'_, Disk> {
+    fn disk(&self) -> MutexGuard<'_, StoreState> {
         self.disk.lock().unwrap()
     }
 }
 
-impl Disk {
-    fn operate(&mut self, action: &'static str) -> Result<(), RecordError> {
+impl StoreState {
+    fn count_operation(&mut self, action: &'static str) -> Result<(), RecordError> {
         match &mut self.operations_left {
             None => Ok(()),
             Some(0) => Err(RecordError::Io { action, source: Box::new(io::Error::other("the power is gone")) }),
@@ -68,46 +70,46 @@ impl Disk {
     }
 }
 
-impl RecordStore for MemoryStore {
+impl RecordStore for PowerLossStore {
     fn open(&self, name: &KeyspaceName) -> Result<Arc<dyn Keyspace>, RecordError> {
         let mut disk = self.disk();
-        if !disk.now.contains_key(name) {
-            disk.operate("make a keyspace")?;
-            disk.now.insert(name.clone(), Table::new());
+        if !disk.current.contains_key(name) {
+            disk.count_operation("make a keyspace")?;
+            disk.current.insert(name.clone(), Table::new());
             disk.durable.insert(name.clone(), Table::new());
         }
         Ok(Arc::new(MemoryKeyspace { store: self.clone(), name: name.clone() }))
     }
 
     fn names(&self) -> Result<Vec<KeyspaceName>, RecordError> {
-        Ok(self.disk().now.keys().cloned().collect())
+        Ok(self.disk().current.keys().cloned().collect())
     }
 
     fn drop_keyspace(&self, name: &KeyspaceName) -> Result<(), RecordError> {
         let mut disk = self.disk();
-        disk.operate("drop a keyspace")?;
-        disk.now.remove(name);
+        disk.count_operation("drop a keyspace")?;
+        disk.current.remove(name);
         disk.durable.remove(name);
         Ok(())
     }
 
     fn persist(&self) -> Result<(), RecordError> {
         let mut disk = self.disk();
-        disk.operate("persist")?;
-        disk.durable = disk.now.clone();
-        disk.since.clear();
+        disk.count_operation("persist")?;
+        disk.durable = disk.current.clone();
+        disk.unsynced.clear();
         Ok(())
     }
 }
 
 struct MemoryKeyspace {
-    store: MemoryStore,
+    store: PowerLossStore,
     name: KeyspaceName,
 }
 
 impl MemoryKeyspace {
     fn table(&self) -> Table {
-        self.store.disk().now.get(&self.name).cloned().unwrap_or_default()
+        self.store.disk().current.get(&self.name).cloned().unwrap_or_default()
     }
 }
 
@@ -115,14 +117,14 @@ impl Keyspace for MemoryKeyspace {
     fn write(&self, writes: &[RowWrite]) -> Result<(), RecordError> {
         check_keys(writes)?;
         let mut disk = self.store.disk();
-        disk.operate("write records")?;
-        write(disk.now.entry(self.name.clone()).or_default(), writes);
-        disk.since.push((self.name.clone(), writes.to_vec()));
+        disk.count_operation("write records")?;
+        write(disk.current.entry(self.name.clone()).or_default(), writes);
+        disk.unsynced.push((self.name.clone(), writes.to_vec()));
         Ok(())
     }
 
     fn snapshot(&self) -> Result<Arc<dyn Records>, RecordError> {
-        Ok(Arc::new(Still(self.table())))
+        Ok(Arc::new(TableSnapshot(self.table())))
     }
 
     fn disk_bytes(&self) -> u64 {
@@ -136,13 +138,13 @@ impl Records for MemoryKeyspace {
     }
 
     fn range(&self, range: KeyRange) -> Rows {
-        Still(self.table()).range(range)
+        TableSnapshot(self.table()).range(range)
     }
 }
 
-struct Still(Table);
+struct TableSnapshot(Table);
 
-impl Records for Still {
+impl Records for TableSnapshot {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
         Ok(self.0.get(key).cloned())
     }

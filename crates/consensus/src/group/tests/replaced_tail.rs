@@ -1,5 +1,8 @@
-//! A replica follows a leader whose last entries are never committed, drops them for those of the next leader, and applies
-//! these. Wherever the power goes on the way, it starts again and holds what it may.
+//! Tests power loss while a follower replaces the uncommitted tail of its log with a new leader's entries, and applies
+//! them.
+//!
+//! The test calls the log store as openraft would, on simulated disks. After each power loss, the replica must restart
+//! with valid rows.
 
 use std::io;
 use std::sync::Arc;
@@ -14,58 +17,66 @@ use openraft::type_config::TypeConfigExt as _;
 use openraft::vote::RaftLeaderId as _;
 use openraft::{EntryPayload, alias};
 
-use super::memory_store::MemoryStore;
-use super::node::{Led, REPLICA, activate, batch, log_config, rows, start};
+use super::memory_store::PowerLossStore;
+use super::node::{LeaderWriter, REPLICA, activation, batch, log_config, rows, start};
 use crate::log_store::LogStore;
 use crate::state_machine::generations::{GroupId, ReplicaStore};
-use crate::state_machine::replica::Replica;
-use crate::type_config::{LogEntry, LogId, Payload, TypeConfig, Vote};
+use crate::state_machine::replica::StoredReplica;
+use crate::type_config::{LogId, RaftLogEntry, RaftPayload, TypeConfig, Vote};
 
-/// The term of the next leader, and its replica.
-const NEXT: (u64, u64) = (50, 12);
+/// The term and replica id of the new leader.
+const NEXT_LEADER: (u64, u64) = (50, 12);
 
-/// What the rows may be after each step of [`follow`], which begins with the first.
-const ROWS: [&str; 6] = ["a=1 b=2", "a=1 b=2 lost=1", "a=1 b=2 lost=1", "a=1 b=2", "a=1 b=2 won=1", "a=1 b=2 won=1"];
+/// The rows expected on restart, indexed by the number of completed steps of [`replace_tail`]. The replica restarts as
+/// the sole voter, so it commits its whole log.
+const ROWS_AFTER_STEP: [&str; 6] =
+    ["a=1 b=2", "a=1 b=2 lost=1", "a=1 b=2 lost=1", "a=1 b=2", "a=1 b=2 won=1", "a=1 b=2 won=1"];
 
-/// Where the followed leader came to, and both disks.
-struct Followed {
+/// The disks after the old leader's committed writes, with the epoch and sequence number of its last batch.
+struct InitialState {
     log: PowerLossDisk,
-    records: MemoryStore,
+    records: PowerLossStore,
     epoch: Epoch,
     seq: u64,
 }
 
-async fn followed() -> Followed {
+async fn initial_state() -> InitialState {
     let log = PowerLossDisk::default();
-    let records = MemoryStore::default();
+    let records = PowerLossStore::default();
     let node = start(&log, Arc::new(records.clone()));
-    let mut led = Led::of(node.group(1).await).await;
-    led.put("a", "1").await;
-    led.put("b", "2").await;
-    let epoch = led.epoch;
-    let seq = led.seq;
+    let mut writer = LeaderWriter::new(node.start_group(1).await).await;
+    writer.put("a", "1").await;
+    writer.put("b", "2").await;
+    let epoch = writer.epoch;
+    let seq = writer.seq;
     node.shutdown().await;
-    Followed { log, records, epoch, seq }
+    InitialState { log, records, epoch, seq }
 }
 
-/// Does as its leaders say, with the last step only if it has a replica to apply to; `done` counts the steps that are durable.
-async fn follow(log: RaftLog, replica: Option<&Replica>, from: &Followed, done: &mut usize) -> io::Result<()> {
+/// Appends an entry of the old leader, votes for the new leader, truncates that entry and appends the new entries. Then
+/// applies them, if `replica` is given. `done` counts the completed steps.
+async fn replace_tail(
+    log: RaftLog,
+    replica: Option<&StoredReplica>,
+    initial: &InitialState,
+    done: &mut usize,
+) -> io::Result<()> {
     let mut store = LogStore::new(log, 1);
     let last = store.get_log_state().await?.last_log_id.unwrap();
-    let entry = |leader, index, entry: &Entry| -> LogEntry {
-        LogEntry { log_id: LogId::new(leader, index), payload: EntryPayload::Normal(Payload(encode(entry))) }
+    let entry = |leader, index, entry: &Entry| -> RaftLogEntry {
+        RaftLogEntry { log_id: LogId::new(leader, index), payload: EntryPayload::Normal(RaftPayload(encode(entry))) }
     };
-    let lost = batch(from.epoch, from.seq + 1, &[("lost", Some("1"))]);
+    let lost = batch(initial.epoch, initial.seq + 1, &[("lost", Some("1"))]);
     append(&mut store, vec![entry(*last.committed_leader_id(), last.index + 1, &lost)]).await?;
     *done = 1;
-    store.save_vote(&Vote::new_committed(NEXT.0, NEXT.1)).await?;
+    store.save_vote(&Vote::new_committed(NEXT_LEADER.0, NEXT_LEADER.1)).await?;
     *done = 2;
     store.truncate_after(Some(last)).await?;
     *done = 3;
-    let leader = alias::LeaderIdOf::<TypeConfig>::new(NEXT.0, NEXT.1).to_committed();
+    let leader = alias::LeaderIdOf::<TypeConfig>::new(NEXT_LEADER.0, NEXT_LEADER.1).to_committed();
     let won = batch(Epoch(last.index + 1), 1, &[("won", Some("1"))]);
     let entries =
-        vec![entry(leader, last.index + 1, &Entry::Activate(activate())), entry(leader, last.index + 2, &won)];
+        vec![entry(leader, last.index + 1, &Entry::Activate(activation())), entry(leader, last.index + 2, &won)];
     append(&mut store, entries.clone()).await?;
     *done = 4;
     if let Some(replica) = replica {
@@ -76,42 +87,43 @@ async fn follow(log: RaftLog, replica: Option<&Replica>, from: &Followed, done: 
     Ok(())
 }
 
-/// Appends and waits until it is durable.
-async fn append(store: &mut LogStore, entries: Vec<LogEntry>) -> io::Result<()> {
-    let (answer, answered) = TypeConfig::oneshot();
-    store.append(entries, IOFlushed::signal(answer)).await?;
-    answered.await.map_err(io::Error::other)?
+/// Appends entries and waits until they are durable.
+async fn append(store: &mut LogStore, entries: Vec<RaftLogEntry>) -> io::Result<()> {
+    let (sender, receiver) = TypeConfig::oneshot();
+    store.append(entries, IOFlushed::signal(sender)).await?;
+    receiver.await.map_err(io::Error::other)?
 }
 
 #[tokio::test]
-async fn a_replica_whose_tail_was_replaced_and_applied_starts_wherever_the_power_went() {
-    let from = followed().await;
-    assert_eq!(cut_at_each_step(&from, false).await, [0, 1, 2, 3, 4]);
-    assert_eq!(cut_at_each_step(&from, true).await, [0, 1, 2, 3, 5]);
+async fn replacing_the_log_tail_survives_power_loss_at_every_step() {
+    let initial = initial_state().await;
+    assert_eq!(cut_at_each_step(&initial, false).await, [0, 1, 2, 3, 4]);
+    assert_eq!(cut_at_each_step(&initial, true).await, [0, 1, 2, 3, 5]);
 }
 
-/// Cuts the power ever later until everything is done; returns how many steps were done each time.
-async fn cut_at_each_step(from: &Followed, applies: bool) -> Vec<usize> {
+/// Cuts the power one disk operation later in each run, until all steps complete. Returns the distinct numbers of
+/// completed steps.
+async fn cut_at_each_step(initial: &InitialState, applies: bool) -> Vec<usize> {
     let mut seen = Vec::new();
     for cut in 0.. {
-        let log = from.log.after_power_loss(0);
-        let records = from.records.after_power_loss(cut);
+        let log = initial.log.after_power_loss(0);
+        let records = initial.records.after_power_loss(cut);
         let store = Arc::new(ReplicaStore::open(Arc::new(records.clone())).unwrap());
-        let replica = Replica::open(store, GroupId(1), REPLICA).unwrap();
-        // It had applied all that its first leader had committed.
+        let replica = StoredReplica::open(store, GroupId(1), REPLICA).unwrap();
+        // The replica starts with all of the old leader's committed entries applied.
         catch_up(&log, &replica).await;
         log.cut_power_after(cut);
         let mut done = 0;
         if let Ok(opened) = RaftLog::open(log_config(), Arc::new(log.clone())) {
-            let _ = follow(opened, applies.then_some(&replica), from, &mut done).await;
+            let _ = replace_tail(opened, applies.then_some(&replica), initial, &mut done).await;
         }
         let node = start(&log.after_power_loss(cut), Arc::new(records.after_power_loss(cut)));
-        let mut led = Led::of(node.group(1).await).await;
-        let found = rows(&led.group).await;
-        let possible = &ROWS[done..ROWS.len().min(done + 2)];
+        let mut writer = LeaderWriter::new(node.start_group(1).await).await;
+        let found = rows(&writer.group).await;
+        let possible = &ROWS_AFTER_STEP[done..ROWS_AFTER_STEP.len().min(done + 2)];
         assert!(possible.contains(&found.as_str()), "power cut after {cut}, {done} steps done: {found}");
-        led.put("z", "after").await;
-        assert_eq!(rows(&led.group).await, format!("{found} z=after"));
+        writer.put("z", "after").await;
+        assert_eq!(rows(&writer.group).await, format!("{found} z=after"));
         node.shutdown().await;
         seen.push(done);
         if done == 4 + usize::from(applies) {
@@ -122,8 +134,8 @@ async fn cut_at_each_step(from: &Followed, applies: bool) -> Vec<usize> {
     seen
 }
 
-/// Applies what is in the log and not in the records.
-async fn catch_up(log: &PowerLossDisk, replica: &Replica) {
+/// Applies the log entries that the replica has not applied yet.
+async fn catch_up(log: &PowerLossDisk, replica: &StoredReplica) {
     use openraft::storage::RaftLogReader as _;
 
     let mut store = LogStore::new(RaftLog::open(log_config(), Arc::new(log.clone())).unwrap(), 1);

@@ -1,174 +1,190 @@
-//! A replica that needs a snapshot gets one, once, also when the network and other groups are in the way.
+//! Tests snapshot transfers to a lagging replica, on three in-process nodes. Snapshots travel in numbered parts, which
+//! the `TestNetwork` can pause, drop and count.
 
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
 
-use super::network::{Net, Peer, founding, leader_of};
-use super::node::{Led, rows};
-use super::parts::Way;
-use super::three_nodes::{WAIT, everywhere, many, three};
-use crate::config::Config;
-use crate::group::Group;
+use super::network::{TestNetwork, TestPeer, bootstrap_on, wait_for_leader};
+use super::node::{LeaderWriter, rows};
+use super::snapshot_link::LinkMode;
+use super::three_nodes::{WAIT, start_groups, start_three_nodes, wait_for_rows};
+use crate::config::ConsensusConfig;
+use crate::group::GroupHandle;
 
-/// A row of this size has a part of its own.
-const PART: usize = 1 << 20;
+/// A row of this size fills one part of a snapshot.
+const PART_BYTES: usize = 1 << 20;
 
-/// Cuts a follower off and lets the leader forget what it needs. Returns who leads and who is behind.
-async fn leave_behind(net: &Net, peers: &[Peer], groups: &[Group], values: &[&str]) -> (Led, usize, usize) {
-    let leader = leader_of(groups).await;
+/// Isolates a follower, writes `values` and purges their entries from the leader's log. Returns (writer, leader's
+/// index, follower's index).
+async fn leave_behind(
+    net: &TestNetwork,
+    peers: &[TestPeer],
+    groups: &[GroupHandle],
+    values: &[&str],
+) -> (LeaderWriter, usize, usize) {
+    let leader = wait_for_leader(groups).await;
     let behind = (leader + 1) % groups.len();
-    let mut led = Led::of(groups[leader].clone()).await;
-    led.put("a", "1").await;
-    everywhere(groups, "a=1").await;
+    let mut writer = LeaderWriter::new(groups[leader].clone()).await;
+    writer.put("a", "1").await;
+    wait_for_rows(groups, "a=1").await;
     net.isolate(peers[behind].node.0);
     for (number, value) in values.iter().enumerate() {
-        led.put(&format!("k{number}"), value).await;
+        writer.put(&format!("k{number}"), value).await;
     }
-    // The second checkpoint lets go of what the first one held.
+    // A group with peers purges its log only up to the previous checkpoint, so this takes two.
     peers[leader].groups.checkpoint().await.unwrap();
     peers[leader].groups.checkpoint().await.unwrap();
     assert!(groups[leader].status().purged > groups[behind].status().applied, "{:?}", groups[leader].status());
-    (led, leader, behind)
+    (writer, leader, behind)
 }
 
-async fn until(what: &str, mut holds: impl AsyncFnMut() -> bool) {
+async fn wait_until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
     let waiting = async {
-        while !holds().await {
+        while !condition().await {
             tokio::time::sleep(Duration::from_millis(10)).await;
         }
     };
     assert!(tokio::time::timeout(WAIT, waiting).await.is_ok(), "{what}");
 }
 
-/// How many snapshots were installed. The rows are there a moment before that is told.
-async fn installed(net: &Net) -> usize {
-    until("a snapshot was installed", async || net.parts.seen().installed > 0).await;
-    net.parts.seen().installed
+/// Waits for an installation to be counted, which happens just after its rows become visible, and returns the count.
+async fn installed_count(net: &TestNetwork) -> usize {
+    wait_until("a snapshot was installed", async || net.snapshot_link.stats().installed > 0).await;
+    net.snapshot_link.stats().installed
 }
 
-async fn is_equal(one: &Group, other: &Group) -> bool {
+async fn have_equal_rows(one: &GroupHandle, other: &GroupHandle) -> bool {
     rows(one).await == rows(other).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn one_snapshot_is_enough_however_much_is_written_while_it_is_on_its_way() {
-    let net = Net::default();
-    let (peers, groups) = three(&net).await;
-    let (mut led, leader, _) = leave_behind(&net, &peers, &groups, &["1"]).await;
-    net.parts.set(Way::Held);
+async fn writes_during_a_transfer_need_no_second_snapshot() {
+    let net = TestNetwork::default();
+    let (peers, groups) = start_three_nodes(&net).await;
+    let (mut writer, leader, _) = leave_behind(&net, &peers, &groups, &["1"]).await;
+    net.snapshot_link.set_mode(LinkMode::Paused);
     net.heal();
-    until("a snapshot is sent", async || net.parts.sent(0) > 0).await;
+    wait_until("a snapshot is sent", async || net.snapshot_link.times_sent(0) > 0).await;
     for number in 0..3 {
-        led.put("k0", &number.to_string()).await;
+        writer.put("k0", &number.to_string()).await;
         peers[leader].groups.checkpoint().await.unwrap();
     }
-    net.parts.set(Way::Open);
-    everywhere(&groups, "a=1 k0=2").await;
-    assert_eq!(installed(&net).await, 1);
+    net.snapshot_link.set_mode(LinkMode::Open);
+    wait_for_rows(&groups, "a=1 k0=2").await;
+    assert_eq!(installed_count(&net).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_interrupted_snapshot_goes_on_with_the_part_that_is_due() {
-    let net = Net::default();
-    let (peers, groups) = three(&net).await;
-    let large = noise();
-    let (mut led, leader, behind) = leave_behind(&net, &peers, &groups, &[large.as_str(); 4]).await;
-    net.parts.set(Way::LostFrom(2));
+async fn an_interrupted_snapshot_resumes_at_the_missing_part() {
+    let net = TestNetwork::default();
+    let (peers, groups) = start_three_nodes(&net).await;
+    let large = incompressible_value();
+    let (mut writer, leader, behind) = leave_behind(&net, &peers, &groups, &[large.as_str(); 4]).await;
+    net.snapshot_link.set_mode(LinkMode::DropFrom(2));
     net.heal();
-    // The sender gives up, and openraft has it begin again.
-    until("it is tried again", async || {
-        led.put("z", "1").await;
-        net.parts.sent(0) > 1
+    // The sender gives up, and openraft starts another transfer.
+    wait_until("it is tried again", async || {
+        writer.put("z", "1").await;
+        net.snapshot_link.times_sent(0) > 1
     })
     .await;
-    let (arrived, total) = groups[leader].sending()[&groups[behind].replica_id()];
-    assert!((PART as u64..3 * PART as u64).contains(&arrived) && total >= arrived, "{arrived} of {total}");
-    net.parts.set(Way::Open);
-    until("the rows are equal", async || is_equal(&groups[leader], &groups[behind]).await).await;
-    until("nothing is on its way", async || groups[leader].sending().is_empty()).await;
-    assert_eq!((net.parts.sent(1), installed(&net).await), (1, 1), "{:?}", net.parts.seen().sent);
+    let (arrived, total) = groups[leader].snapshot_progress()[&groups[behind].replica_id()];
+    assert!((PART_BYTES as u64..3 * PART_BYTES as u64).contains(&arrived) && total >= arrived, "{arrived} of {total}");
+    net.snapshot_link.set_mode(LinkMode::Open);
+    wait_until("the rows are equal", async || have_equal_rows(&groups[leader], &groups[behind]).await).await;
+    wait_until("nothing is on its way", async || groups[leader].snapshot_progress().is_empty()).await;
+    assert_eq!(
+        (net.snapshot_link.times_sent(1), installed_count(&net).await),
+        (1, 1),
+        "{:?}",
+        net.snapshot_link.stats().sent
+    );
 }
 
-/// A part that does not get smaller when it is compressed.
-fn noise() -> String {
+/// Returns a pseudo-random value of the size of one part.
+fn incompressible_value() -> String {
     let mut state = 1_u64;
     let letter = |_| {
         state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
         char::from_digit(u32::try_from((state >> 33) % 36).unwrap(), 36).unwrap()
     };
-    (0..PART).map(letter).collect()
+    (0..PART_BYTES).map(letter).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_takes_no_more_of_the_network_than_it_may() {
-    let net = Net::default();
-    let slow = Config { snapshot_bytes_per_second: 2 * PART as u64, log_for_absent_bytes: 0, ..Config::default() };
-    let peers: Vec<Peer> = (1..=3).map(|node| Peer::start_with(&net, node, slow.clone())).collect();
-    let groups = futures::future::join_all(peers.iter().map(|peer| peer.group(founding(&[1, 2, 3])))).await;
-    let large = noise();
+async fn snapshots_respect_the_bandwidth_limit() {
+    let net = TestNetwork::default();
+    let slow = ConsensusConfig {
+        snapshot_bytes_per_second: 2 * PART_BYTES as u64,
+        log_for_absent_bytes: 0,
+        ..ConsensusConfig::default()
+    };
+    let peers: Vec<TestPeer> = (1..=3).map(|node| TestPeer::start_with(&net, node, slow.clone())).collect();
+    let groups = futures::future::join_all(peers.iter().map(|peer| peer.start_group(bootstrap_on(&[1, 2, 3])))).await;
+    let large = incompressible_value();
     let (_, leader, behind) = leave_behind(&net, &peers, &groups, &[large.as_str(); 4]).await;
     net.heal();
-    until("the rows are equal", async || is_equal(&groups[leader], &groups[behind]).await).await;
-    let sent = net.parts.seen().sent;
+    wait_until("the rows are equal", async || have_equal_rows(&groups[leader], &groups[behind]).await).await;
+    let sent = net.snapshot_link.stats().sent;
     let took = sent.last().unwrap().1 - sent[0].1;
     assert!(took >= Duration::from_millis(1_500), "more than 3 MiB within {took:?}, and 2 MiB a second are allowed");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_away_is_sent_one_snapshot_at_a_time() {
+async fn a_returning_node_is_sent_one_snapshot_at_a_time() {
     const GROUPS: u32 = 4;
-    let net = Net::default();
-    let peers: Vec<Peer> = (1..=3).map(|node| Peer::start(&net, node)).collect();
-    let mut all = many(&peers, GROUPS).await;
+    let net = TestNetwork::default();
+    let peers: Vec<TestPeer> = (1..=3).map(|node| TestPeer::start(&net, node)).collect();
+    let mut all = start_groups(&peers, GROUPS).await;
     net.isolate(NodeId(3).0);
-    for (led, _) in &mut all {
-        led.put("b", "2").await;
+    for (writer, _) in &mut all {
+        writer.put("b", "2").await;
     }
     peers[0].groups.checkpoint().await.unwrap();
     peers[0].groups.checkpoint().await.unwrap();
     net.heal();
     for (_, groups) in &all {
-        everywhere(groups, "a=1 b=2").await;
+        wait_for_rows(groups, "a=1 b=2").await;
     }
-    until("all were installed", async || net.parts.seen().installed == GROUPS as usize).await;
-    assert_eq!(net.parts.seen().at_once_max, 1);
+    wait_until("all were installed", async || net.snapshot_link.stats().installed == GROUPS as usize).await;
+    assert_eq!(net.snapshot_link.stats().in_flight_max, 1);
 }
 
-/// Somebody who was away over some checkpoints needs no snapshot, unless the log has become too large for that.
+/// A member that misses several checkpoints needs no snapshot, as long as the leader has room to keep the log.
 #[tokio::test(flavor = "multi_thread")]
-async fn the_log_is_kept_for_a_member_that_is_away() {
-    let net = Net::default();
-    let config = || Config { log_for_absent_bytes: 1 << 30, ..Config::default() };
-    let peers: Vec<Peer> = (1..=3).map(|node| Peer::start_with(&net, node, config())).collect();
-    let groups = futures::future::join_all(peers.iter().map(|peer| peer.group(founding(&[1, 2, 3])))).await;
-    let leader = leader_of(&groups).await;
-    let mut led = Led::of(groups[leader].clone()).await;
-    led.put("a", "1").await;
-    everywhere(&groups, "a=1").await;
-    let had = groups[leader].status().applied;
+async fn the_log_is_kept_for_an_unreachable_member() {
+    let net = TestNetwork::default();
+    let config = || ConsensusConfig { log_for_absent_bytes: 1 << 30, ..ConsensusConfig::default() };
+    let peers: Vec<TestPeer> = (1..=3).map(|node| TestPeer::start_with(&net, node, config())).collect();
+    let groups = futures::future::join_all(peers.iter().map(|peer| peer.start_group(bootstrap_on(&[1, 2, 3])))).await;
+    let leader = wait_for_leader(&groups).await;
+    let mut writer = LeaderWriter::new(groups[leader].clone()).await;
+    writer.put("a", "1").await;
+    wait_for_rows(&groups, "a=1").await;
+    let applied = groups[leader].status().applied;
     for _ in 0..2 {
         peers[leader].groups.checkpoint().await.unwrap();
     }
-    assert!(groups[leader].status().purged >= had, "nobody is away: {:?}", groups[leader].status());
+    assert!(groups[leader].status().purged >= applied, "nobody is away: {:?}", groups[leader].status());
 
-    let away = (leader + 1) % groups.len();
-    net.isolate(peers[away].node.0);
+    let isolated = (leader + 1) % groups.len();
+    net.isolate(peers[isolated].node.0);
     for number in 0..3 {
-        led.put("k", &number.to_string()).await;
+        writer.put("k", &number.to_string()).await;
         peers[leader].groups.checkpoint().await.unwrap();
     }
-    assert!(groups[leader].status().purged <= groups[away].status().applied, "{:?}", groups[leader].status());
+    assert!(groups[leader].status().purged <= groups[isolated].status().applied, "{:?}", groups[leader].status());
     net.heal();
-    everywhere(&groups, "a=1 k=2").await;
-    assert_eq!(net.parts.seen().installed, 0);
+    wait_for_rows(&groups, "a=1 k=2").await;
+    assert_eq!(net.snapshot_link.stats().installed, 0);
 
-    // As when the disk is nearly full.
-    net.isolate(peers[away].node.0);
+    // A node whose disk is nearly full may not lead, and stops keeping the log for unreachable members.
+    net.isolate(peers[isolated].node.0);
     peers[leader].groups.allow_leading(false);
     for number in 3..6 {
-        led.put("k", &number.to_string()).await;
+        writer.put("k", &number.to_string()).await;
         peers[leader].groups.checkpoint().await.unwrap();
     }
-    assert!(groups[leader].status().purged > groups[away].status().applied, "{:?}", groups[leader].status());
+    assert!(groups[leader].status().purged > groups[isolated].status().applied, "{:?}", groups[leader].status());
 }

@@ -1,4 +1,5 @@
-//! The bytes of format version 1. They never change; a new format gets a new version.
+//! Golden bytes of log entries, votes and log ids in format 1. They must never change: a new encoding needs a new
+//! version.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{Debug, Write as _};
@@ -10,14 +11,14 @@ use serde::de::DeserializeOwned;
 
 use super::{entry, log_id};
 use crate::codec::{decode, encode};
-use crate::type_config::{LogEntry, LogId, Member, Vote};
+use crate::type_config::{LogId, MemberLocation, RaftLogEntry, Vote};
 
 #[test]
 fn format_1_is_written_and_read() {
     check(&entry(3, 300, "batch"), "0103ac0201056261746368");
-    check(&LogEntry { log_id: log_id(1, 0), payload: EntryPayload::Blank }, "01010000");
+    check(&RaftLogEntry { log_id: log_id(1, 0), payload: EntryPayload::Blank }, "01010000");
     check(
-        &LogEntry { log_id: log_id(2, 9), payload: EntryPayload::Membership(membership()) },
+        &RaftLogEntry { log_id: log_id(2, 9), payload: EntryPayload::Membership(membership()) },
         "0102090201010b020b01046e313a3701610c02046e323a370162",
     );
     check(&Vote::new(5, 77), "0105014d00");
@@ -36,12 +37,14 @@ fn another_format_is_refused() {
     assert!(decode::<Vote>(&[1]).is_err(), "cut off");
 }
 
-fn membership() -> Membership<u64, Member> {
-    let member = |node, zone: &str| Member { node: NodeId(node), address: format!("n{node}:7"), zone: zone.to_owned() };
+fn membership() -> Membership<u64, MemberLocation> {
+    let member =
+        |node, zone: &str| MemberLocation { node: NodeId(node), address: format!("n{node}:7"), zone: zone.to_owned() };
     let members = BTreeMap::from([(11, member(1, "a")), (12, member(2, "b"))]);
     Membership::new(vec![BTreeSet::from([11])], members).unwrap()
 }
 
+/// Checks that `value` encodes to the hex string `expected`, and decodes back.
 fn check<T: Serialize + DeserializeOwned + PartialEq + Debug>(value: &T, expected: &str) {
     let bytes = encode(value).unwrap();
     let mut hex = String::new();

@@ -1,4 +1,5 @@
-//! A state machine that remembers what it must and nothing else.
+//! A minimal state machine for openraft's storage test suite. It keeps the applied position, the membership and
+//! snapshot metadata, and ignores payloads.
 
 use std::io;
 use std::sync::{Arc, Mutex};
@@ -8,19 +9,19 @@ use openraft::alias::{SnapshotMetaOf, SnapshotOf, StoredMembershipOf};
 use openraft::storage::{EntryResponder, RaftSnapshotBuilder, RaftStateMachine};
 use openraft::{EntryPayload, OptionalSend};
 
-use crate::type_config::{LogId, Outcome, TypeConfig};
+use crate::type_config::{LogId, RaftResponse, TypeConfig};
 
 #[derive(Clone, Default)]
-pub(super) struct MemoryMachine(Arc<Mutex<Machine>>);
+pub(super) struct FakeStateMachine(Arc<Mutex<FakeState>>);
 
 #[derive(Default)]
-struct Machine {
+struct FakeState {
     applied: Option<LogId>,
     membership: StoredMembershipOf<TypeConfig>,
     snapshot: Option<SnapshotMetaOf<TypeConfig>>,
 }
 
-impl RaftSnapshotBuilder<TypeConfig> for MemoryMachine {
+impl RaftSnapshotBuilder<TypeConfig> for FakeStateMachine {
     type SnapshotData = ();
 
     async fn build_snapshot(&mut self) -> Result<SnapshotOf<TypeConfig, ()>, io::Error> {
@@ -32,7 +33,7 @@ impl RaftSnapshotBuilder<TypeConfig> for MemoryMachine {
     }
 }
 
-impl RaftStateMachine<TypeConfig> for MemoryMachine {
+impl RaftStateMachine<TypeConfig> for FakeStateMachine {
     type SnapshotData = ();
     type SnapshotBuilder = Self;
 
@@ -52,7 +53,7 @@ impl RaftStateMachine<TypeConfig> for MemoryMachine {
                 machine.membership = StoredMembershipOf::<TypeConfig>::new(Some(entry.log_id), membership);
             }
             if let Some(responder) = responder {
-                responder.send(Outcome::Internal);
+                responder.send(RaftResponse::Internal);
             }
         }
         Ok(())

@@ -1,4 +1,5 @@
-//! What openraft was told is there after a restart and after a power loss.
+//! Tests that everything the log store acknowledges to openraft survives a restart or power loss. `PowerLossDisk` is an
+//! in-memory disk that can lose unsynced writes.
 
 use std::sync::Arc;
 
@@ -12,26 +13,26 @@ use openraft::type_config::TypeConfigExt as _;
 
 use super::super::LogStore;
 use super::{entry, log_id};
-use crate::type_config::{LogEntry, TypeConfig, Vote};
+use crate::type_config::{RaftLogEntry, TypeConfig, Vote};
 
-const SMALL: LogConfig = LogConfig { segment_bytes: 2048, cached_bytes_per_group: 0 };
+const SMALL_SEGMENTS: LogConfig = LogConfig { segment_bytes: 2048, cached_bytes_per_group: 0 };
 
 fn open(disk: &PowerLossDisk) -> LogStore {
-    LogStore::new(RaftLog::open(SMALL, Arc::new(disk.clone())).unwrap(), 3)
+    LogStore::new(RaftLog::open(SMALL_SEGMENTS, Arc::new(disk.clone())).unwrap(), 3)
 }
 
-/// Appends and waits until it is durable; an error if it never will be.
+/// Appends entries and waits until they are durable.
 async fn append(
     store: &mut LogStore,
-    entries: impl IntoIterator<Item = LogEntry> + Send,
+    entries: impl IntoIterator<Item = RaftLogEntry> + Send,
 ) -> Result<(), std::io::Error> {
-    let (answer, answered) = TypeConfig::oneshot();
-    let entries: Vec<LogEntry> = entries.into_iter().collect();
-    store.append(entries, IOFlushed::signal(answer)).await?;
-    answered.await.map_err(std::io::Error::other)?
+    let (sender, receiver) = TypeConfig::oneshot();
+    let entries: Vec<RaftLogEntry> = entries.into_iter().collect();
+    store.append(entries, IOFlushed::signal(sender)).await?;
+    receiver.await.map_err(std::io::Error::other)?
 }
 
-/// The term of each entry, from index 0 on or where the log begins.
+/// Returns (index, term) for each entry in the log.
 async fn terms(store: &mut LogStore) -> Vec<(u64, u64)> {
     let read = store.try_get_log_entries(..).await.unwrap();
     read.iter().map(|entry| (entry.index(), entry.log_id.committed_leader_id().term)).collect()
@@ -58,7 +59,7 @@ async fn a_restarted_replica_finds_its_vote_its_log_and_its_purge_mark() {
 }
 
 #[tokio::test]
-async fn a_replica_whose_log_was_replaced_by_a_snapshot_goes_on_behind_it() {
+async fn appends_continue_after_a_snapshot_replaces_the_log() {
     let disk = PowerLossDisk::default();
     let mut store = open(&disk);
     append(&mut store, (0..4).map(|index| entry(1, index, "old"))).await.unwrap();
@@ -73,9 +74,10 @@ async fn a_replica_whose_log_was_replaced_by_a_snapshot_goes_on_behind_it() {
 }
 
 #[tokio::test]
-async fn a_replaced_tail_is_whole_whenever_the_power_goes() {
-    // The replica follows term 1, is told to drop what conflicts, and follows term 2.
-    async fn play(store: &mut LogStore, done: &mut usize) -> Result<(), std::io::Error> {
+async fn replacing_the_tail_survives_power_loss_at_every_step() {
+    // Appends entries of term 1, votes in term 2, truncates the conflicting entries and appends new ones. `done` counts
+    // the completed steps.
+    async fn replace_tail(store: &mut LogStore, done: &mut usize) -> Result<(), std::io::Error> {
         append(store, (0..6).map(|index| entry(1, index, "first"))).await?;
         *done = 1;
         store.save_vote(&Vote::new(2, 9)).await?;
@@ -86,7 +88,7 @@ async fn a_replaced_tail_is_whole_whenever_the_power_goes() {
         *done = 4;
         Ok(())
     }
-    // After each step: last term-1 index, last index, whether the vote is there.
+    // By number of completed steps: (last index of term 1, last index, whether the vote is stored).
     let states = [
         (None, None, false),
         (Some(5), Some(5), false),
@@ -99,8 +101,8 @@ async fn a_replaced_tail_is_whole_whenever_the_power_goes() {
         let disk = PowerLossDisk::default();
         disk.cut_power_after(cut);
         let mut done = 0;
-        if let Ok(log) = RaftLog::open(SMALL, Arc::new(disk.clone())) {
-            complete = play(&mut LogStore::new(log, 3), &mut done).await.is_ok();
+        if let Ok(log) = RaftLog::open(SMALL_SEGMENTS, Arc::new(disk.clone())) {
+            complete = replace_tail(&mut LogStore::new(log, 3), &mut done).await.is_ok();
         }
         for seed in 0..8 {
             let mut store = open(&disk.after_power_loss(seed));
@@ -119,7 +121,7 @@ async fn a_replaced_tail_is_whole_whenever_the_power_goes() {
 }
 
 #[tokio::test]
-async fn a_long_log_is_streamed_in_portions() {
+async fn a_long_log_is_streamed_in_batches() {
     let disk = PowerLossDisk::default();
     let log = RaftLog::open(LogConfig { segment_bytes: 1 << 20, cached_bytes_per_group: 0 }, Arc::new(disk)).unwrap();
     let mut store = LogStore::new(log, 0);
@@ -127,8 +129,8 @@ async fn a_long_log_is_streamed_in_portions() {
     for index in 0..12 {
         append(&mut store, [entry(1, index, &large)]).await.unwrap();
     }
-    let portion = store.limited_get_log_entries(2, 12).await.unwrap();
-    assert_eq!(portion.iter().map(LogEntry::index).collect::<Vec<_>>(), [2, 3, 4], "what fits a megabyte");
-    let all: Vec<LogEntry> = store.entries_stream(1..11).await.try_collect().await.unwrap();
-    assert_eq!(all.iter().map(LogEntry::index).collect::<Vec<_>>(), (1..11).collect::<Vec<_>>());
+    let batch = store.limited_get_log_entries(2, 12).await.unwrap();
+    assert_eq!(batch.iter().map(RaftLogEntry::index).collect::<Vec<_>>(), [2, 3, 4], "what fits a megabyte");
+    let all: Vec<RaftLogEntry> = store.entries_stream(1..11).await.try_collect().await.unwrap();
+    assert_eq!(all.iter().map(RaftLogEntry::index).collect::<Vec<_>>(), (1..11).collect::<Vec<_>>());
 }

@@ -1,4 +1,5 @@
-//! Files: written, kept, damaged.
+//! Tests writing, retention and corruption of local snapshot files, in temporary directories. The *interval* is the
+//! amount of Raft log between two snapshots of a group.
 
 use baton_ports::record_store::Row;
 use baton_storage::chunk::{Chunk, HEADER_BYTES};
@@ -7,13 +8,14 @@ use super::*;
 
 const GROUP: GroupId = GroupId(3);
 
+/// Returns a snapshot of two chunks with one row each.
 fn data(value: &'static str) -> SnapshotData {
     let row = |key: &'static str| Row { key: key.into(), value: value.into() };
     let chunks = [Chunk::of(0, false, &[row("a")]), Chunk::of(1, true, &[row("b")])];
     SnapshotData::from_chunks(chunks.into_iter().map(Ok))
 }
 
-fn rows_of(snapshot: &LocalSnapshot) -> Result<usize, SnapshotError> {
+fn count_rows(snapshot: &LocalSnapshot) -> Result<usize, SnapshotError> {
     let mut rows = 0;
     for chunk in snapshot.read()?.chunks() {
         rows += chunk?.len();
@@ -23,22 +25,22 @@ fn rows_of(snapshot: &LocalSnapshot) -> Result<usize, SnapshotError> {
 
 #[test]
 fn the_two_newest_are_kept() {
-    let folder = tempfile::tempdir().unwrap();
-    let local = LocalSnapshots::new(folder.path().join("snapshots"), 10);
+    let directory = tempfile::tempdir().unwrap();
+    let local = LocalSnapshots::new(directory.path().join("snapshots"), 10);
     assert_eq!(local.list(GROUP).unwrap(), []);
     for index in [9, 10, 100] {
         local.write(GROUP, LogId::new_term_index(2, index), data("value")).unwrap();
     }
     let listed: Vec<LogId> = local.list(GROUP).unwrap().iter().map(|found| found.last_log_id).collect();
     assert_eq!(listed, [LogId::new_term_index(2, 100), LogId::new_term_index(2, 10)]);
-    assert_eq!(rows_of(&local.list(GROUP).unwrap()[0]).unwrap(), 2);
+    assert_eq!(count_rows(&local.list(GROUP).unwrap()[0]).unwrap(), 2);
     assert_eq!(local.list(GroupId(4)).unwrap(), [], "another group has its own");
 }
 
 #[test]
 fn the_interval_is_the_size_of_all_newest_snapshots() {
-    let folder = tempfile::tempdir().unwrap();
-    let local = LocalSnapshots::new(folder.path(), 10);
+    let directory = tempfile::tempdir().unwrap();
+    let local = LocalSnapshots::new(directory.path(), 10);
     let groups = [GROUP, GroupId(4)];
     assert_eq!(local.interval(&groups).unwrap(), 10);
     for group in [GROUP, GROUP, GroupId(4)] {
@@ -48,17 +50,17 @@ fn the_interval_is_the_size_of_all_newest_snapshots() {
 }
 
 #[test]
-fn damage_is_found() {
+fn corruption_is_detected() {
     #[track_caller]
     fn check(damage: impl FnOnce(&mut Vec<u8>)) {
-        let folder = tempfile::tempdir().unwrap();
-        let local = LocalSnapshots::new(folder.path(), 0);
+        let directory = tempfile::tempdir().unwrap();
+        let local = LocalSnapshots::new(directory.path(), 0);
         local.write(GROUP, LogId::new_term_index(1, 1), data("value")).unwrap();
         let snapshot = local.list(GROUP).unwrap().remove(0);
         let mut bytes = fs::read(&snapshot.path).unwrap();
         damage(&mut bytes);
         fs::write(&snapshot.path, bytes).unwrap();
-        assert!(rows_of(&snapshot).is_err());
+        assert!(count_rows(&snapshot).is_err());
     }
     check(|bytes| bytes[HEADER_BYTES] ^= 1);
     check(|bytes| *bytes.last_mut().unwrap() ^= 1);
@@ -68,9 +70,9 @@ fn damage_is_found() {
 }
 
 #[test]
-fn what_was_not_finished_is_no_snapshot() {
-    let folder = tempfile::tempdir().unwrap();
-    let local = LocalSnapshots::new(folder.path(), 0);
+fn partial_snapshots_are_ignored() {
+    let directory = tempfile::tempdir().unwrap();
+    let local = LocalSnapshots::new(directory.path(), 0);
     local.write(GROUP, LogId::new_term_index(1, 1), data("value")).unwrap();
     let path = local.list(GROUP).unwrap()[0].path.clone();
     for other in ["00000000000000000002.1.partial", "2.snapshot", "x.1.snapshot", "2.1.snapshot.bak"] {

@@ -1,4 +1,5 @@
-//! The bytes of the row that says which rows count. They never change; a new format gets a new version.
+//! Golden bytes of the row that names a replica's active generation, the keyspace that holds its data. They must never
+//! change: a new encoding needs a new version.
 
 use baton_storage::engine::Engine;
 
@@ -9,13 +10,13 @@ fn format_1_is_written_and_read() {
     const KEY: &[u8] = &[0, 0, 0, 7];
     const VALUE: &[u8] = &[1, 0xac, 0x02, 1];
 
-    let folder = tempfile::tempdir().unwrap();
-    let replicas = ReplicaStore::open(Engine::Fjall.open(folder.path(), 1 << 20).unwrap()).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let replicas = ReplicaStore::open(Engine::Fjall.open(directory.path(), 1 << 20).unwrap()).unwrap();
     let generation = replicas.claim(GroupId(7), ReplicaId(300)).unwrap();
     assert_eq!(replicas.rows.get(KEY).unwrap().as_deref(), Some(VALUE));
 
     let row = RowWrite { key: Bytes::from_static(KEY), value: Some(Bytes::from_static(VALUE)) };
     replicas.rows.write(&[row]).unwrap();
-    assert_eq!(replicas.taken().unwrap(), [generation]);
-    assert_eq!(generation, Generation { group: GroupId(7), replica: ReplicaId(300), number: 1, creator: None });
+    assert_eq!(replicas.active_generations().unwrap(), [generation]);
+    assert_eq!(generation, KeyspaceGeneration { group: GroupId(7), replica: ReplicaId(300), number: 1, creator: None });
 }

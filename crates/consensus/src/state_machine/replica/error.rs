@@ -1,29 +1,30 @@
-//! What stops a replica.
+//! The errors of opening a replica, applying entries and installing snapshots.
 
 use baton_ports::record_store::RecordError;
 use baton_storage::entry::EntryError;
 
 use crate::snapshot::SnapshotError;
 use crate::state_machine::generations::GenerationError;
-use crate::state_machine::rows::RowError;
+use crate::state_machine::rows::AppliedStateError;
 use crate::type_config::LogId;
 
-/// Why a replica cannot go on. Each of them stops its Raft instance: a replica that skips an entry is no replica.
+/// Why a replica cannot continue. Each error stops its Raft instance, because a replica that skipped an entry would
+/// diverge.
 #[derive(Debug, thiserror::Error)]
-pub enum ReplicaError {
+pub enum StateMachineError {
     /// The store failed.
     #[error(transparent)]
     Records(#[from] RecordError),
-    /// The table of generations refused.
+    /// The table that maps replicas to keyspaces cannot be read or updated.
     #[error(transparent)]
     Generation(#[from] GenerationError),
-    /// A row of consensus cannot be read.
+    /// The stored consensus state, such as the log position or membership, cannot be read.
     #[error(transparent)]
-    Row(#[from] RowError),
+    Row(#[from] AppliedStateError),
     /// A snapshot is damaged or incomplete.
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// An entry cannot be read.
+    /// An entry cannot be decoded.
     #[error("the log entry at index {index} cannot be applied")]
     Entry {
         /// Its index.
@@ -32,18 +33,18 @@ pub enum ReplicaError {
         #[source]
         source: EntryError,
     },
-    /// An entry writes rows that are not the group's.
+    /// An entry writes a key that is reserved for consensus.
     #[error("the log entry at index {index} writes a row that is reserved for consensus")]
     ReservedKey {
         /// Its index.
         index: u64,
     },
-    /// A snapshot holds something else than it was announced to.
+    /// A snapshot's rows do not match its metadata.
     #[error("a snapshot was announced at {announced:?} but contains the records at {found:?}")]
-    OtherSnapshot {
-        /// What its sender said.
+    SnapshotMismatch {
+        /// The last entry according to the metadata.
         announced: Option<LogId>,
-        /// What its rows say.
+        /// The last entry according to the rows.
         found: Option<LogId>,
     },
 }

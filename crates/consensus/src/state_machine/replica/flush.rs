@@ -1,26 +1,25 @@
-//! Flushing: buffered rows go to the record store, which holds them durably after its next persist.
+//! Flushes a replica's buffered rows to the record store, and tracks how far they are durable. Flushed rows become
+//! durable when the store next persists.
 
 use std::sync::Arc;
 
 use baton_ports::record_store::{RecordError, Records};
 
-use super::{Replica, index_of};
+use super::{StoredReplica, index_of};
 use crate::snapshot::SnapshotMeta;
 use crate::state_machine::write_buffer::WriteBuffer;
 
-/// The rows at one instant, and up to which entry they go.
+/// A log position with its membership, and an immutable view of the rows at that position.
 pub(super) type RowSnapshot = (SnapshotMeta, Arc<dyn Records>);
 
-impl Replica {
-    /// Flushes all that is applied as one batch of rows. Returns up to which entry that is: tell it to [`Self::mark_durable`] after a
-    /// later [`RecordStore::persist`].
-    ///
-    /// [`RecordStore::persist`]: baton_ports::record_store::RecordStore::persist
+impl StoredReplica {
+    /// Flushes all applied rows as one batch, and returns their log position. Pass it to [`Self::mark_durable`] after
+    /// the next [`persist`](baton_ports::record_store::RecordStore::persist).
     pub fn flush(&self) -> Result<SnapshotMeta, RecordError> {
         self.flush_and_snapshot().map(|(meta, _)| meta)
     }
 
-    /// The same, and the rows as they are then.
+    /// Like [`Self::flush`], but also returns a view of the flushed rows.
     pub(crate) fn flush_and_snapshot(&self) -> Result<RowSnapshot, RecordError> {
         let mut buffer = self.buffer();
         self.flush_buffer(&mut buffer)?;
@@ -31,18 +30,19 @@ impl Replica {
         let rows = buffer.rows();
         if !rows.is_empty() {
             self.keyspace().write(&rows)?;
-            *buffer = WriteBuffer::above(self.applied_state());
+            *buffer = WriteBuffer::new(self.applied_state());
         }
         Ok(())
     }
 
-    /// Forgets what is not flushed, because the rows are about to be deleted. A checkpoint in flight then flushes nothing.
+    /// Drops the buffered rows of a replica that is about to be deleted, so that a concurrent checkpoint flushes
+    /// nothing.
     pub fn discard_buffer(&self) {
         let mut buffer = self.buffer();
-        *buffer = WriteBuffer::above(self.applied_state());
+        *buffer = WriteBuffer::new(self.applied_state());
     }
 
-    /// Notes that the disk holds the rows up to `flushed`. Returns the last entry that it was known to hold before.
+    /// Records that the rows are durable up to `flushed`. Returns the previous durable index.
     pub fn mark_durable(&self, flushed: SnapshotMeta) -> Option<u64> {
         let mut state = self.state();
         let before = state.durable.as_ref().and_then(|durable| durable.last_log_id);
@@ -52,8 +52,8 @@ impl Replica {
         index_of(before)
     }
 
-    /// Up to where the disk holds the rows: as it was noted last, or as persisted now.
-    pub fn durable(&self) -> Result<SnapshotMeta, RecordError> {
+    /// Returns the last recorded durable position. If there is none yet, flushes and persists first.
+    pub fn durable_position(&self) -> Result<SnapshotMeta, RecordError> {
         if let Some(durable) = self.state().durable.clone() {
             return Ok(durable);
         }

@@ -1,14 +1,14 @@
 //! Restores a replica from a snapshot in the files of this node.
 
-use super::Replica;
-use super::error::ReplicaError;
+use super::StoredReplica;
+use super::error::StateMachineError;
 use crate::snapshot::SnapshotError;
 use crate::snapshot::local::LocalSnapshots;
 
-impl Replica {
-    /// Takes the newest local snapshot that can be read and from which the log, which begins after `purged`, goes on.
-    /// `false` when there is none.
-    pub fn restore(&self, local: &LocalSnapshots, purged: u64) -> Result<bool, ReplicaError> {
+impl StoredReplica {
+    /// Installs the newest readable local snapshot that reaches `purged`, the last index missing from the log. Returns
+    /// `false` if there is none.
+    pub fn restore(&self, local: &LocalSnapshots, purged: u64) -> Result<bool, StateMachineError> {
         let group = self.group();
         for found in local.list(group).map_err(SnapshotError::Io)? {
             if found.last_log_id.index < purged {

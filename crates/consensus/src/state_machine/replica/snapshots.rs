@@ -1,46 +1,47 @@
-//! Snapshots that are taken of the rows, and those that take their place.
+//! Takes and installs snapshots of a replica's rows. Each snapshot is installed into a new keyspace, called a
+//! *generation*.
 
 use std::sync::PoisonError;
 
 use baton_ports::record_store::Keyspace;
 use baton_ports::replica::ApplyListener;
 
-use super::error::ReplicaError;
+use super::error::StateMachineError;
 use super::flush::RowSnapshot;
-use super::{Replica, index_of};
+use super::{StoredReplica, index_of};
 use crate::snapshot::{SnapshotData, SnapshotMeta};
 use crate::state_machine::rows::AppliedState;
 use crate::state_machine::write_buffer::WriteBuffer;
 use crate::type_config::LogId;
 
-/// Rows of a snapshot that are written at once. An engine may let nobody else write meanwhile, and entries of other groups must not
-/// wait long.
-const SNAPSHOT_ROWS_AT_ONCE: usize = 64;
+/// The batch size for installing a snapshot. It is small because an engine may block the writes of other groups
+/// meanwhile.
+const ROWS_PER_WRITE: usize = 64;
 
-impl Replica {
-    /// A snapshot of the rows with what they say of themselves; `None` before the first entry.
-    pub fn snapshot(&self) -> Result<Option<(SnapshotMeta, SnapshotData)>, ReplicaError> {
-        Ok(self.row_snapshot()?.map(|(meta, rows)| (meta, SnapshotData::of(&*rows))))
+impl StoredReplica {
+    /// Returns a snapshot of the rows with its metadata, or `None` if no entry is applied yet.
+    pub fn snapshot(&self) -> Result<Option<(SnapshotMeta, SnapshotData)>, StateMachineError> {
+        Ok(self.row_snapshot()?.map(|(meta, rows)| (meta, SnapshotData::from_view(&*rows))))
     }
 
-    /// The same for a member that fell behind. One that is being sent already is sent again.
-    pub(crate) fn snapshot_to_send(&self) -> Result<Option<(SnapshotMeta, SnapshotData)>, ReplicaError> {
-        if let Some(begun) = self.outgoing.begun() {
-            return Ok(Some(begun));
+    /// Returns a snapshot for a lagging member. Reuses a partly sent snapshot, so that its transfer can resume.
+    pub(crate) fn snapshot_to_send(&self) -> Result<Option<(SnapshotMeta, SnapshotData)>, StateMachineError> {
+        if let Some(resumable) = self.outgoing.resumable() {
+            return Ok(Some(resumable));
         }
         let bytes = self.disk_bytes();
         Ok(self.row_snapshot()?.map(|(meta, rows)| self.outgoing.begin(meta, rows, bytes)))
     }
 
-    pub(crate) fn row_snapshot(&self) -> Result<Option<RowSnapshot>, ReplicaError> {
+    pub(crate) fn row_snapshot(&self) -> Result<Option<RowSnapshot>, StateMachineError> {
         let (meta, rows) = self.flush_and_snapshot()?;
         Ok(meta.last_log_id.is_some().then_some((meta, rows)))
     }
 
-    /// Replaces all rows by those of a snapshot, durably. Up to the instant at which the next generation is taken a crash
-    /// leaves the old rows, from then on the new ones.
-    pub fn install(&self, announced: Option<LogId>, snapshot: SnapshotData) -> Result<(), ReplicaError> {
-        let _changing = self.changing();
+    /// Durably replaces all rows with a snapshot, whose last entry must be `announced`. A crash leaves the old rows
+    /// until the new generation is activated, and the new rows afterwards.
+    pub fn install(&self, announced: Option<LogId>, snapshot: SnapshotData) -> Result<(), StateMachineError> {
+        let _write_lock = self.write_lock();
         let next = self.state().generation.next();
         let keyspaces = self.store.store();
         keyspaces.drop_keyspace(&next.keyspace())?;
@@ -53,12 +54,12 @@ impl Replica {
                 return Err(error);
             }
         };
-        self.store.take(next)?;
+        self.store.activate(next)?;
         let index = index_of(installed.position);
         let old = {
             let mut buffer = self.buffer();
             let mut state = self.state();
-            *buffer = WriteBuffer::above(installed.clone());
+            *buffer = WriteBuffer::new(installed.clone());
             state.durable = Some(installed.snapshot_meta());
             state.applied = installed;
             *self.keyspace.write().unwrap_or_else(PoisonError::into_inner) = keyspace;
@@ -66,7 +67,7 @@ impl Replica {
             std::mem::replace(&mut state.generation, next)
         };
         self.applied_index.send_replace(index);
-        // The snapshot counts: should this fail, the old rows go when the store is next opened.
+        // The installation is complete. If this fails, the old rows are deleted when the store is next opened.
         if let Err(error) = keyspaces.drop_keyspace(&old.keyspace()) {
             tracing::warn!(%error, "cannot delete the records that a snapshot replaced");
         }
@@ -74,18 +75,19 @@ impl Replica {
     }
 }
 
-/// Writes the rows of a snapshot, which was announced to go up to that entry, and returns what they say of themselves.
+/// Writes a snapshot's rows to `keyspace`, and returns the applied state that they contain. Fails if its position is
+/// not `announced`.
 fn fill(
     keyspace: &dyn Keyspace,
     announced: Option<LogId>,
     snapshot: SnapshotData,
-) -> Result<AppliedState, ReplicaError> {
+) -> Result<AppliedState, StateMachineError> {
     for chunk in snapshot.chunks() {
-        chunk?.chunks(SNAPSHOT_ROWS_AT_ONCE).try_for_each(|part| keyspace.write(part))?;
+        chunk?.chunks(ROWS_PER_WRITE).try_for_each(|part| keyspace.write(part))?;
     }
     let installed = AppliedState::read(keyspace)?;
     if installed.position == announced {
         return Ok(installed);
     }
-    Err(ReplicaError::OtherSnapshot { announced, found: installed.position })
+    Err(StateMachineError::SnapshotMismatch { announced, found: installed.position })
 }

@@ -1,4 +1,7 @@
-//! Applying entries and installing snapshots, without openraft.
+//! Tests applying entries and installing snapshots directly on a replica, without openraft.
+//!
+//! An `Activate` entry opens an *epoch*, numbered by its log index. The *gate* accepts only consecutive batches of that
+//! epoch. Each snapshot is installed into a new keyspace, called a *generation*.
 
 use std::path::Path;
 use std::sync::mpsc;
@@ -14,36 +17,37 @@ use jiff::Timestamp;
 use openraft::EntryPayload;
 
 use super::*;
-use crate::group::tests::memory_store::MemoryStore;
+use crate::group::tests::memory_store::PowerLossStore;
 use crate::snapshot::SnapshotData;
-use crate::type_config::{LogEntry, Payload};
+use crate::type_config::{RaftLogEntry, RaftPayload};
 use baton_storage::chunk::Chunk;
 
 const GROUP: GroupId = GroupId(1);
 const REPLICA: ReplicaId = ReplicaId(5);
 
-fn open(store: &Arc<dyn RecordStore>) -> Replica {
-    Replica::open(Arc::new(ReplicaStore::open(store.clone()).unwrap()), GROUP, REPLICA).unwrap()
+fn open(store: &Arc<dyn RecordStore>) -> StoredReplica {
+    StoredReplica::open(Arc::new(ReplicaStore::open(store.clone()).unwrap()), GROUP, REPLICA).unwrap()
 }
 
-fn store(folder: &Path) -> Arc<dyn RecordStore> {
-    Engine::Fjall.open(folder, 8 << 20).unwrap()
+fn store(directory: &Path) -> Arc<dyn RecordStore> {
+    Engine::Fjall.open(directory, 8 << 20).unwrap()
 }
 
-fn entry(index: u64, payload: EntryPayload<Payload, u64, crate::type_config::Member>) -> LogEntry {
-    LogEntry { log_id: LogId::new_term_index(1, index), payload }
+fn entry(index: u64, payload: EntryPayload<RaftPayload, u64, crate::type_config::MemberLocation>) -> RaftLogEntry {
+    RaftLogEntry { log_id: LogId::new_term_index(1, index), payload }
 }
 
-fn blank(index: u64) -> LogEntry {
+fn blank(index: u64) -> RaftLogEntry {
     entry(index, EntryPayload::Blank)
 }
 
-fn activate(index: u64) -> LogEntry {
+fn activate(index: u64) -> RaftLogEntry {
     let activate = Entry::Activate(Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) });
-    entry(index, EntryPayload::Normal(Payload(encode(&activate))))
+    entry(index, EntryPayload::Normal(RaftPayload(encode(&activate))))
 }
 
-fn put(index: u64, epoch: u64, seq: u64, key: &'static [u8], value: &'static [u8]) -> LogEntry {
+/// Returns the log entry at `index` with batch `seq` of `epoch`, which writes one row.
+fn put(index: u64, epoch: u64, seq: u64, key: &'static [u8], value: &'static [u8]) -> RaftLogEntry {
     let batch = Entry::Batch(Batch {
         epoch: Epoch(epoch),
         seq: Seq(seq),
@@ -51,10 +55,11 @@ fn put(index: u64, epoch: u64, seq: u64, key: &'static [u8], value: &'static [u8
         at: Timestamp::UNIX_EPOCH,
         writes: vec![RowWrite { key: Bytes::from_static(key), value: Some(Bytes::from_static(value)) }],
     });
-    entry(index, EntryPayload::Normal(Payload(encode(&batch))))
+    entry(index, EntryPayload::Normal(RaftPayload(encode(&batch))))
 }
 
-fn rows(replica: &Replica) -> String {
+/// Formats the rows as `key=value` pairs, without those reserved for consensus.
+fn rows(replica: &StoredReplica) -> String {
     let own = replica.view().unwrap().range(KeyRange::all().after(&[0, 255][..]));
     let row = |row: baton_ports::record_store::Row| {
         format!("{}={}", String::from_utf8_lossy(&row.key), String::from_utf8_lossy(&row.value))
@@ -62,14 +67,14 @@ fn rows(replica: &Replica) -> String {
     own.map(|found| row(found.unwrap())).collect::<Vec<_>>().join(" ")
 }
 
-fn applied(replica: &Replica) -> Option<u64> {
+fn applied(replica: &StoredReplica) -> Option<u64> {
     replica.applied_state().position.map(|log_id| log_id.index)
 }
 
 #[test]
 fn entries_applied_together_are_one_batch() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = store(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let store = store(directory.path());
     let replica = open(&store);
     let entries = [blank(0), activate(1), put(2, 1, 1, b"a", b"1"), put(3, 1, 2, b"a", b"2"), put(4, 9, 3, b"b", b"x")];
     let outcomes = replica.apply(&entries).unwrap();
@@ -83,21 +88,22 @@ fn entries_applied_together_are_one_batch() {
     assert_eq!(replica.apply(&[put(5, 1, 3, b"b", b"1")]).unwrap(), [Applied::Taken], "the gate is a row");
 }
 
-/// How many keys the store holds, whatever is applied.
-fn flushed(records: &Arc<dyn RecordStore>) -> usize {
-    let rows =
-        records.open(&Generation { group: GROUP, replica: REPLICA, number: 1, creator: None }.keyspace()).unwrap();
+/// Counts the rows in the record store, which excludes buffered rows.
+fn flushed_count(records: &Arc<dyn RecordStore>) -> usize {
+    let rows = records
+        .open(&KeyspaceGeneration { group: GROUP, replica: REPLICA, number: 1, creator: None }.keyspace())
+        .unwrap();
     rows.range(KeyRange::all().after(&[0, 255][..])).count()
 }
 
 #[test]
 fn applied_rows_can_be_read_at_once_and_are_flushed_when_the_buffer_is_full() {
-    let folder = tempfile::tempdir().unwrap();
-    let records = store(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let records = store(directory.path());
     let replica = open(&records);
     replica.try_apply(&[blank(0), activate(1), put(2, 1, 1, b"a", b"1")]).unwrap().unwrap();
-    assert_eq!((applied(&replica), flushed(&records)), (Some(2), 0));
-    assert_eq!((rows(&replica).as_str(), flushed(&records)), ("a=1", 0));
+    assert_eq!((applied(&replica), flushed_count(&records)), (Some(2), 0));
+    assert_eq!((rows(&replica).as_str(), flushed_count(&records)), ("a=1", 0));
     let read = AppliedState::read(&*replica.view().unwrap()).unwrap();
     assert_eq!(
         (read.gate, read.position),
@@ -105,19 +111,19 @@ fn applied_rows_can_be_read_at_once_and_are_flushed_when_the_buffer_is_full() {
         "a backup says what it is as of"
     );
 
-    let much = [put(3, 1, 2, b"b", vec![b'x'; 1 << 20].leak())];
-    assert!(replica.try_apply(&much).is_none(), "an async worker has other things to do");
-    assert_eq!((replica.apply(&much).unwrap(), flushed(&records)), (vec![Applied::Taken], 1));
+    let large = [put(3, 1, 2, b"b", vec![b'x'; 1 << 20].leak())];
+    assert!(replica.try_apply(&large).is_none(), "an async worker has other things to do");
+    assert_eq!((replica.apply(&large).unwrap(), flushed_count(&records)), (vec![Applied::Taken], 1));
     let next = [put(4, 1, 3, b"c", b"1")];
     assert!(replica.try_apply(&next).is_none(), "an async worker does not wait for the disk");
-    assert_eq!((replica.apply(&next).unwrap(), flushed(&records)), (vec![Applied::Taken], 2));
+    assert_eq!((replica.apply(&next).unwrap(), flushed_count(&records)), (vec![Applied::Taken], 2));
     replica.flush().unwrap();
-    assert_eq!(flushed(&records), 3);
+    assert_eq!(flushed_count(&records), 3);
 }
 
 #[test]
 fn rows_that_cannot_be_flushed_stay_buffered_and_are_flushed_later() {
-    let records = MemoryStore::default();
+    let records = PowerLossStore::default();
     let store: Arc<dyn RecordStore> = Arc::new(records.clone());
     let replica = open(&store);
     replica.apply(&[blank(0), activate(1), put(2, 1, 1, b"a", b"1")]).unwrap();
@@ -133,24 +139,24 @@ fn rows_that_cannot_be_flushed_stay_buffered_and_are_flushed_later() {
 #[test]
 fn an_entry_that_cannot_be_applied_leaves_nothing_of_its_batch() {
     #[track_caller]
-    fn check(bad: LogEntry, expected: &str) {
-        let folder = tempfile::tempdir().unwrap();
-        let replica = open(&store(folder.path()));
+    fn check(bad: RaftLogEntry, expected: &str) {
+        let directory = tempfile::tempdir().unwrap();
+        let replica = open(&store(directory.path()));
         replica.apply(&[blank(0), activate(1)]).unwrap();
         let error = replica.apply(&[put(2, 1, 1, b"a", b"1"), bad]).unwrap_err();
         assert_eq!(error.to_string(), expected);
         assert_eq!((rows(&replica).as_str(), applied(&replica)), ("", Some(1)));
         assert_eq!(replica.apply(&[put(2, 1, 1, b"a", b"1")]).unwrap(), [Applied::Taken]);
     }
-    let unknown = EntryPayload::Normal(Payload(Bytes::from_static(&[99])));
+    let unknown = EntryPayload::Normal(RaftPayload(Bytes::from_static(&[99])));
     check(entry(3, unknown), "the log entry at index 3 cannot be applied");
     check(put(3, 1, 2, b"\0\x01", b"x"), "the log entry at index 3 writes a row that is reserved for consensus");
 }
 
-/// The chunks of a replica with these rows.
-fn snapshot_of(entries: &[LogEntry]) -> (SnapshotMeta, Vec<Chunk>) {
-    let folder = tempfile::tempdir().unwrap();
-    let replica = open(&store(folder.path()));
+/// Returns a snapshot of a new replica that has applied `entries`.
+fn snapshot_of(entries: &[RaftLogEntry]) -> (SnapshotMeta, Vec<Chunk>) {
+    let directory = tempfile::tempdir().unwrap();
+    let replica = open(&store(directory.path()));
     replica.apply(entries).unwrap();
     let (meta, data) = replica.snapshot().unwrap().unwrap();
     (meta, data.into_chunks().map(Result::unwrap).collect())
@@ -163,27 +169,27 @@ fn data(chunks: Vec<Chunk>) -> SnapshotData {
 #[test]
 fn a_snapshot_replaces_all_rows_and_is_durable() {
     let (meta, chunks) = snapshot_of(&[blank(0), activate(1), put(2, 1, 1, b"new", b"1"), blank(3)]);
-    let folder = tempfile::tempdir().unwrap();
-    let records = store(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let records = store(directory.path());
     let replica = open(&records);
     replica.apply(&[blank(0), activate(1), put(2, 1, 1, b"old", b"1")]).unwrap();
     let mut seen = replica.applied();
     replica.install(meta.last_log_id, data(chunks)).unwrap();
     assert_eq!((rows(&replica).as_str(), applied(&replica)), ("new=1", Some(3)));
     assert_eq!(*seen.borrow_and_update(), Some(3));
-    assert_eq!(replica.durable().unwrap(), meta);
-    assert_eq!(names(&records), ["generations", "group-1.replica-5.generation-2"], "the old rows are gone");
+    assert_eq!(replica.durable_position().unwrap(), meta);
+    assert_eq!(keyspace_names(&records), ["generations", "group-1.replica-5.generation-2"], "the old rows are gone");
     drop(replica);
     let replica = open(&records);
     assert_eq!((rows(&replica).as_str(), applied(&replica)), ("new=1", Some(3)));
     assert_eq!(replica.apply(&[put(4, 1, 2, b"a", b"1")]).unwrap(), [Applied::Taken], "the gate came with it");
 }
 
-/// The keys it was told of.
+/// Records the key of each applied row, and `all` for an installed snapshot.
 #[derive(Default)]
-struct Told(Mutex<Vec<String>>);
+struct RecordingListener(Mutex<Vec<String>>);
 
-impl ApplyListener for Told {
+impl ApplyListener for RecordingListener {
     fn applied(&self, rows: &[RowWrite]) {
         self.0.lock().unwrap().extend(rows.iter().map(|row| String::from_utf8_lossy(&row.key).into_owned()));
     }
@@ -194,32 +200,32 @@ impl ApplyListener for Told {
 }
 
 #[test]
-fn a_listener_hears_of_each_applied_row_and_of_a_snapshot() {
+fn the_listener_is_notified_of_applied_rows_and_snapshots() {
     let (meta, chunks) = snapshot_of(&[blank(0), activate(1), put(2, 1, 1, b"new", b"1"), blank(3)]);
-    let folder = tempfile::tempdir().unwrap();
-    let replica = open(&store(folder.path()));
-    let told = Arc::<Told>::default();
-    replica.set_apply_listener(told.clone());
+    let directory = tempfile::tempdir().unwrap();
+    let replica = open(&store(directory.path()));
+    let listener = Arc::<RecordingListener>::default();
+    replica.set_apply_listener(listener.clone());
     replica.apply(&[blank(0), activate(1), put(2, 1, 1, b"a", b"1"), put(3, 9, 2, b"refused", b"1")]).unwrap();
     replica.try_apply(&[put(4, 1, 2, b"b", b"1")]).unwrap().unwrap();
     replica.install(meta.last_log_id, data(chunks)).unwrap();
-    assert_eq!(*told.0.lock().unwrap(), ["a", "b", "all"]);
+    assert_eq!(*listener.0.lock().unwrap(), ["a", "b", "all"]);
 }
 
 #[test]
-fn a_snapshot_that_is_not_whole_changes_nothing() {
+fn an_invalid_snapshot_changes_nothing() {
     #[track_caller]
     fn check(change: impl FnOnce(&mut SnapshotMeta, &mut Vec<Chunk>), expected: &str) {
         let (mut meta, mut chunks) = snapshot_of(&[blank(0), activate(1), put(2, 1, 1, b"new", b"1"), blank(3)]);
         change(&mut meta, &mut chunks);
-        let folder = tempfile::tempdir().unwrap();
-        let records = store(folder.path());
+        let directory = tempfile::tempdir().unwrap();
+        let records = store(directory.path());
         let replica = open(&records);
         replica.apply(&[blank(0), activate(1), put(2, 1, 1, b"old", b"1")]).unwrap();
         let error = replica.install(meta.last_log_id, data(chunks)).unwrap_err();
         assert!(error.to_string().starts_with(expected), "{error}");
         assert_eq!((rows(&replica).as_str(), applied(&replica)), ("old=1", Some(2)));
-        assert_eq!(names(&records), ["generations", "group-1.replica-5.generation-1"]);
+        assert_eq!(keyspace_names(&records), ["generations", "group-1.replica-5.generation-1"]);
     }
     check(|_, chunks| chunks.clear(), "a snapshot ends before chunk 0");
     check(|_, chunks| chunks[0].last = false, "a snapshot ends before chunk 1");
@@ -227,17 +233,17 @@ fn a_snapshot_that_is_not_whole_changes_nothing() {
 }
 
 #[test]
-fn what_is_applied_can_be_asked_while_a_snapshot_is_being_written() {
+fn the_applied_state_is_readable_during_an_installation() {
     const WAIT: Duration = Duration::from_secs(5);
     let (meta, chunks) = snapshot_of(&[blank(0), activate(1), put(2, 1, 1, b"new", b"1"), blank(3)]);
-    let folder = tempfile::tempdir().unwrap();
-    let replica = Arc::new(open(&store(folder.path())));
+    let directory = tempfile::tempdir().unwrap();
+    let replica = Arc::new(open(&store(directory.path())));
     replica.apply(&[blank(0), activate(1)]).unwrap();
     let (begun, begins) = mpsc::sync_channel(1);
-    let (asked, answered) = mpsc::sync_channel(1);
+    let (resume, resumed) = mpsc::sync_channel(1);
     let chunks = chunks.into_iter().map(move |chunk| {
         begun.send(()).unwrap();
-        answered.recv_timeout(WAIT).expect("whoever asks waits for the snapshot");
+        resumed.recv_timeout(WAIT).expect("whoever asks waits for the snapshot");
         Ok(chunk)
     });
     let installing = std::thread::spawn({
@@ -246,58 +252,58 @@ fn what_is_applied_can_be_asked_while_a_snapshot_is_being_written() {
     });
     begins.recv_timeout(WAIT).unwrap();
     assert_eq!((applied(&replica), replica.gate().epoch), (Some(1), Epoch(1)));
-    // Fails when the snapshot has given up, which the next line tells.
-    let _ = asked.send(());
+    // Fails if the installing thread has timed out, which the `join` reports.
+    let _ = resume.send(());
     installing.join().unwrap().unwrap();
     assert_eq!((rows(&replica).as_str(), applied(&replica)), ("new=1", Some(3)));
 }
 
 #[test]
-fn what_a_crash_left_of_a_snapshot_is_deleted_at_the_start() {
-    let folder = tempfile::tempdir().unwrap();
-    let records = store(folder.path());
+fn a_partly_installed_snapshot_is_deleted_on_open() {
+    let directory = tempfile::tempdir().unwrap();
+    let records = store(directory.path());
     let replica = open(&records);
     replica.apply(&[blank(0)]).unwrap();
     replica.flush().unwrap();
-    let next = Generation { group: GROUP, replica: REPLICA, number: 2, creator: None };
-    records.open(&next.keyspace()).unwrap().write(&blank_rows()).unwrap();
+    let next = KeyspaceGeneration { group: GROUP, replica: REPLICA, number: 2, creator: None };
+    records.open(&next.keyspace()).unwrap().write(&partial_snapshot_rows()).unwrap();
     drop(replica);
     let replica = open(&records);
-    assert_eq!(names(&records), ["generations", "group-1.replica-5.generation-1"]);
+    assert_eq!(keyspace_names(&records), ["generations", "group-1.replica-5.generation-1"]);
     assert_eq!(applied(&replica), Some(0));
 }
 
 #[test]
-fn a_checkpoint_finds_nothing_to_flush_of_a_replica_that_was_removed() {
-    let records: Arc<dyn RecordStore> = Arc::new(MemoryStore::default());
+fn flushing_a_removed_replica_writes_nothing() {
+    let records: Arc<dyn RecordStore> = Arc::new(PowerLossStore::default());
     let replicas = Arc::new(ReplicaStore::open(records.clone()).unwrap());
-    let replica = Replica::open(replicas.clone(), GROUP, REPLICA).unwrap();
+    let replica = StoredReplica::open(replicas.clone(), GROUP, REPLICA).unwrap();
     replica.apply(&[blank(0), activate(1), put(2, 1, 1, b"a", b"1")]).unwrap();
     replica.discard_buffer();
     replicas.remove(GROUP).unwrap();
     replica.flush().unwrap();
-    assert_eq!(names(&records), ["generations"]);
+    assert_eq!(keyspace_names(&records), ["generations"]);
 }
 
 #[test]
 fn a_replica_id_is_not_used_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let records = store(folder.path());
+    let directory = tempfile::tempdir().unwrap();
+    let records = store(directory.path());
     drop(open(&records));
     let replicas = Arc::new(ReplicaStore::open(records).unwrap());
-    let refused = Replica::open(replicas.clone(), GROUP, ReplicaId(6)).err().unwrap();
+    let refused = StoredReplica::open(replicas.clone(), GROUP, ReplicaId(6)).err().unwrap();
     assert_eq!(
         refused.to_string(),
         "the records of group 1 belong to replica 5, not to 6: replica ids are never reused"
     );
     replicas.remove(GROUP).unwrap();
-    assert_eq!(applied(&Replica::open(replicas, GROUP, ReplicaId(6)).unwrap()), None);
+    assert_eq!(applied(&StoredReplica::open(replicas, GROUP, ReplicaId(6)).unwrap()), None);
 }
 
-fn blank_rows() -> Vec<RowWrite> {
+fn partial_snapshot_rows() -> Vec<RowWrite> {
     vec![RowWrite { key: Bytes::from_static(b"half"), value: Some(Bytes::from_static(b"x")) }]
 }
 
-fn names(store: &Arc<dyn RecordStore>) -> Vec<String> {
+fn keyspace_names(store: &Arc<dyn RecordStore>) -> Vec<String> {
     store.names().unwrap().iter().map(ToString::to_string).collect()
 }

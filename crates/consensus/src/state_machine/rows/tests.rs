@@ -1,4 +1,5 @@
-//! Golden bytes of each row, and what is refused.
+//! Tests the encoding of a replica's consensus state: its log position, its membership and its gate, which identifies
+//! the last accepted batch.
 
 use std::sync::Arc;
 
@@ -7,8 +8,8 @@ use baton_storage::engine::fjall::FjallStore;
 
 use super::*;
 
-fn applied() -> AppliedState {
-    let member = Member { node: NodeId(7), address: "a:1".to_owned(), zone: "z".to_owned() };
+fn sample_state() -> AppliedState {
+    let member = MemberLocation { node: NodeId(7), address: "a:1".to_owned(), zone: "z".to_owned() };
     let membership = Membership::new(vec![BTreeSet::from([9])], BTreeMap::from([(9, member)])).unwrap();
     AppliedState {
         gate: Gate {
@@ -23,16 +24,16 @@ fn applied() -> AppliedState {
 }
 
 fn keyspace() -> (tempfile::TempDir, Arc<dyn baton_ports::record_store::Keyspace>) {
-    let folder = tempfile::tempdir().unwrap();
-    let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
     let keyspace = store.open(&KeyspaceName::new("k").unwrap()).unwrap();
-    (folder, keyspace)
+    (directory, keyspace)
 }
 
-/// These bytes are on disks: a change of this test is a new format version, never an edit.
+/// Existing stores contain these bytes. Never edit them: a new encoding needs a new format version.
 #[test]
 fn golden_bytes_of_version_1() {
-    let rows: Vec<RowWrite> = applied().rows_since(&AppliedState::default()).collect();
+    let rows: Vec<RowWrite> = sample_state().rows_since(&AppliedState::default()).collect();
     let golden: [(&[u8], &[u8]); 3] = [
         (&[0, 1], &[1, 0xac, 0x02, 2, 1, 1]),
         (&[0, 3], &[1, 1, 1, 0, 1, 1, 9, 1, 9, 7, 3, b'a', b':', b'1', 1, b'z']),
@@ -44,21 +45,21 @@ fn golden_bytes_of_version_1() {
 
 #[test]
 fn the_applied_state_is_read_back() {
-    let (_folder, keyspace) = keyspace();
+    let (_directory, keyspace) = keyspace();
     assert_eq!(AppliedState::read(&*keyspace).unwrap(), AppliedState::default());
-    let later = AppliedState { gate: Gate::default(), ..applied() };
-    for (before, after) in [(AppliedState::default(), applied()), (applied(), later)] {
+    let later = AppliedState { gate: Gate::default(), ..sample_state() };
+    for (before, after) in [(AppliedState::default(), sample_state()), (sample_state(), later)] {
         keyspace.write(&after.rows_since(&before).collect::<Vec<_>>()).unwrap();
         assert_eq!(AppliedState::read(&*keyspace).unwrap(), after);
     }
-    assert_eq!(applied().rows_since(&applied()).count(), 0);
+    assert_eq!(sample_state().rows_since(&sample_state()).count(), 0);
 }
 
 #[test]
 fn a_row_of_another_format_is_refused() {
     #[track_caller]
     fn check(key: &'static [u8], value: &'static [u8], expected: &str) {
-        let (_folder, keyspace) = keyspace();
+        let (_directory, keyspace) = keyspace();
         let row = RowWrite { key: Bytes::from_static(key), value: Some(Bytes::from_static(value)) };
         keyspace.write(&[row]).unwrap();
         assert_eq!(AppliedState::read(&*keyspace).unwrap_err().to_string(), expected);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_config::{RecordEngine, StorageConfig};
-use baton_consensus::group::groups::Groups;
+use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::state_machine::generations::ReplicaStore;
 use baton_control::membership::incarnations::{Incarnations, Start};
 use baton_ports::clock::Clock;
@@ -56,7 +56,7 @@ impl Disk {
     }
 
     /// Whoever may tell that this node cannot go on.
-    pub(super) fn failures(&self, groups: &Groups) -> Failures {
+    pub(super) fn failures(&self, groups: &RaftGroups) -> Failures {
         Failures {
             log: self.log.failed(),
             system: self.system_failed.clone(),

@@ -6,8 +6,8 @@
 use std::io;
 use std::sync::Arc;
 
-use baton_consensus::config::Config as GroupConfig;
-use baton_consensus::group::groups::Groups;
+use baton_consensus::config::ConsensusConfig as GroupConfig;
+use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::snapshot::local::LocalSnapshots;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::transport::PeerTransport;
@@ -27,7 +27,7 @@ const SNAPSHOT_LOG_BYTES_MIN: u64 = 64 << 20;
 /// Raft without any group yet.
 pub(super) struct Raft {
     pub(super) threads: RaftThreads,
-    pub(super) groups: Groups,
+    pub(super) groups: RaftGroups,
     /// For everything but Raft, which has connections of its own.
     pub(super) peers: PeerChannels,
 }
@@ -40,7 +40,7 @@ impl Raft {
             Arc::new(PeerTransport::new(context.peers()).with_addresses(move |node| guard.peer_address(node)));
         let observer = Arc::new(GroupsObserver { clock: context.clock(), metrics: Arc::clone(&context.metrics) });
         let handle = threads.handle().clone();
-        let groups = Groups::open(group_config(context), disk.log.clone(), transport, observer, handle)?;
+        let groups = RaftGroups::open(group_config(context), disk.log.clone(), transport, observer, handle)?;
         Ok(Self { threads, groups, peers: context.peers() })
     }
 }
@@ -56,7 +56,7 @@ fn group_config(context: &Context) -> GroupConfig {
         election_timeout_min_ms: raft.election_min_ms,
         election_timeout_max_ms: raft.election_max_ms,
         checkpoint_interval_s: storage.checkpoint_seconds,
-        data_folder: Some(storage.dir.clone()),
+        data_directory: Some(storage.dir.clone()),
         log_for_absent_bytes: storage.log_for_absent_mib << 20,
         incoming_snapshots: storage.dir.join("incoming"),
         snapshot_bytes_per_second: raft.snapshot_mib_per_second << 20,

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baton_consensus::group::candidacy::Standing;
-use baton_consensus::group::groups::{Beginning, GroupSpec};
+use baton_consensus::group::candidacy::LeaderEligibility;
+use baton_consensus::group::groups::{GroupSpec, ReplicaStartMode};
 use baton_consensus::state_machine::generations::GroupId;
 use baton_control::controller::upgrade;
 use baton_control::system::SystemGroup;
@@ -22,16 +22,20 @@ const SYSTEM_GROUP: GroupId = GroupId(0);
 pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<Arc<SystemGroup>, StartError> {
     let replica = context.identity.system_replica();
     let beginning = match context.identity.founding {
-        Some(_) => {
-            Beginning::Founding { members: [(replica, member_of(&context.first_node()))].into(), first: replica }
-        }
-        None => Beginning::Joining,
+        Some(_) => ReplicaStartMode::Bootstrap {
+            members: [(replica, member_of(&context.first_node()))].into(),
+            first_candidate: replica,
+        },
+        None => ReplicaStartMode::Join,
     };
     let records = Arc::clone(&disk.system);
     // Who the peers are is known from this group: its leader must not wait for them to have compared their clocks.
     let group = SYSTEM_GROUP;
-    let standing = Standing::Always;
-    let group = raft.groups.create_group(GroupSpec { group, replica, beginning, standing, records }).await?;
+    let standing = LeaderEligibility::Always;
+    let group = raft
+        .groups
+        .create_group(GroupSpec { group, replica, start_mode: beginning, eligibility: standing, records })
+        .await?;
     let local = LocalNode {
         groups: raft.groups.clone(),
         channels: raft.peers.clone(),

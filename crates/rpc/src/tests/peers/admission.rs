@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use baton_consensus::network::transport::Transport;
+use baton_consensus::network::transport::RaftTransport;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_wire::pb::peer::v1::ReadClockRequest;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use baton_consensus::network::transport::{Frames, Transport};
+use baton_consensus::network::transport::{FrameStream, RaftTransport};
 use baton_model::ids::NodeId;
 use baton_wire::pb::peer::v1::raft_message::Body;
 use baton_wire::pb::peer::v1::snapshot_answer::Result as SnapshotResult;
@@ -28,7 +28,7 @@ fn frame(id: u64, bytes: usize) -> RaftFrame {
     RaftFrame { messages: vec![RaftMessage { group: 3, from: 1, to: 2, id, lane: 4, body }] }
 }
 
-async fn answer(frames: &mut Frames) -> RaftFrame {
+async fn answer(frames: &mut FrameStream) -> RaftFrame {
     timeout(SOON, frames.incoming.next()).await.expect("soon").expect("the stream goes on").unwrap()
 }
 

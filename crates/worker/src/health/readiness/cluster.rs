@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use baton_consensus::group::Group;
-use baton_consensus::group::leadership::Leadership;
+use baton_consensus::group::GroupHandle;
+use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::system::SystemGroup;
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ShardId};
@@ -66,7 +66,7 @@ pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
 /// A voter that lags would not keep a quorum alive, so a rolling restart must wait for it. A replica that is moving here has no vote yet.
 fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<Obstacle> {
     let node = system.node();
-    let led = system.local().groups.all().into_iter().filter(Group::has_quorum);
+    let led = system.local().groups.all().into_iter().filter(GroupHandle::has_quorum);
     let is_behind = |group: &RaftGroup| {
         observed.voters.get(group).is_some_and(|voters| voters.contains(&node)) && observed.is_behind(node, *group)
     };
@@ -119,15 +119,15 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
     Some(Obstacle { reason: "replacing", detail })
 }
 
-fn of_group(group: &Group) -> Standing {
-    if *group.leadership().borrow() == Leadership::Stopped {
+fn of_group(group: &GroupHandle) -> Standing {
+    if *group.leadership().borrow() == GroupLeadership::Stopped {
         return Standing::Stopped;
     }
     if group.has_quorum() { Standing::Led } else { Standing::Leaderless }
 }
 
 fn of_shard(served: &ServedShard) -> Standing {
-    let leads_here = matches!(*served.group.leadership().borrow(), Leadership::Leading { .. });
+    let leads_here = matches!(*served.group.leadership().borrow(), GroupLeadership::Leading { .. });
     if leads_here && !served.handle.status().leading { Standing::Leaderless } else { of_group(&served.group) }
 }
 
