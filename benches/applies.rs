@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::Context;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName, RecordStore};
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use bytes::Bytes;
 use clap::Parser;
 use tokio::time::Instant;
@@ -79,7 +79,7 @@ fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     // The build folder lies on a disk; the system's folder for temporary files may lie in memory.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
-    let store = Engine::Fjall.open(folder.path(), CACHE_BYTES)?;
+    let store = StorageEngine::Fjall.open(folder.path(), CACHE_BYTES)?;
     let mut out = std::io::stdout();
     writeln!(out, "{} batches a second, of {} rows of {ROW_BYTES} bytes", options.rate, options.rows)?;
     for beside in [Beside::Nothing, Beside::Checkpoints, Beside::Sending, Beside::Installing] {

@@ -10,7 +10,7 @@ use anyhow::{Context, ensure};
 use baton_client::{Answer, Client};
 use baton_local_cluster::{BUILT, Config, LocalCluster, binary_of_sources};
 use baton_ports::record_store::KeyRange;
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_wire::pb::v1 as pb;
 use clap::Parser;
 use serde_json::json;
@@ -156,7 +156,7 @@ async fn populate(client: &Client, shape: &Shape, customers: u64, home: &Path) -
 
 /// The bytes of keys and values by the kind of row, and those of the files.
 fn measure(directory: &Path) -> anyhow::Result<([u64; 256], u64)> {
-    let store = Engine::Fjall.open(directory, 8 << 20)?;
+    let store = StorageEngine::Fjall.open(directory, 8 << 20)?;
     let mut kinds = [0; 256];
     let mut files = 0;
     for name in store.names()? {

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use anyhow::Context;
 use baton_storage::log::RaftLog;
-use baton_storage::log::config::LogConfig;
-use baton_storage::log::disk::FolderDisk;
+use baton_storage::log::config::RaftLogConfig;
+use baton_storage::log::disk::DirectoryDisk;
 use bytes::Bytes;
 use clap::Parser;
 use tokio::sync::Semaphore;
@@ -49,7 +49,7 @@ fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     // The build folder lies on a disk; the system's folder for temporary files may lie in memory.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
-    let open = || anyhow::Ok(RaftLog::open(LogConfig::default(), Arc::new(FolderDisk::open(folder.path())?))?);
+    let open = || anyhow::Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(folder.path())?))?);
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let log = open()?;
     let (ends, mut latencies, took) = runtime.block_on(load(&log, options))?;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use anyhow::Context;
 use baton_ports::record_store::{KeyRange, Keyspace, KeyspaceName};
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use bytes::Bytes;
 use clap::Parser;
 use tokio::time::Instant;
@@ -54,7 +54,7 @@ fn main() -> anyhow::Result<()> {
     let options = Options::parse();
     // The build folder lies on a disk; the system's folder for temporary files may lie in memory.
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).context("no folder")?;
-    let store = Engine::Fjall.open(folder.path(), CACHE_BYTES)?;
+    let store = StorageEngine::Fjall.open(folder.path(), CACHE_BYTES)?;
     let name = |shard| KeyspaceName::new(format!("group-{shard}.replica-1.generation-1")).context("not a name");
     let shards = (0..SHARDS).map(|shard| store.open(&name(shard)?).context("no keyspace"));
     let shards: Vec<Arc<dyn Keyspace>> = shards.collect::<anyhow::Result<_>>()?;

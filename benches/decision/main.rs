@@ -9,7 +9,7 @@ use std::hint::black_box;
 use baton_customer::{Customer, CustomerCommand, Decision};
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
-use baton_storage::records::{CustomerRows, decision_writes, load_customer, load_customer_at_rest};
+use baton_storage::records::{CustomerRows, decision_writes, load_customer, load_customer_lazily};
 use benches_core::memory::Memory;
 use benches_core::shop::{self, Shop, event};
 use criterion::{BatchSize, BenchmarkId, Criterion, criterion_group, criterion_main};
@@ -79,9 +79,9 @@ fn storage(criterion: &mut Criterion) {
         group.bench_function(BenchmarkId::new("load_customer", length), |bench| {
             bench.iter(|| load_customer(&memory, black_box(&id)));
         });
-        let customer = load_customer_at_rest(&memory, &id).expect("the rows are whole").expect("there are rows");
+        let customer = load_customer_lazily(&memory, &id).expect("the rows are whole").expect("there are rows");
         group.bench_function(BenchmarkId::new("customer_rows", length), |bench| {
-            bench.iter(|| CustomerRows::of(black_box(&customer)));
+            bench.iter(|| CustomerRows::from_customer(black_box(&customer)));
         });
     }
 }

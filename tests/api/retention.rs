@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_model::source::{PartitionId, SkippedItem, SkippedItemKind};
 use baton_ports::record_store::{KeyRange, Keyspace, Row};
 use baton_providers::file::read;
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_storage::records::{self, CustomerPart, suppression_list};
 use baton_wire::json::to_struct;
 use baton_wire::pb::v1 as pb;
@@ -99,7 +99,7 @@ async fn is_delivered(node: &Node, count: usize, text: &str) {
 async fn with_disk(node: &mut Node, mut look: impl FnMut(Arc<dyn Keyspace>)) {
     node.stop().await;
     {
-        let store = Engine::Fjall.open(&node.sink().with_file_name("data/customers"), 8 << 20).unwrap();
+        let store = StorageEngine::Fjall.open(&node.sink().with_file_name("data/customers"), 8 << 20).unwrap();
         for name in store.names().unwrap() {
             look(store.open(&name).unwrap());
         }
@@ -258,7 +258,7 @@ async fn leftovers_of_a_source_that_is_gone_expire() {
     let old = leftover(Timestamp::UNIX_EPOCH);
     let new = leftover("2200-01-01T00:00:00Z".parse().unwrap());
     let written = [vec![old.clone()], vec![old, new.clone()]];
-    let written = [0, 1].map(|number| records::leftovers_write(&partition(number), &written[number as usize]));
+    let written = [0, 1].map(|number| records::skipped_records_write(&partition(number), &written[number as usize]));
     with_disk(&mut node, |rows| {
         if records::has_customers(rows.as_ref()).unwrap() {
             rows.write(&written).unwrap();
@@ -273,6 +273,6 @@ async fn leftovers_of_a_source_that_is_gone_expire() {
             break;
         }
     }
-    let expected = records::leftovers_write(&partition(1), &[new]);
+    let expected = records::skipped_records_write(&partition(1), &[new]);
     assert_eq!(kept, [Row { key: expected.key, value: expected.value.unwrap() }]);
 }

@@ -2,7 +2,7 @@
 
 use baton_ports::record_store::KeyRange;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use serde_json::{Value, json};
 
 use crate::harness::{FILE_SINK, Node, accepted, apply, eventually, get, track};
@@ -27,7 +27,7 @@ const TIMERS: u8 = 0x20;
 
 /// Deletes every timer row from the disk of a node that has stopped.
 fn lose_timers(node: &Node) {
-    let store = Engine::Fjall.open(&node.sink().with_file_name("data/customers"), 8 << 20).unwrap();
+    let store = StorageEngine::Fjall.open(&node.sink().with_file_name("data/customers"), 8 << 20).unwrap();
     let mut lost = 0;
     for name in store.names().unwrap() {
         let rows = store.open(&name).unwrap();

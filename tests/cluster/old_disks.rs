@@ -8,7 +8,7 @@ use std::time::Duration;
 use baton_client::{Answer, Client, ClientConfig};
 use baton_local_cluster::{LocalCluster, Node, NodeError, get};
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_wire::pb::admin::v1 as admin;
 use baton_wire::pb::v1 as pb;
 use bytes::Bytes;
@@ -150,7 +150,7 @@ async fn check(cluster: &LocalCluster, nodes: &[usize]) -> admin::CheckResponse 
 
 /// Gives every replica of a node that was stopped a row that no other one has.
 fn spoil(node: &Node) {
-    let store = Engine::Fjall.open(&node.home().join("data/customers"), 1 << 20).unwrap();
+    let store = StorageEngine::Fjall.open(&node.home().join("data/customers"), 1 << 20).unwrap();
     for name in store.names().unwrap().iter().filter(|name| name.as_str().contains(".generation-")) {
         let row = RowWrite { key: Bytes::from_static(&[UNKNOWN_KIND]), value: Some(Bytes::from_static(b"stray")) };
         store.open(name).unwrap().write(&[row]).unwrap();

@@ -5,7 +5,7 @@ use std::fmt;
 
 use baton_local_cluster::Node;
 use baton_ports::record_store::{KeyRange, KeyspaceName};
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use bytes::Bytes;
 
 /// Rows of customers, timers and sends have kinds from here on (`storage/src/records.rs`). Those below say how far a replica
@@ -88,7 +88,7 @@ struct Disk {
 
 impl Disk {
     fn read(node: &Node) -> Self {
-        let store = Engine::Fjall.open(&node.home().join("data/customers"), CACHE_BYTES).unwrap();
+        let store = StorageEngine::Fjall.open(&node.home().join("data/customers"), CACHE_BYTES).unwrap();
         // A replica's rows are in the keyspace of its newest generation; every snapshot begins the next one.
         let mut newest: BTreeMap<String, (u64, KeyspaceName)> = BTreeMap::new();
         for name in store.names().unwrap() {

@@ -11,8 +11,8 @@ use baton_ports::record_store::KeyspaceName;
 use baton_stats::{
     Amount, Attribution, Bound, Calendar, Depth, Fact, Figure, JournalEntry, Measure, Scope, Subject, Weighting,
 };
-use baton_storage::engine::Engine;
-use baton_storage::records::{self, Figures, Whose, budgets, proposals};
+use baton_storage::engine::StorageEngine;
+use baton_storage::records::{self, StatsReader, SubjectFilter, budgets, proposals};
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{decode, encode};
 use jiff::Timestamp;
@@ -86,23 +86,25 @@ pub(crate) fn check_figures(figures: impl Iterator<Item = (Scope, Figure)>, name
     }));
 
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
+    let store = StorageEngine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
     let shard = store.open(&KeyspaceName::new("shard").unwrap()).unwrap();
     let mut rows = vec![records::journal_write(1, &entry)];
     shard.write(&rows).unwrap();
-    rows.extend(records::fold(&*shard, &Calendar { zone: TimeZone::UTC, now: Timestamp::UNIX_EPOCH }).unwrap().writes);
+    rows.extend(
+        records::fold_journal(&*shard, &Calendar { zone: TimeZone::UTC, now: Timestamp::UNIX_EPOCH }).unwrap().writes,
+    );
     let written: Vec<_> = rows.iter().map(text).collect();
     assert_eq!(written, golden(name, &written));
 
     let read = stored(&directories[1], name);
-    let totals = Figures::of(read.as_ref()).unwrap().totals(Depth::Steps, Whose::All).unwrap();
+    let totals = StatsReader::new(read.as_ref()).unwrap().totals(Depth::Steps, SubjectFilter::All).unwrap();
     assert_eq!(totals, entry.0.into_iter().map(|((subject, _), counts)| (subject, counts)).collect());
 }
 
 #[test]
 fn budgets_and_proposals_are_written_and_read_as_ever() {
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
+    let store = StorageEngine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
     let empty = store.open(&KeyspaceName::new("system").unwrap()).unwrap();
     let account = BudgetAccount { journey: "cart".parse().unwrap(), period: "2024-03".to_owned() };
     let proposal = pb::Proposal { number: 7, state: "open".to_owned(), base_version: 3, ..Default::default() };
@@ -116,16 +118,16 @@ fn budgets_and_proposals_are_written_and_read_as_ever() {
     assert_eq!(written, golden("proposals-1.txt", &written));
 
     let read = stored(&directories[1], "proposals-1.txt");
-    assert_eq!(budgets::drawn(read.as_ref(), &account).unwrap(), Money(70_000));
+    assert_eq!(budgets::drawn_amount(read.as_ref(), &account).unwrap(), Money(70_000));
     assert_eq!(decode(&proposals::proposals(read.as_ref()).unwrap()[0]), Ok(proposal));
     assert_eq!(decode(&proposals::proposal_details(read.as_ref(), 7).unwrap().unwrap()), Ok(details));
 }
 
 #[test]
 fn images_are_written_and_read_as_ever() {
-    use records::images::{Image, all, content, writes};
+    use records::images::{ImageRecord, all, content, writes};
 
-    let image = Image {
+    let image = ImageRecord {
         id: "1a.gif".to_owned(),
         file_name: "tea.gif".to_owned(),
         bytes: 3,
@@ -154,13 +156,14 @@ fn drafts_are_written_and_read_as_ever() {
 #[test]
 fn external_lists_are_written_and_read_as_ever() {
     use baton_model::sync::{ExternalList, MemberRequest, MemberResponse};
-    use records::syncs::{ListRecord, list_write, lists, member_write, members};
+    use records::syncs::{SyncedListRecord, list_write, lists, member_write, members};
 
     let at = "2026-03-02T09:00:00Z".parse().unwrap();
     let target = ExternalList { provider: "meta".to_owned(), list: "7".to_owned(), key: "email".to_owned() };
     let sync = "retarget".parse().unwrap();
     let version = DefinitionsVersion(3);
-    let list = ListRecord { target: target.clone(), sync, version, repeat_after_seconds: 900, behind_since: Some(at) };
+    let list =
+        SyncedListRecord { target: target.clone(), sync, version, repeat_after_seconds: 900, behind_since: Some(at) };
     let sent = [
         ("ada", Some(u64::MAX), MemberResponse::Accepted),
         ("ben", None, MemberResponse::Unknown),

@@ -11,10 +11,12 @@ use baton_model::suppression::{SuppressionCause, SuppressionScope};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::KeyspaceName;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::engine::Engine;
-use baton_storage::records::scrubs::{self, NodeReport, Scrub, ScrubId, Scrubs, ShardReport, Stage};
-use baton_storage::records::suppression_list::{self as list, Change, ListKey};
-use baton_storage::records::sweep::{self, Pass};
+use baton_storage::engine::StorageEngine;
+use baton_storage::records::scrubs::{
+    self, NodeScrubReport, ScrubId, ScrubRun, ScrubSchedule, ScrubStage, ShardScrubReport,
+};
+use baton_storage::records::suppression_list::{self as list, ListKey, SuppressionChange};
+use baton_storage::records::sweep::{self, SweepPass};
 use baton_storage::records::{self, erasures, receipts};
 use jiff::Timestamp;
 
@@ -78,7 +80,7 @@ fn tombstones_and_returns_are_written_and_read_as_ever() {
 #[test]
 fn a_concealed_address_is_written_and_read_as_ever() {
     // The second address is not listed, and gets no row.
-    let changes = vec![Change::Conceal(ListKey(1)), Change::Conceal(ListKey(9))];
+    let changes = vec![SuppressionChange::Conceal(ListKey(1)), SuppressionChange::Conceal(ListKey(9))];
     let sent = list::encode_changes(&changes);
     assert_eq!(list::decode_changes(&sent).unwrap(), changes);
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
@@ -120,22 +122,25 @@ fn scrubs_and_receipts_are_written_and_read_as_ever() {
     let rewritten = BTreeMap::from([(NodeId(2), ReplicaId(9))]);
     let waits_for = vec!["shard 1".to_owned()];
     let in_stage = |stage| {
-        let last = Scrub { id, started_at: at(6), stage, rewritten: rewritten.clone(), waits_for: waits_for.clone() };
-        Scrubs { erase_days: 3, oldest_erasure: Some(at(3)), last: Some(last) }
+        let last =
+            ScrubRun { id, started_at: at(6), stage, rewritten: rewritten.clone(), waits_for: waits_for.clone() };
+        ScrubSchedule { erase_days: 3, oldest_erasure: Some(at(3)), last: Some(last) }
     };
-    let all = [Stage::Sweeping, Stage::Rewriting, Stage::Confirming(at(7)), Stage::Finished(at(7))].map(in_stage);
-    let shard = ShardReport { swept: id, waiting: Some(at(1)), covered: Some(at(2)), obstacle: Some("a".to_owned()) };
+    let all = [ScrubStage::Sweeping, ScrubStage::Rewriting, ScrubStage::Confirming(at(7)), ScrubStage::Finished(at(7))]
+        .map(in_stage);
+    let shard =
+        ShardScrubReport { swept: id, waiting: Some(at(1)), covered: Some(at(2)), obstacle: Some("a".to_owned()) };
     let shards = [(ShardId(1), shard)].into();
     let rewritten = Some((id, ReplicaId(9)));
-    let report = NodeReport { shards, rewritten, obstacle: Some("b".to_owned()) };
+    let report = NodeScrubReport { shards, rewritten, obstacle: Some("b".to_owned()) };
     let mut rows: Vec<_> = all.iter().map(scrubs::scrubs_write).collect();
     rows.extend([sweep::swept_write(id), RowWrite { key: "report".into(), value: Some(report.encode()) }]);
     rows.push(receipts::waiting_write(&tombstone));
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let store = Engine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
+    let store = StorageEngine::Fjall.open(directories[0].path(), 1 << 20).unwrap();
     let shard = store.open(&KeyspaceName::new("shard").unwrap()).unwrap();
     shard.write(&[erasures::tombstone_write(&tombstone)]).unwrap();
-    for pass in [Pass::Cover(id), Pass::Confirm(id, at(7))] {
+    for pass in [SweepPass::Cover(id), SweepPass::Confirm(id, at(7))] {
         shard.write(&rows).unwrap();
         rows.extend(pass.page(&*shard, None).unwrap().writes);
     }
@@ -143,9 +148,12 @@ fn scrubs_and_receipts_are_written_and_read_as_ever() {
     assert_eq!(written, golden("scrubs-1.txt", &written));
 
     let read = stored(&directories[1], "scrubs-1.txt");
-    assert_eq!((&scrubs::scrubs(read.as_ref()).unwrap(), sweep::swept(read.as_ref()).unwrap()), (&all[3], id));
+    assert_eq!(
+        (&scrubs::scrubs(read.as_ref()).unwrap(), sweep::last_swept_scrub(read.as_ref()).unwrap()),
+        (&all[3], id)
+    );
     assert_eq!(receipts::removed_at(read.as_ref(), &tombstone).unwrap(), Some(at(7)));
-    assert_eq!(NodeReport::decode(&report.encode()), Ok(report));
+    assert_eq!(NodeScrubReport::decode(&report.encode()), Ok(report));
 }
 
 #[test]

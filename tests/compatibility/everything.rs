@@ -36,7 +36,8 @@ use baton_model::value::{EncodedFields, Fields, Value};
 use baton_placement::balancer::{self, Balancer};
 use baton_placement::operation::{Operation, OperationId, Seat, State};
 use baton_storage::records::{
-    ClusterRecord, Duty, DutyRecord, NodeRecord, Pin, PlacedReplica, PlacementRecord, PublishedDocument, ShardRecord,
+    ClusterRecord, LeaderPin, NodeRecord, NodeRestriction, NodeRestrictionRecord, PlacedReplica, PlacementRecord,
+    PublishedDocument, ShardRecord,
 };
 use jiff::Timestamp;
 
@@ -528,12 +529,12 @@ pub fn shards() -> Vec<ShardRecord> {
 }
 
 /// A replica on its way, and a node that is being left.
-pub fn on_its_way() -> (PlacementRecord, Operation, DutyRecord) {
+pub fn on_its_way() -> (PlacementRecord, Operation, NodeRestrictionRecord) {
     let placement = PlacementRecord {
         version: 300,
         last_operation: 7,
         moved: vec![ShardId(0), ShardId(299)],
-        pins: vec![Pin { shard: ShardId(1), node: NodeId(2) }],
+        pins: vec![LeaderPin { shard: ShardId(1), node: NodeId(2) }],
     };
     let seat = |replica, node| Seat { replica: ReplicaId(replica), node: NodeId(node) };
     let operation = Operation {
@@ -551,7 +552,11 @@ pub fn on_its_way() -> (PlacementRecord, Operation, DutyRecord) {
     };
     let by = "ada".to_owned();
     let reason = "old disk".to_owned();
-    (placement, operation, DutyRecord { node: NodeId(1), duty: Duty::Leaves, by, reason, since: at(61) })
+    (
+        placement,
+        operation,
+        NodeRestrictionRecord { node: NodeId(1), duty: NodeRestriction::Decommissioning, by, reason, since: at(61) },
+    )
 }
 
 /// A balancer that waits, and an entry of the audit log.

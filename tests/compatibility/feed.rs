@@ -7,7 +7,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, Seq, Slot};
 use baton_model::sync::{ExternalList, KeyHolder, SyncBrake, SyncEligibility};
 use baton_storage::records::feed::consumers::{self, ConsumerRecord, ConsumerSettings};
-use baton_storage::records::feed::customers::{self, CustomerEntry, FeedSubject};
+use baton_storage::records::feed::customers::{self, CustomerFeedEntry, FeedSubject};
 use baton_storage::records::syncs::{self, ListControl, holders};
 use jiff::Timestamp;
 
@@ -23,7 +23,7 @@ fn feed_rows_are_written_and_read_as_ever() {
     let at = Timestamp::from_second(3).unwrap();
     let changes = customer.feed_items(&FeedBaseline::default(), &decision).unwrap();
     let entries = [changes, vec![FeedItem::Merged(4), FeedItem::MergedInto], vec![FeedItem::Erased]]
-        .map(|items| CustomerEntry { subject: FeedSubject::Customer(customer.id().clone()), at, items });
+        .map(|items| CustomerFeedEntry { subject: FeedSubject::Customer(customer.id().clone()), at, items });
     let settings = ConsumerSettings {
         name: "crm".to_owned(),
         provider: Some("hook".to_owned()),

@@ -9,7 +9,7 @@ use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
 use baton_model::send::MessageStatus;
 use baton_ports::record_store::Records;
 use baton_stats::{Amount, By, Calendar, Fact, Figure, Grain, JournalEntry, Measure, Query, Scope, Subject, Variant};
-use baton_storage::records::{self, Counting, Figures};
+use baton_storage::records::{self, GaugeCoverage, StatsReader};
 use jiff::tz::TimeZone;
 
 use crate::everything::everything;
@@ -67,21 +67,21 @@ fn figures_are_written_and_read_as_ever() {
     let calendar = Calendar { zone: TimeZone::UTC, now: "2026-01-01T10:20:00Z".parse().unwrap() };
     let written = [
         records::journal_write(1, &entry(&calendar)),
-        records::counting_write(Some(Counting::Everybody)),
+        records::gauge_coverage_write(Some(GaugeCoverage::Complete)),
         records::attention_write(&"ana".parse().unwrap(), true),
     ];
     let written = written.each_ref().map(text);
     assert_eq!(written.as_slice(), golden("journal-1.txt", &written));
     let folders = [tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap()];
     let journal = stored(&folders[0], "journal-1.txt");
-    assert_eq!(records::counting(journal.as_ref()).unwrap(), Some(Counting::Everybody));
-    let written: Vec<_> = records::fold(journal.as_ref(), &calendar).unwrap().writes.iter().map(text).collect();
+    assert_eq!(records::gauge_coverage(journal.as_ref()).unwrap(), Some(GaugeCoverage::Complete));
+    let written: Vec<_> = records::fold_journal(journal.as_ref(), &calendar).unwrap().writes.iter().map(text).collect();
     // The pages of the last release have more: they count experiments by the hour, too.
     assert_eq!(written, golden("figures-2.txt", &written));
     let pages = stored(&folders[1], "figures-1.txt");
     for (time, step) in [(None, true), (Some(Grain::Day), false), (Some(Grain::Hour), true)] {
         let query = Query { by: By { version: true, step, variant: step, time, ..By::default() }, ..Query::default() };
-        let table = |rows: &dyn Records| Figures::of(rows).unwrap().table(&query, &calendar).unwrap();
+        let table = |rows: &dyn Records| StatsReader::new(rows).unwrap().table(&query, &calendar).unwrap();
         assert!(!table(pages.as_ref()).0.is_empty() && table(pages.as_ref()) == table(journal.as_ref()), "{query:?}");
     }
 }

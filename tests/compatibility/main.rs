@@ -349,7 +349,7 @@ fn rows_are_read(name: &str, format: DataFormat) {
             })
             .collect()
     };
-    let at_rest = records::load_customer_at_rest(keyspace.as_ref(), id).unwrap().unwrap();
+    let at_rest = records::load_customer_lazily(keyspace.as_ref(), id).unwrap().unwrap();
     assert_eq!(known(&at_rest), known(&customer));
 
     let mut inputs = records::inputs(keyspace.as_ref(), id, u64::MAX, usize::MAX).unwrap();
@@ -384,7 +384,7 @@ fn what_is_on_its_way_between_nodes_is_written_and_read_as_ever() {
     let rows = [
         records::placement_write(&placement),
         records::operation_write(&operation),
-        records::duty_write(duty.node, Some(&duty)),
+        records::node_restriction_write(duty.node, Some(&duty)),
     ];
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("placement-1.txt", &written));
@@ -392,7 +392,7 @@ fn what_is_on_its_way_between_nodes_is_written_and_read_as_ever() {
     let keyspace = stored(&folder, "placement-1.txt");
     assert_eq!(records::placement(keyspace.as_ref()).unwrap(), placement);
     assert_eq!(records::operations(keyspace.as_ref()).unwrap(), [operation]);
-    assert_eq!(records::duties(keyspace.as_ref()).unwrap(), [duty]);
+    assert_eq!(records::node_restrictions(keyspace.as_ref()).unwrap(), [duty]);
 }
 
 #[test]
@@ -413,7 +413,7 @@ fn the_backup_of_which_a_shard_is_is_written_and_read_as_ever() {
     assert_eq!(written.as_slice(), golden("restored-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, "restored-1.txt");
-    assert_eq!(records::restored(keyspace.as_ref()).unwrap().as_deref(), Some("b1"));
+    assert_eq!(records::restored_backup_id(keyspace.as_ref()).unwrap().as_deref(), Some("b1"));
     assert!(!records::has_customers(keyspace.as_ref()).unwrap(), "that alone is no customer");
 }
 
@@ -422,7 +422,7 @@ fn what_a_shard_knows_of_segments_and_documents_is_written_and_read_as_ever() {
     let vip = "vip".parse().unwrap();
     let ana = "ana".parse().unwrap();
     let adoption =
-        records::Adoption { everybody: DefinitionsVersion(2), reached: Some((DefinitionsVersion(300), ana)) };
+        records::AdoptionProgress { everybody: DefinitionsVersion(2), reached: Some((DefinitionsVersion(300), ana)) };
     let rows = [records::segment_size_write(&vip, 300), records::adoption_write(&adoption)];
     let written: Vec<String> = rows.iter().map(text).collect();
     assert_eq!(written, golden("segments-1.txt", &written));

@@ -29,7 +29,7 @@ fn the_queues_of_sends_are_written_and_read_as_ever() {
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, "outbox-2.txt");
     let read = |wanted: QueueSet, limit| -> Vec<(QueueId, Vec<u128>)> {
-        let queued = records::queued(keyspace.as_ref(), &wanted, limit).unwrap();
+        let queued = records::queued_sends(keyspace.as_ref(), &wanted, limit).unwrap();
         queued.into_iter().map(|(queue, sends)| (queue, sends.iter().map(|(send, _)| send.0).collect())).collect()
     };
     let [marketing, service, transactional] = [Category::Marketing, Category::Service, Category::Transactional]
@@ -50,6 +50,6 @@ fn the_queue_of_attachments_is_written_and_read_as_ever() {
     let written = released(&[1], DataFormat::ATTACHMENT_QUEUES);
     assert_eq!(written, golden("outbox-3.txt", &written));
     let directory = tempfile::tempdir().unwrap();
-    let queued = records::queued(stored(&directory, "outbox-3.txt").as_ref(), &QueueSet::All, 1).unwrap();
+    let queued = records::queued_sends(stored(&directory, "outbox-3.txt").as_ref(), &QueueSet::All, 1).unwrap();
     assert!(queued.contains_key(&QueueId::Attachments(Category::Marketing, "email".parse().unwrap())));
 }

@@ -37,8 +37,8 @@ fn numbers_and_ids_are_written_and_read_as_ever() {
     assert_eq!(known, [Some(said), None]);
     for (weeks, found, old) in [(0, Some(&send), 0), (4, Some(&send), 0), (5, None, 1)] {
         let now = at + SignedDuration::from_hours(weeks * 7 * 24);
-        assert_eq!(records::send_of(rows.as_ref(), "vonage", "0B01", now).unwrap().as_ref(), found);
-        assert_eq!(records::old_provider_ids(rows.as_ref(), now, 10).unwrap().len(), old);
+        assert_eq!(records::send_for_provider_id(rows.as_ref(), "vonage", "0B01", now).unwrap().as_ref(), found);
+        assert_eq!(records::provider_id_expiry(rows.as_ref(), now, 10).unwrap().len(), old);
     }
 }
 
@@ -58,7 +58,7 @@ fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
     let message = InboxMessage { title: "a".to_owned(), text: "b".to_owned(), data: EncodedFields::default() };
     let outcomes = [AttemptOutcome::Filed(message), AttemptOutcome::Prepared(EncodedFields::default())];
     for (outcome, bytes) in outcomes.into_iter().zip([&b"\x01\x09\x01a\x01b\x00"[..], b"\x01\x0a\x00"]) {
-        assert_eq!((&*records::outcome(&outcome), records::read_outcome(bytes).unwrap()), (bytes, outcome));
+        assert_eq!((&*records::encode_outcome(&outcome), records::decode_outcome(bytes).unwrap()), (bytes, outcome));
     }
 }
 

@@ -10,7 +10,7 @@ use baton_model::source::{
 };
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use baton_storage::records::{self, Deferred, Indexed};
+use baton_storage::records::{self, AddressIndexProgress, BacklogEvent};
 use jiff::Timestamp;
 
 use crate::golden::golden;
@@ -34,12 +34,13 @@ fn how_far_a_partition_is_read_is_written_and_read_as_ever() {
     };
     let leftover = |kind| SkippedItem { kind, at: at(20), offset: Some(7), reason: "why".into(), excerpt: "{}".into() };
     let leftovers = [SkippedItemKind::Unmatched, SkippedItemKind::SetAside].map(leftover);
-    let written = [text(&records::progress_write(&progress)), text(&records::leftovers_write(&partition, &leftovers))];
+    let written =
+        [text(&records::progress_write(&progress)), text(&records::skipped_records_write(&partition, &leftovers))];
     assert_eq!(written.as_slice(), golden("offsets-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, "offsets-1.txt");
     assert_eq!(records::all_progress(keyspace.as_ref()).unwrap(), std::slice::from_ref(&progress));
-    assert_eq!(records::leftovers(keyspace.as_ref(), &partition).unwrap(), leftovers);
+    assert_eq!(records::skipped_records(keyspace.as_ref(), &partition).unwrap(), leftovers);
 
     let mark = Some(PartitionWatermark { last: RecordStamp { offset: 499, millis: 30_000 }, latest_millis: 40_000 });
     let marked = PartitionProgress { mark, ..progress };
@@ -58,12 +59,12 @@ fn the_index_of_addresses_is_written_and_read_as_ever() {
         is_current: true,
         is_former: false,
     });
-    let indexed = Indexed::UpTo(Some(ana.clone()));
-    let rows = records::address_writes(&ana, &changes).chain([records::indexed_write(Some(&indexed))]);
+    let indexed = AddressIndexProgress::UpTo(Some(ana.clone()));
+    let rows = records::address_writes(&ana, &changes).chain([records::address_index_progress_write(Some(&indexed))]);
     let written: Vec<String> = rows.map(|row| text(&row)).collect();
     assert_eq!(written, golden("addresses-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
-    assert_eq!(records::indexed(stored(&folder, "addresses-1.txt").as_ref()).unwrap(), Some(indexed));
+    assert_eq!(records::address_index_progress(stored(&folder, "addresses-1.txt").as_ref()).unwrap(), Some(indexed));
 }
 
 #[test]
@@ -83,11 +84,11 @@ fn an_event_that_waits_is_written_and_read_as_ever() {
         traits: fields("t"),
     };
     let ana = "ana".parse().unwrap();
-    let deferred = Deferred { received_at: at(30), event };
-    let written = [text(&records::deferred_write(&ana, 300, Some(&deferred)))];
+    let deferred = BacklogEvent { received_at: at(30), event };
+    let written = [text(&records::backlog_event_write(&ana, 300, Some(&deferred)))];
     assert_eq!(written.as_slice(), golden("backlog-1.txt", &written));
     let folder = tempfile::tempdir().unwrap();
     let keyspace = stored(&folder, "backlog-1.txt");
-    assert_eq!(records::deferred(keyspace.as_ref(), &ana, 0..u64::MAX).unwrap(), [deferred]);
+    assert_eq!(records::backlog_events(keyspace.as_ref(), &ana, 0..u64::MAX).unwrap(), [deferred]);
     assert_eq!(records::backlogs(keyspace.as_ref()).unwrap(), [(ana, 300..301)].into());
 }

@@ -7,7 +7,7 @@ use baton_model::suppression::{
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::suppression_list::{self as rows, Change, ListKey, TokenOwner};
+use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange, TokenOwner};
 use jiff::Timestamp;
 
 use crate::golden::golden;
@@ -22,7 +22,7 @@ fn entries_and_token_owners_are_written_and_read_as_ever() {
         let by = "twilio".to_owned();
         let detail = "why".to_owned();
         let statement = SuppressionStatement { address: address.clone(), action, at: Some(at), id, by, detail };
-        Change::State { key: ListKey(1), national: Some(ListKey(2)), statement }
+        SuppressionChange::State { key: ListKey(1), national: Some(ListKey(2)), statement }
     };
     let scopes =
         [SuppressionScope::Everything, SuppressionScope::Marketing, SuppressionScope::Topic("offers".parse().unwrap())]
@@ -36,7 +36,7 @@ fn entries_and_token_owners_are_written_and_read_as_ever() {
     let owner = TokenOwner { customer: "ana".parse().unwrap(), at };
     changes
         .push(state(SuppressionAction::Lift(vec![SuppressionCause::Unsubscribe], Some(SuppressionScope::Everything))));
-    changes.extend([Change::Claim(ListKey(3), owner.clone()), rows::copied_write(Some(ShardId(4))).into()]);
+    changes.extend([SuppressionChange::Claim(ListKey(3), owner.clone()), rows::copied_write(Some(ShardId(4))).into()]);
     let sent = RowWrite { key: "changes".into(), value: Some(rows::encode_changes(&changes)) };
 
     let folders = [(); 2].map(|()| tempfile::tempdir().unwrap());
@@ -65,7 +65,7 @@ fn an_entry_says_since_when_it_was_active_from_format_9() {
             by: String::new(),
             detail: String::new(),
         };
-        Change::State { key: ListKey(1), national: None, statement }
+        SuppressionChange::State { key: ListKey(1), national: None, statement }
     };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let empty = stored(&directories[0], "items-1.txt");
@@ -89,8 +89,12 @@ fn an_imported_entry_is_written_and_read_as_ever() {
         detail: String::new(),
     };
     let directories = [(); 2].map(|()| tempfile::tempdir().unwrap());
-    let import =
-        Change::Import { key: ListKey(1), national: None, statement, import: ImportId::from_name("list.csv").0 };
+    let import = SuppressionChange::Import {
+        key: ListKey(1),
+        national: None,
+        statement,
+        import: ImportId::from_name("list.csv").0,
+    };
     let (writes, _) = rows::apply(
         stored(&directories[0], "items-1.txt").as_ref(),
         vec![import],

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::process::Command;
 
-use baton_storage::page_cache::forget;
+use baton_storage::page_cache::evict;
 
 use crate::Skipped;
 
@@ -18,7 +18,7 @@ pub(crate) async fn what_the_kernel_holds_of_a_failed_disk_is_forgotten() -> Res
     std::fs::File::open(&file).unwrap().sync_all().unwrap();
     let before = cached(&file)?;
     assert_eq!(before, BYTES, "it was just written");
-    forget(folder.path()).unwrap();
+    evict(folder.path()).unwrap();
     match cached(&file)? {
         0 => Ok(format!("{before} bytes were forgotten")),
         left if left == before => Err(Skipped(format!("{} is on no disk", folder.path().display()))),

@@ -4,7 +4,7 @@ use baton_customer::{Asked, Customer, CustomerCommand};
 use baton_governance::AttemptOutcome;
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
-use baton_storage::records::{decision_writes, load_customer_at_rest};
+use baton_storage::records::{decision_writes, load_customer_lazily};
 use benches_core::memory::Memory;
 use benches_core::shop::{Shop, event};
 use serde_json::json;
@@ -52,7 +52,7 @@ fn loading_a_customer_allocates_little_whatever_their_history() {
     for events in [1_004, 20] {
         let (rows, id) = Memory::of_customer(&shop, events);
         let loaded =
-            Limit { peak_bytes: MIB / 16, allocations: 160 }.check("a load", || load_customer_at_rest(&rows, &id));
+            Limit { peak_bytes: MIB / 16, allocations: 160 }.check("a load", || load_customer_lazily(&rows, &id));
         assert!(loaded.unwrap().unwrap().is_some());
     }
 }

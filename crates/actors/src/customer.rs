@@ -26,7 +26,7 @@ use baton_model::redaction::without_values;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::feed::customers::{CustomerEntry, FeedSubject};
+use baton_storage::records::feed::customers::{CustomerFeedEntry, FeedSubject};
 use baton_storage::records::{self, CustomerRows};
 use baton_telemetry::trace::Trace;
 use futures::FutureExt;
@@ -132,7 +132,7 @@ impl ActiveCustomer {
     pub(crate) fn hand_off(&self, standby: &WarmStandby) {
         let rows = match &*self.state.borrow() {
             State::Ready(customer) if !customer.is_erased() => {
-                catch_unwind(AssertUnwindSafe(|| CustomerRows::of(customer))).ok()
+                catch_unwind(AssertUnwindSafe(|| CustomerRows::from_customer(customer))).ok()
             }
             _ => None,
         };
@@ -269,7 +269,7 @@ impl ActiveCustomer {
                     rows.writes.extend(records::address_writes(customer.id(), &decision.addresses));
                 }
                 if let Some(items) = baseline.and_then(|baseline| customer.feed_items(&baseline, &decision)) {
-                    rows.feed = vec![CustomerEntry {
+                    rows.feed = vec![CustomerFeedEntry {
                         subject: FeedSubject::Customer(customer.id().clone()),
                         at: decision.at,
                         items,

@@ -20,7 +20,7 @@ use baton_ports::record_store::Records;
 use baton_ports::replica::{ApplyListener, read_rows_ahead};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::kinds::Kind;
-use baton_storage::records::{self, CustomerRows, ReadError};
+use baton_storage::records::{self, CustomerRows, ReadRowError};
 
 use crate::config::ActorsConfig;
 use crate::memory::CustomerMemory;
@@ -207,7 +207,7 @@ impl ApplyListener for WarmStandby {
 }
 
 impl State {
-    fn finish_read(&mut self, read: Vec<(Result<CustomerRows, ReadError>, CustomerId)>) {
+    fn finish_read(&mut self, read: Vec<(Result<CustomerRows, ReadRowError>, CustomerId)>) {
         for (rows, id) in read {
             // A read error is reported when the leader loads this customer.
             self.cache.fill(id.as_str(), RowsSource::Store, rows.ok());

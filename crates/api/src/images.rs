@@ -12,7 +12,7 @@ use baton_rpc::actor::Actor;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::images::{self, Image};
+use baton_storage::records::images::{self, ImageRecord};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::image_service_client::ImageServiceClient;
@@ -77,7 +77,7 @@ impl ImageService {
         if let Some(known) = all.iter().find(|image| image.id == id) {
             return Ok(self.to_pb(known));
         }
-        let image = Image {
+        let image = ImageRecord {
             id,
             file_name: one_line(&file_name, FILE_NAME_CHARS_MAX),
             bytes: content.len() as u64,
@@ -112,14 +112,14 @@ impl ImageService {
         Ok(pb::DeleteImageResponse { deleted: true })
     }
 
-    async fn all(&self, workspace: u32) -> Result<Vec<Image>, Failure> {
+    async fn all(&self, workspace: u32) -> Result<Vec<ImageRecord>, Failure> {
         check_workspace(workspace)?;
         self.0.system.check_format(DataFormat::BLOCKS)?;
         Ok(self.0.system.read(images::all).await.map_err(ClusterError::unavailable)?)
     }
 
-    fn to_pb(&self, image: &Image) -> pb::Image {
-        let Image { id, file_name, bytes, uploaded_at } = image.clone();
+    fn to_pb(&self, image: &ImageRecord) -> pb::Image {
+        let ImageRecord { id, file_name, bytes, uploaded_at } = image.clone();
         let url = self.0.links.url.as_ref().map(|url| format!("{url}{IMAGES}{id}")).unwrap_or_default();
         pb::Image { id, url, file_name, bytes, upload_time: Some(instant::to_pb(uploaded_at)) }
     }
@@ -143,7 +143,7 @@ fn id_of(content: &[u8]) -> Result<String, RequestError> {
     Ok(format!("{hash:032x}.{extension}"))
 }
 
-fn check_room(all: &[Image], new: &Image) -> Result<(), ClusterError> {
+fn check_room(all: &[ImageRecord], new: &ImageRecord) -> Result<(), ClusterError> {
     if all.len() < IMAGES_MAX && all.iter().chain([new]).map(|image| image.bytes).sum::<u64>() <= TOTAL_BYTES_MAX {
         return Ok(());
     }
@@ -172,8 +172,12 @@ mod tests {
     #[test]
     fn images_are_bounded_in_number_and_total_size() {
         for (count, bytes, fits) in [(1_999, 1, true), (2_000, 1, false), (255, 1 << 20, true), (256, 1 << 20, false)] {
-            let image =
-                Image { id: String::new(), file_name: String::new(), bytes, uploaded_at: jiff::Timestamp::UNIX_EPOCH };
+            let image = ImageRecord {
+                id: String::new(),
+                file_name: String::new(),
+                bytes,
+                uploaded_at: jiff::Timestamp::UNIX_EPOCH,
+            };
             assert_eq!(check_room(&vec![image.clone(); count], &image).is_ok(), fits, "{count} of {bytes} bytes");
         }
     }

@@ -2,7 +2,7 @@
 
 use baton_customer::Customer;
 use baton_ports::record_store::Records;
-use baton_storage::records::{CustomerScan, Detail, ReadError};
+use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail};
 use baton_wire::pb::v1::CustomerSample;
 
 /// Visits `size` customers, without aliases. With 0 it visits all, and returns `None`.
@@ -10,9 +10,9 @@ pub(crate) fn visit(
     records: &dyn Records,
     size: u32,
     mut each: impl FnMut(&mut Customer),
-) -> Result<Option<CustomerSample>, ReadError> {
+) -> Result<Option<CustomerSample>, ReadRowError> {
     let mut sample = CustomerSample::default();
-    for customer in CustomerScan::new(records, None, Detail::History) {
+    for customer in CustomerScan::new(records, None, ScanDetail::History) {
         let mut customer = customer?;
         if size > 0 && sample.customers == u64::from(size) {
             sample.is_partial = true;

@@ -13,8 +13,8 @@ mod tests;
 
 use std::io;
 
-use baton_storage::log::error::{AppendError, LogFailed};
-use baton_storage::log::{Purged, RaftLog, Row};
+use baton_storage::log::error::{AppendError, LogFailedError};
+use baton_storage::log::{MetadataRow, PurgePoint, RaftLog};
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 
@@ -59,16 +59,16 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), io::Error> {
-        Ok(self.log.put_row(self.group, Row::Vote, codec::encode(vote)?).await?)
+        Ok(self.log.put_row(self.group, MetadataRow::Vote, codec::encode(vote)?).await?)
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
-        self.log.put_row_lazily(self.group, Row::Committed, codec::encode(&committed)?);
+        self.log.put_row_lazily(self.group, MetadataRow::Committed, codec::encode(&committed)?);
         Ok(())
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
-        let committed = self.log.row(self.group, Row::Committed);
+        let committed = self.log.row(self.group, MetadataRow::Committed);
         Ok(committed.map(|bytes| codec::decode(&bytes)).transpose()?.flatten())
     }
 
@@ -86,7 +86,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         // An empty append is still queued, so that its callback runs after those of earlier appends.
         let first = first.unwrap_or_else(|| self.log.span(self.group).end);
         let done =
-            Box::new(move |result: Result<(), LogFailed>| callback.io_completed(result.map_err(io::Error::from)));
+            Box::new(move |result: Result<(), LogFailedError>| callback.io_completed(result.map_err(io::Error::from)));
         match self.log.append(self.group, first, encoded, done).await {
             Ok(()) => Ok(()),
             Err(AppendError::Failed(failed)) => Err(failed.into()),
@@ -100,7 +100,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
-        let purged = Purged { through: log_id.index, mark: codec::encode(&log_id)? };
+        let purged = PurgePoint { through: log_id.index, mark: codec::encode(&log_id)? };
         Ok(self.log.purge(self.group, purged).await?)
     }
 }

@@ -12,7 +12,7 @@ use baton_shard_protocol::entry::RowWrite;
 
 use self::outgoing::SnapshotPin;
 use crate::type_config::TypeConfig;
-use baton_storage::chunk::{Chunk, ChunkError};
+use baton_storage::chunk::{ChunkError, RowChunk};
 
 /// The last entry that a snapshot includes, and the membership as of that entry.
 pub type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
@@ -28,7 +28,7 @@ pub struct SnapshotData {
 }
 
 /// A lazy iterator over the chunks of a snapshot.
-pub type SnapshotChunks = Box<dyn Iterator<Item = Result<Chunk, SnapshotError>> + Send>;
+pub type SnapshotChunks = Box<dyn Iterator<Item = Result<RowChunk, SnapshotError>> + Send>;
 
 impl SnapshotData {
     /// Creates a snapshot of all rows of a view.
@@ -48,7 +48,7 @@ impl SnapshotData {
     }
 
     /// Wraps chunks from a file or a peer. They are verified when they are read.
-    pub fn from_chunks(chunks: impl Iterator<Item = Result<Chunk, SnapshotError>> + Send + 'static) -> Self {
+    pub fn from_chunks(chunks: impl Iterator<Item = Result<RowChunk, SnapshotError>> + Send + 'static) -> Self {
         Self { chunks: Box::new(chunks), pin: None }
     }
 
@@ -114,7 +114,7 @@ struct Chunker {
 }
 
 impl Iterator for Chunker {
-    type Item = Result<Chunk, SnapshotError>;
+    type Item = Result<RowChunk, SnapshotError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.ended {
@@ -127,7 +127,7 @@ impl Iterator for Chunker {
 }
 
 impl Chunker {
-    fn next_chunk(&mut self) -> Result<Chunk, SnapshotError> {
+    fn next_chunk(&mut self) -> Result<RowChunk, SnapshotError> {
         let mut rows = Vec::new();
         let mut bytes = 0;
         let mut row = self.peeked.take().map_or_else(|| self.rows.next().transpose(), |row| Ok(Some(row)))?;
@@ -143,7 +143,7 @@ impl Chunker {
         }
         let number = self.number;
         self.number += 1;
-        Ok(Chunk::of(number, self.peeked.is_none(), &rows))
+        Ok(RowChunk::from_rows(number, self.peeked.is_none(), &rows))
     }
 }
 

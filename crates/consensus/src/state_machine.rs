@@ -71,7 +71,7 @@ impl StateMachine {
     async fn apply_batch(&mut self, batch: ApplyBatch) -> io::Result<()> {
         let Some(last) = batch.entries.last() else { return Ok(()) };
         let began = self.observer.machine_time();
-        self.log.reached(last.log_id.index).await.map_err(io::Error::other)?;
+        self.log.wait_for_index(last.log_id.index).await.map_err(io::Error::other)?;
         let durable = self.observer.machine_time();
         let entries = batch.entries.len();
         let outcomes = if let Some(applied) = self.replica.try_apply(&batch.entries) {

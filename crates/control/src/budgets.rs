@@ -14,7 +14,7 @@ use baton_model::money::Money;
 use baton_ports::budgets::{BudgetError, Budgets};
 use baton_rpc::peer::PeerChannels;
 use baton_rpc::peer::budgets::draw_budget;
-use baton_storage::records::budgets::{drawn, drawn_write};
+use baton_storage::records::budgets::{drawn_amount, drawn_write};
 use baton_wire::pb::peer::v1::{BudgetDraw, BudgetGrant};
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -93,7 +93,7 @@ impl NodeBudgets {
         let mut writer = self.system.writer().await.map_err(|error| error.to_string())?;
         let asked = account.clone();
         let read = self.system.read(move |records| {
-            let before = drawn(records, &asked)?.minus(Money(returned));
+            let before = drawn_amount(records, &asked)?.minus(Money(returned));
             let affordable = Money(limit).minus(before).0.checked_div(cost).unwrap_or(0);
             let amount = cost * affordable.div_ceil(PARTS).min(messages.into());
             Ok((amount, drawn_write(records, &asked, before.plus(Money(amount)))?))

@@ -36,8 +36,8 @@ use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_ports::replica::{Replica, read_rows};
 use baton_rpc::peer::channels::PeerChannels;
-use baton_storage::records::suppression_list::{self as rows, Change, ListKey};
-use baton_storage::records::{LinkKey, ReadError};
+use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange};
+use baton_storage::records::{LinkKey, ReadRowError};
 use jiff::Timestamp;
 use ring::hmac;
 use tokio::sync::{Mutex, mpsc, watch};
@@ -143,10 +143,10 @@ impl Hasher {
     }
 
     /// The change to the list that a statement requests.
-    pub fn change(&self, statement: SuppressionStatement) -> Change {
+    pub fn change(&self, statement: SuppressionStatement) -> SuppressionChange {
         let CanonicalAddress { kind, text } = &statement.address;
         let national = destination::national_digits(&statement.address).map(|digits| self.national(*kind, &digits));
-        Change::State { key: self.address(*kind, text), national, statement }
+        SuppressionChange::State { key: self.address(*kind, text), national, statement }
     }
 
     /// The records of all the forms under which an address may be listed.
@@ -154,7 +154,7 @@ impl Hasher {
         &self,
         records: &dyn Records,
         destination: &DestinationAddress,
-    ) -> Result<Vec<SuppressionRecord>, ReadError> {
+    ) -> Result<Vec<SuppressionRecord>, ReadRowError> {
         let keys = self.keys(records, destination)?;
         keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
     }
@@ -164,7 +164,7 @@ impl Hasher {
         &self,
         records: &dyn Records,
         Addresses { own, former }: &Addresses,
-    ) -> Result<RecipientSuppressions, ReadError> {
+    ) -> Result<RecipientSuppressions, ReadRowError> {
         let mut listed = RecipientSuppressions::default();
         if let Some(own) = own {
             listed.own = self.records(records, own)?;
@@ -176,7 +176,7 @@ impl Hasher {
     }
 
     /// The [tags](ListKey::tag) of all rows whose change can alter what is [listed](Self::listed) for these addresses.
-    pub fn tags(&self, records: &dyn Records, Addresses { own, former }: &Addresses) -> Result<Vec<u32>, ReadError> {
+    pub fn tags(&self, records: &dyn Records, Addresses { own, former }: &Addresses) -> Result<Vec<u32>, ReadRowError> {
         let mut keys = Vec::new();
         for destination in own.iter().chain(former.iter().map(|(destination, _)| destination)) {
             keys.extend(self.keys(records, destination)?);
@@ -187,7 +187,7 @@ impl Hasher {
         Ok(keys.into_iter().map(ListKey::tag).collect())
     }
 
-    fn keys(&self, records: &dyn Records, destination: &DestinationAddress) -> Result<Vec<ListKey>, ReadError> {
+    fn keys(&self, records: &dyn Records, destination: &DestinationAddress) -> Result<Vec<ListKey>, ReadRowError> {
         let DestinationAddress { address: CanonicalAddress { kind, text }, other_digits, national_digits, .. } =
             destination;
         let mut keys: Vec<ListKey> =
@@ -287,7 +287,7 @@ impl SuppressionList {
     /// Reads this node's copy as it is. For everything that was acknowledged, [catch up](Self::catch_up) first.
     pub async fn read<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records, &Hasher) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records, &Hasher) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, ListError> {
         let group = self.running().await?;
         let hasher = self.hasher()?;

@@ -27,7 +27,7 @@ use baton_model::kill_switch::KillSwitch;
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
 use baton_ports::replica::{Replica, read_rows};
-use baton_storage::records::{NodeRecord, ReadError};
+use baton_storage::records::{NodeRecord, ReadRowError};
 use jiff::Timestamp;
 use tokio::sync::{Mutex, watch};
 use tokio::time::Instant;
@@ -186,7 +186,7 @@ impl SystemGroup {
     /// Reads rows as they are applied here.
     pub async fn read<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn baton_ports::record_store::Records) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn baton_ports::record_store::Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, SystemRowsError> {
         let failed = |reason: String| SystemRowsError { reason };
         let found = read_rows(self.replica(), read).await.map_err(|error| failed(error.to_string()))?;

@@ -17,7 +17,7 @@ use baton_model::text_id::ChannelId;
 use baton_ports::channel::{Delivery, Outcome};
 use baton_ports::courier::{Admission, Attempted, Courier, Obstacle, Screening};
 use baton_providers::Slot;
-use baton_storage::records::suppression_list::token_forget;
+use baton_storage::records::suppression_list::token_deletion;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use tokio::time::timeout;
@@ -180,7 +180,7 @@ impl CourierParts {
         token: Option<String>,
     ) -> Result<(), ListError> {
         let hasher = self.list.hasher()?;
-        let forgotten = token.map(|token| token_forget(hasher.token(&token)).into());
+        let forgotten = token.map(|token| token_deletion(hasher.token(&token)).into());
         self.list
             .write(bounce.map(|bounce| hasher.change(bounce)).into_iter().chain(forgotten).collect())
             .await

@@ -15,7 +15,7 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::events::{EventAnswer, IngestEvent};
-use baton_storage::records::suppression_list::{Change, Effect, TokenOwner};
+use baton_storage::records::suppression_list::{SuppressionChange, SuppressionEffect, TokenOwner};
 use jiff::Timestamp;
 
 use crate::persist::{persist, retry};
@@ -40,12 +40,12 @@ async fn loser(
     let KnownCustomer { devices, .. } = retry(|| calls.customer(&former, CALL_MAX)).await?;
     let Some(&seen_at) = devices.get(token).filter(|seen_at| **seen_at > at) else { return Ok((former, at)) };
     let failed = |error: ListError| OwnCallError { reason: error.to_string() };
-    let claim = Change::Claim(
+    let claim = SuppressionChange::Claim(
         list.hasher().map_err(failed)?.token(token),
         TokenOwner { customer: former.clone(), at: seen_at },
     );
     Ok(match list.write(vec![claim]).await.map_err(failed)?.pop() {
-        Some(Effect::Lost(loser, at)) => (loser, at),
+        Some(SuppressionEffect::TokenLost(loser, at)) => (loser, at),
         _ => (former, at),
     })
 }

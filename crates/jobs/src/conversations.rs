@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_customer::Customer;
 use baton_model::conversation::ConversationState;
 use baton_ports::record_store::Records;
-use baton_storage::records::ReadError;
+use baton_storage::records::ReadRowError;
 use baton_storage::records::conversations::queue;
 use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
@@ -51,7 +51,7 @@ impl ConversationHealth {
     }
 }
 
-fn first_overdue(records: &dyn Records, now: Timestamp) -> Result<Option<Timestamp>, ReadError> {
+fn first_overdue(records: &dyn Records, now: Timestamp) -> Result<Option<Timestamp>, ReadRowError> {
     for row in queue(records, ConversationState::Open, None) {
         let (_, entry) = row?;
         if now.duration_since(entry.since) >= if entry.owner.is_some() { OWNED_WAIT_MAX } else { UNOWNED_WAIT_MAX } {

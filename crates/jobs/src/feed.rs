@@ -27,7 +27,7 @@ use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::forward::Forwarder;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::ReadError;
+use baton_storage::records::ReadRowError;
 use baton_telemetry::Metrics;
 use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
@@ -85,7 +85,7 @@ impl Feed {
 
     async fn read_list<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, ClusterError> {
         self.list.catch_up().await?;
         Ok(self.list.read(|records, _| read(records)).await?)

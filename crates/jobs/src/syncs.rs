@@ -36,7 +36,7 @@ use baton_model::sync::{BrakeState, ExternalList};
 use baton_model::text_id::SegmentId;
 use baton_ports::errors::ClusterError;
 use baton_rpc::forward::Forwarder;
-use baton_storage::records::syncs::{self as rows, ListRecord};
+use baton_storage::records::syncs::{self as rows, SyncedListRecord};
 use baton_telemetry::Metrics;
 use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
@@ -109,7 +109,7 @@ struct Report {
 /// A list that a published sync names, or that still has members from one.
 #[derive(Clone)]
 struct List {
-    record: ListRecord,
+    record: SyncedListRecord,
     /// `None` for a former list.
     sync: Option<Arc<ListSync>>,
     /// For a former list, the sync that has moved to another one.
@@ -126,7 +126,7 @@ impl Syncs {
         let (stored, paused) =
             self.store.read(|records, _| Ok((rows::lists(records)?, rows::paused(records)?))).await?;
         let library = self.definitions.newest();
-        let former = |record: ListRecord| {
+        let former = |record: SyncedListRecord| {
             let successor = library.current().syncs.get(&record.sync).cloned();
             let revision = successor.as_ref().map_or(0, |sync| sync.revision(library.current()));
             let is_paused = successor.is_some() && paused.contains(&record.sync);
@@ -136,7 +136,7 @@ impl Syncs {
             stored.into_iter().map(|record| (record.target.clone(), former(record))).collect();
         for sync in library.current().syncs.values() {
             let stored = lists.get(&sync.target).map(|list| &list.record);
-            let record = ListRecord {
+            let record = SyncedListRecord {
                 target: sync.target.clone(),
                 sync: sync.id.clone(),
                 version: library.current().version.max(stored.map_or(DefinitionsVersion(0), |stored| stored.version)),

@@ -102,7 +102,7 @@ impl Node {
             let folder = self.folder.clone();
             // Dropping it would wait for what it has begun.
             std::mem::forget(self);
-            let forgotten = tokio::task::spawn_blocking(move || page_cache::forget(&folder));
+            let forgotten = tokio::task::spawn_blocking(move || page_cache::evict(&folder));
             // What cannot be opened now is opened by the next process, or is not.
             let _ = timeout(FORGET_MAX, forgotten).await;
         })

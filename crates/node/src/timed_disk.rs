@@ -4,7 +4,7 @@ use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use baton_ports::clock::{Clock, MachineTime};
-use baton_storage::log::disk::{LogDisk, LogFile};
+use baton_storage::log::disk::{LogDisk, LogDiskFile};
 use baton_telemetry::Metrics;
 
 /// A disk whose files are timed.
@@ -21,7 +21,7 @@ struct Stopwatch {
 
 /// One timed file. The log writes a frame, then syncs it, on one thread.
 struct TimedFile {
-    file: Arc<dyn LogFile>,
+    file: Arc<dyn LogDiskFile>,
     stopwatch: Arc<Stopwatch>,
     /// When the first write since the last sync began.
     began: Mutex<Option<MachineTime>>,
@@ -33,7 +33,7 @@ impl<D: LogDisk> TimedDisk<D> {
         Self { disk, stopwatch: Arc::new(Stopwatch { clock, metrics }) }
     }
 
-    fn timed(&self, file: Arc<dyn LogFile>) -> Arc<dyn LogFile> {
+    fn timed(&self, file: Arc<dyn LogDiskFile>) -> Arc<dyn LogDiskFile> {
         Arc::new(TimedFile { file, stopwatch: Arc::clone(&self.stopwatch), began: Mutex::new(None) })
     }
 }
@@ -47,11 +47,11 @@ impl<D: LogDisk> LogDisk for TimedDisk<D> {
         self.disk.names()
     }
 
-    fn open(&self, name: &str) -> io::Result<Arc<dyn LogFile>> {
+    fn open(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>> {
         self.disk.open(name).map(|file| self.timed(file))
     }
 
-    fn create(&self, name: &str) -> io::Result<Arc<dyn LogFile>> {
+    fn create(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>> {
         self.disk.create(name).map(|file| self.timed(file))
     }
 
@@ -63,12 +63,12 @@ impl<D: LogDisk> LogDisk for TimedDisk<D> {
         self.disk.remove(name)
     }
 
-    fn sync_names(&self) -> io::Result<()> {
-        self.disk.sync_names()
+    fn sync_directory(&self) -> io::Result<()> {
+        self.disk.sync_directory()
     }
 }
 
-impl LogFile for TimedFile {
+impl LogDiskFile for TimedFile {
     fn size(&self) -> io::Result<u64> {
         self.file.size()
     }

@@ -1,47 +1,48 @@
-//! Some rows of a snapshot, a backup or an archive as bytes.
+//! The checksummed chunks in which snapshots, backups and archives store and transfer rows.
 //!
-//! Layout, numbers big endian: format version (u8), whether it is the last (u8, 0 or 1), number (u32), length of the body
-//! (u32), CRC-32 over all of the former and the body (u32), body. The body is rows: length of the key (u32), length of the
-//! value (u32), key, value. In format version 2 they are packed: how many bytes they take (u32, little endian), then a block of LZ4.
+//! Layout, big endian: format version (u8), last-chunk flag (u8, 0 or 1), chunk number (u32), body length (u32), CRC-32
+//! of the preceding fields and the body (u32), body. Each row in the body is: key length (u32), value length (u32),
+//! key, value. In format version 2 the body is compressed: its uncompressed length (u32, little endian), then an LZ4
+//! block.
 
 use baton_ports::record_store::Row;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 
-/// The format of rows as they are.
-const PLAIN: u8 = 1;
-/// The format of rows that are packed, for a way that is worth it.
-const PACKED: u8 = 2;
-/// The length of the value of a deleted row, which only an archive's log has.
+/// The format version of an uncompressed body.
+const FORMAT_PLAIN: u8 = 1;
+/// The format version of an LZ4-compressed body.
+const FORMAT_COMPRESSED: u8 = 2;
+/// The value length that marks a row as deleted. Only an archive's log contains deletions.
 const DELETED: u32 = u32::MAX;
 
-/// Bytes before the body.
+/// The length of the header that precedes the body.
 pub const HEADER_BYTES: usize = 14;
-/// Where the checksum is in the header.
-const CHECKSUM_AT: usize = 10;
-/// The largest body that is read: a chunk is cut near 1 MiB and only a single row can make it larger, and no row is nearly
-/// so large. A longer one is damage, and is refused before memory is taken for it.
+/// The offset of the checksum in the header.
+const CHECKSUM_OFFSET: usize = 10;
+/// The largest body that is accepted. Chunks are cut at about 1 MiB, only a single row can exceed that, and no row
+/// comes near this limit. A greater length therefore means corruption, and is rejected before memory is allocated.
 const BODY_BYTES_MAX: u32 = 64 << 20;
 
-/// Consecutive rows of a snapshot.
+/// Consecutive rows of a snapshot, backup or archive, in encoded form.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Chunk {
-    /// Its place, from 0.
+pub struct RowChunk {
+    /// The chunk's position in its sequence, from 0.
     pub number: u32,
-    /// Whether the snapshot ends with it.
+    /// Whether this chunk ends the sequence.
     pub last: bool,
     format: u8,
     body: Bytes,
 }
 
-impl Chunk {
-    /// A chunk of these rows.
-    pub fn of(number: u32, last: bool, rows: &[Row]) -> Self {
+impl RowChunk {
+    /// Creates an uncompressed chunk of `rows`.
+    pub fn from_rows(number: u32, last: bool, rows: &[Row]) -> Self {
         Self::new(number, last, rows.iter().map(|row| (&row.key, Some(&row.value))))
     }
 
-    /// A chunk of rows that are written or deleted.
-    pub fn of_writes(number: u32, last: bool, rows: &[RowWrite]) -> Self {
+    /// Creates an uncompressed chunk that can contain deletions.
+    pub fn from_writes(number: u32, last: bool, rows: &[RowWrite]) -> Self {
         Self::new(number, last, rows.iter().map(|row| (&row.key, row.value.as_ref())))
     }
 
@@ -54,31 +55,31 @@ impl Chunk {
             body.put_slice(key);
             body.put_slice(value.map_or(&[], |value| value));
         }
-        Self { number, last, format: PLAIN, body: body.freeze() }
+        Self { number, last, format: FORMAT_PLAIN, body: body.freeze() }
     }
 
-    /// The chunk compressed and encoded, as a backup stores it.
-    pub fn into_piece(self) -> Bytes {
-        self.packed().encode().concat().into()
+    /// Compresses and encodes the chunk, as a backup stores it.
+    pub fn into_compressed_bytes(self) -> Bytes {
+        self.compressed().encode().concat().into()
     }
 
-    /// The same in fewer bytes.
+    /// Compresses the body, unless it is already compressed.
     #[must_use]
-    pub fn packed(self) -> Self {
-        if self.format == PACKED {
+    pub fn compressed(self) -> Self {
+        if self.format == FORMAT_COMPRESSED {
             return self;
         }
-        Self { format: PACKED, body: lz4_flex::compress_prepend_size(&self.body).into(), ..self }
+        Self { format: FORMAT_COMPRESSED, body: lz4_flex::compress_prepend_size(&self.body).into(), ..self }
     }
 
-    /// The bytes that it takes.
+    /// Returns the encoded length in bytes.
     pub fn size(&self) -> usize {
         HEADER_BYTES + self.body.len()
     }
 
-    /// Its rows. They share the memory of the chunk.
+    /// Decodes the rows. Keys and values are slices of the (decompressed) body, not copies.
     pub fn rows(&self) -> Result<Vec<RowWrite>, ChunkError> {
-        let mut body = if self.format == PLAIN { self.body.clone() } else { unpack(&self.body)? };
+        let mut body = if self.format == FORMAT_PLAIN { self.body.clone() } else { decompress(&self.body)? };
         let mut rows = Vec::new();
         while body.has_remaining() {
             let (Ok(key), Ok(value)) = (body.try_get_u32(), body.try_get_u32()) else {
@@ -94,7 +95,7 @@ impl Chunk {
         Ok(rows)
     }
 
-    /// The chunk as bytes, header first.
+    /// Encodes the chunk as `[header, body]`.
     pub fn encode(&self) -> [Bytes; 2] {
         let mut header = BytesMut::with_capacity(HEADER_BYTES);
         header.put_u8(self.format);
@@ -106,58 +107,58 @@ impl Chunk {
         [header.freeze(), self.body.clone()]
     }
 
-    /// The chunk of bytes that are one, header first.
-    pub fn of_bytes(mut bytes: Bytes) -> Result<Self, ChunkError> {
+    /// Decodes a buffer that contains exactly one chunk.
+    pub fn from_bytes(mut bytes: Bytes) -> Result<Self, ChunkError> {
         let header = *bytes.first_chunk().ok_or(ChunkError::Malformed)?;
         bytes.advance(HEADER_BYTES);
         Self::decode(&header, bytes)
     }
 
-    /// How many bytes of body follow a header.
+    /// Returns the length of the body that follows `header`.
     pub fn body_bytes(header: &[u8; HEADER_BYTES]) -> Result<usize, ChunkError> {
-        if !(PLAIN..=PACKED).contains(&header[0]) {
+        if !(FORMAT_PLAIN..=FORMAT_COMPRESSED).contains(&header[0]) {
             return Err(ChunkError::UnknownVersion { version: header[0] });
         }
-        let length = (&header[6..CHECKSUM_AT]).get_u32();
+        let length = (&header[6..CHECKSUM_OFFSET]).get_u32();
         if length > BODY_BYTES_MAX { Err(ChunkError::Malformed) } else { Ok(length as usize) }
     }
 
-    /// The chunk of a header and the body that follows it.
+    /// Builds a chunk from its header and body, and verifies the checksum.
     pub fn decode(header: &[u8; HEADER_BYTES], body: Bytes) -> Result<Self, ChunkError> {
         if body.len() != Self::body_bytes(header)? {
             return Err(ChunkError::Malformed);
         }
-        if (&header[CHECKSUM_AT..]).get_u32() != checksum(&header[..CHECKSUM_AT], &body) {
+        if (&header[CHECKSUM_OFFSET..]).get_u32() != checksum(&header[..CHECKSUM_OFFSET], &body) {
             return Err(ChunkError::Checksum);
         }
         Ok(Self { number: (&header[2..6]).get_u32(), last: header[1] == 1, format: header[0], body })
     }
 }
 
-/// How a chunk is damaged.
+/// Why a chunk cannot be decoded.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ChunkError {
-    /// A later Baton wrote it.
-    #[error("it has format {version}, but this build reads formats up to {PACKED}")]
+    /// The format version is unknown, as when a newer release wrote the chunk.
+    #[error("it has format {version}, but this build reads formats up to {FORMAT_COMPRESSED}")]
     UnknownVersion {
-        /// Its first byte.
+        /// The chunk's format version.
         version: u8,
     },
-    /// Its bytes are not those that were written.
+    /// The checksum does not match the content.
     #[error("its checksum is wrong")]
     Checksum,
-    /// Its lengths do not add up.
+    /// The length fields are inconsistent, or the body does not decompress.
     #[error("its length fields are inconsistent")]
     Malformed,
 }
 
-/// The rows of a body, which says itself how much memory they take.
-fn unpack(body: &[u8]) -> Result<Bytes, ChunkError> {
-    let (size, packed) = lz4_flex::block::uncompressed_size(body).map_err(|_| ChunkError::Malformed)?;
+/// Decompresses a body, after checking the uncompressed length that it declares.
+fn decompress(body: &[u8]) -> Result<Bytes, ChunkError> {
+    let (size, compressed) = lz4_flex::block::uncompressed_size(body).map_err(|_| ChunkError::Malformed)?;
     if size > BODY_BYTES_MAX as usize {
         return Err(ChunkError::Malformed);
     }
-    lz4_flex::decompress(packed, size).map(Bytes::from).map_err(|_| ChunkError::Malformed)
+    lz4_flex::decompress(compressed, size).map(Bytes::from).map_err(|_| ChunkError::Malformed)
 }
 
 fn checksum(header: &[u8], body: &[u8]) -> u32 {

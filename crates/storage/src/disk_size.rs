@@ -1,21 +1,21 @@
-//! How large a disk is, and how much of it is free.
+//! Queries the total and free space of a disk.
 
 use std::io;
 use std::path::Path;
 
-/// A disk.
+/// The total and free space of a file system.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DiskSize {
-    /// What this process may still write.
+    /// The free space that is available to this process.
     pub free_bytes: u64,
-    /// All of it.
+    /// The total capacity.
     pub size_bytes: u64,
 }
 
 impl DiskSize {
-    /// The disk with this folder. Blocks on the file system.
-    pub fn of(folder: &Path) -> io::Result<Self> {
-        let space = rustix::fs::statvfs(folder)?;
+    /// Measures the file system that contains `directory`. This call blocks.
+    pub fn for_directory(directory: &Path) -> io::Result<Self> {
+        let space = rustix::fs::statvfs(directory)?;
         let bytes = |blocks: u64| blocks.saturating_mul(space.f_frsize);
         Ok(Self { free_bytes: bytes(space.f_bavail), size_bytes: bytes(space.f_blocks) })
     }

@@ -1,7 +1,7 @@
-//! The engines that can hold records, behind the port [`baton_ports::record_store`].
+//! The storage engines that implement [`baton_ports::record_store`]: named keyspaces of ordered rows.
 //!
-//! `fjall` holds the customers, `sled` the small records of the system group; either can hold either. Both pass one
-//! conformance suite (`engine/conformance.rs`), which is the definition of what a record store must do.
+//! `fjall` stores the customers, and `sled` the few cluster-wide records (the system group), but they are
+//! interchangeable. Both pass the suite in `engine/conformance.rs`, which defines what a record store must do.
 
 pub mod fail_stop;
 pub mod fjall;
@@ -16,25 +16,25 @@ use baton_ports::record_store::{RecordError, RecordStore};
 use self::fjall::FjallStore;
 use self::sled::SledStore;
 
-/// Which engine holds the records.
+/// The choice of storage engine for a record store.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Engine {
+pub enum StorageEngine {
     /// A log-structured merge tree: fast for many records.
     Fjall,
     /// A B-tree over a log: for few records with a low rate of writes.
     Sled,
 }
 
-impl Engine {
-    /// Both of them.
+impl StorageEngine {
+    /// All engines.
     pub const ALL: [Self; 2] = [Self::Fjall, Self::Sled];
 
-    /// Opens the store in `folder`, and creates it if there is none. `cache_bytes` bounds what it keeps of the disk in
-    /// memory. Only one store may have a folder open.
-    pub fn open(self, folder: &Path, cache_bytes: u64) -> Result<Arc<dyn RecordStore>, RecordError> {
+    /// Opens or creates the store in `directory`. `cache_bytes` limits its read cache. A directory can be open in only
+    /// one store at a time.
+    pub fn open(self, directory: &Path, cache_bytes: u64) -> Result<Arc<dyn RecordStore>, RecordError> {
         Ok(match self {
-            Self::Fjall => Arc::new(FjallStore::open(folder, cache_bytes)?),
-            Self::Sled => Arc::new(SledStore::open(folder, cache_bytes)?),
+            Self::Fjall => Arc::new(FjallStore::open(directory, cache_bytes)?),
+            Self::Sled => Arc::new(SledStore::open(directory, cache_bytes)?),
         })
     }
 }

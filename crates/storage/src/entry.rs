@@ -1,8 +1,8 @@
-//! Log entries as bytes.
+//! Encodes and decodes the entries of a Raft group's log.
 //!
-//! Layout: one format version byte, then the entry in postcard's compact form (varints, length-prefixed bytes): its kind,
-//! its numbers in the order of [`Form`], and for a batch the rows. Instants are whole milliseconds since 1970.
-//! A log may hold entries of every version since its last purge, so a version stays readable for ever.
+//! An entry is one format version byte, followed by a [`StoredEntry`] in postcard (varints and length-prefixed bytes).
+//! Timestamps are milliseconds since 1970. A log can contain entries of any version written since its last purge, so
+//! every version must stay readable.
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_model::plural::counted;
@@ -12,61 +12,61 @@ use jiff::Timestamp;
 use serde::de::{Deserialize, Deserializer};
 use serde::ser::{Serialize, Serializer};
 
-/// The format that is written.
+/// The format version that this release writes.
 const VERSION: u8 = 1;
 
-/// Encodes an entry. The instants lose what is below a millisecond.
+/// Encodes an entry. Timestamps are truncated to milliseconds.
 pub fn encode(entry: &Entry) -> Bytes {
-    let form = match entry {
+    let stored = match entry {
         Entry::Activate(Activate { node, at, above: Epoch(0) }) => {
-            Form::Activate { node: node.0, at_ms: at.as_millisecond() }
+            StoredEntry::Activate { node: node.0, at_ms: at.as_millisecond() }
         }
         Entry::Activate(Activate { node, at, above }) => {
-            Form::ActivateAbove { node: node.0, at_ms: at.as_millisecond(), above: above.0 }
+            StoredEntry::ActivateAbove { node: node.0, at_ms: at.as_millisecond(), above: above.0 }
         }
-        Entry::Seal { epoch, seq } => Form::Seal { epoch: epoch.0, seq: seq.0 },
-        Entry::Unseal => Form::Unseal,
-        Entry::Batch(batch) => Form::Batch {
+        Entry::Seal { epoch, seq } => StoredEntry::Seal { epoch: epoch.0, seq: seq.0 },
+        Entry::Unseal => StoredEntry::Unseal,
+        Entry::Batch(batch) => StoredEntry::Batch {
             epoch: batch.epoch.0,
             seq: batch.seq.0,
             definitions_version: batch.definitions_version.0,
             at_ms: batch.at.as_millisecond(),
-            rows: batch.writes.iter().map(|row| (Raw(&row.key), row.value.as_deref().map(Raw))).collect(),
+            rows: batch.writes.iter().map(|row| (RawBytes(&row.key), row.value.as_deref().map(RawBytes))).collect(),
         },
     };
-    let mut bytes = Vec::with_capacity(encoded_length_guess(entry));
+    let mut bytes = Vec::with_capacity(estimate_encoded_length(entry));
     bytes.push(VERSION);
-    postcard::to_extend(&form, bytes)
+    postcard::to_extend(&stored, bytes)
         .expect("a vector takes any number of bytes, and the form has no refusing part")
         .into()
 }
 
 /// Decodes an entry. Keys and values share the memory of `bytes`.
-pub fn decode(bytes: &Bytes) -> Result<Entry, EntryError> {
+pub fn decode(bytes: &Bytes) -> Result<Entry, DecodeEntryError> {
     let Some((&version, body)) = bytes.split_first() else {
-        return Err(EntryError::Empty);
+        return Err(DecodeEntryError::Empty);
     };
     if version != VERSION {
-        return Err(EntryError::UnknownVersion { version });
+        return Err(DecodeEntryError::UnknownVersion { version });
     }
-    let (form, rest) = postcard::take_from_bytes::<Form<'_>>(body)?;
+    let (stored, rest) = postcard::take_from_bytes::<StoredEntry<'_>>(body)?;
     if !rest.is_empty() {
-        return Err(EntryError::TrailingBytes { count: rest.len() });
+        return Err(DecodeEntryError::TrailingBytes { count: rest.len() });
     }
-    Ok(match form {
-        Form::Activate { node, at_ms } => {
-            Entry::Activate(Activate { node: NodeId(node), at: instant(at_ms)?, above: Epoch(0) })
+    Ok(match stored {
+        StoredEntry::Activate { node, at_ms } => {
+            Entry::Activate(Activate { node: NodeId(node), at: parse_timestamp(at_ms)?, above: Epoch(0) })
         }
-        Form::ActivateAbove { node, at_ms, above } => {
-            Entry::Activate(Activate { node: NodeId(node), at: instant(at_ms)?, above: Epoch(above) })
+        StoredEntry::ActivateAbove { node, at_ms, above } => {
+            Entry::Activate(Activate { node: NodeId(node), at: parse_timestamp(at_ms)?, above: Epoch(above) })
         }
-        Form::Seal { epoch, seq } => Entry::Seal { epoch: Epoch(epoch), seq: Seq(seq) },
-        Form::Unseal => Entry::Unseal,
-        Form::Batch { epoch, seq, definitions_version, at_ms, rows } => Entry::Batch(Batch {
+        StoredEntry::Seal { epoch, seq } => Entry::Seal { epoch: Epoch(epoch), seq: Seq(seq) },
+        StoredEntry::Unseal => Entry::Unseal,
+        StoredEntry::Batch { epoch, seq, definitions_version, at_ms, rows } => Entry::Batch(Batch {
             epoch: Epoch(epoch),
             seq: Seq(seq),
             definitions_version: DefinitionsVersion(definitions_version),
-            at: instant(at_ms)?,
+            at: parse_timestamp(at_ms)?,
             writes: rows
                 .into_iter()
                 .map(|(key, value)| RowWrite {
@@ -78,38 +78,41 @@ pub fn decode(bytes: &Bytes) -> Result<Entry, EntryError> {
     })
 }
 
-/// Why bytes are not an entry.
+/// Why a log entry cannot be decoded.
 #[derive(Debug, thiserror::Error)]
-pub enum EntryError {
-    /// There are no bytes at all.
+pub enum DecodeEntryError {
+    /// The input is empty.
     #[error("a log entry is empty")]
     Empty,
-    /// A later Baton wrote it.
+    /// The format version is unknown, as when a newer release wrote the entry.
     #[error("a log entry has format {version}, but this build reads format {VERSION}: run a newer version of Baton")]
     UnknownVersion {
-        /// Its first byte.
+        /// The entry's format version.
         version: u8,
     },
-    /// The bytes end too early or hold an impossible value.
+    /// The input is truncated or contains an invalid value.
     #[error("a log entry cannot be read")]
     Malformed(#[from] postcard::Error),
-    /// More follows after the entry.
+    /// Extra bytes follow the entry.
     #[error("a log entry is followed by {}", counted(.count, "extra byte"))]
     TrailingBytes {
-        /// How many.
+        /// The number of extra bytes.
         count: usize,
     },
-    /// Its instant is outside of what the calendar can express.
+    /// The entry's timestamp cannot be represented.
     #[error("the timestamp of a log entry is out of range: {at_ms} ms")]
     InstantOutOfRange {
-        /// The milliseconds since 1970 that it holds.
+        /// The stored value, in milliseconds since 1970.
         at_ms: i64,
     },
 }
 
-/// Version 1 of an entry as postcard sees it. The order of variants and fields is the format.
+/// Version 1 of the stored form of an entry. The order of variants and fields is part of the format.
+///
+/// `Activate` starts a leader's epoch, and `ActivateAbove` starts one with a number greater than `above`. `Batch`
+/// writes rows, and a value of `None` deletes one. `Seal` freezes a shard for a split, and `Unseal` reverses that.
 #[derive(serde::Serialize, serde::Deserialize)]
-enum Form<'a> {
+enum StoredEntry<'a> {
     Activate {
         node: u64,
         at_ms: i64,
@@ -120,7 +123,7 @@ enum Form<'a> {
         definitions_version: u64,
         at_ms: i64,
         #[serde(borrow)]
-        rows: Vec<(Raw<'a>, Option<Raw<'a>>)>,
+        rows: Vec<(RawBytes<'a>, Option<RawBytes<'a>>)>,
     },
     ActivateAbove {
         node: u64,
@@ -134,28 +137,28 @@ enum Form<'a> {
     Unseal,
 }
 
-/// Bytes that are written as one piece and read without a copy.
-struct Raw<'a>(&'a [u8]);
+/// A slice that is serialised as one byte string, and deserialised without a copy.
+struct RawBytes<'a>(&'a [u8]);
 
-impl Serialize for Raw<'_> {
+impl Serialize for RawBytes<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(self.0)
     }
 }
 
-impl<'de: 'a, 'a> Deserialize<'de> for Raw<'a> {
+impl<'de: 'a, 'a> Deserialize<'de> for RawBytes<'a> {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        <&'de [u8]>::deserialize(deserializer).map(Raw)
+        <&'de [u8]>::deserialize(deserializer).map(RawBytes)
     }
 }
 
-fn instant(at_ms: i64) -> Result<Timestamp, EntryError> {
-    Timestamp::from_millisecond(at_ms).map_err(|_| EntryError::InstantOutOfRange { at_ms })
+fn parse_timestamp(at_ms: i64) -> Result<Timestamp, DecodeEntryError> {
+    Timestamp::from_millisecond(at_ms).map_err(|_| DecodeEntryError::InstantOutOfRange { at_ms })
 }
 
-/// Enough room for most entries, so that encoding one allocates once.
-fn encoded_length_guess(entry: &Entry) -> usize {
-    /// The version, the kind and four numbers, and the two lengths of each row, when they are small.
+/// Returns a capacity that fits most entries, so that encoding allocates only once.
+fn estimate_encoded_length(entry: &Entry) -> usize {
+    /// The typical size of the version, the variant and four numbers. `PER_ROW` covers the two lengths of a row.
     const HEAD: usize = 32;
     const PER_ROW: usize = 6;
     match entry {

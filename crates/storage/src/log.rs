@@ -1,24 +1,29 @@
-//! The Raft log: entries, votes and marks of all groups of a node, in one append stream with one sync per batch.
+//! The Raft log. It stores the entries, votes and other metadata of all Raft groups of a node in one append-only
+//! stream, with one sync per batch.
+//!
+//! The stream is a series of segment files. Each starts with a table of all groups, followed by one frame per batch.
 //!
 //! ```text
 //!  consensus ──▶ RaftLog ──bounded queue──▶ log thread ──▶ segment n: table │ frame │ frame │ frame │ …
 //!                  │  ▲                        │
-//!                  ▼  └──── callbacks, in order┘            oldest live entry ≤ segments ≤ the one written
+//!                  ▼  └──── callbacks, in order┘            kept: from the oldest live entry to the active segment
 //!            groups in memory
 //! ```
 //!
-//! * A change is acknowledged when it is durable, in the order in which it was asked for; votes and entries of a group
-//!   share that order.
-//! * Entries of a group have no holes. What was truncated stays gone after a restart, because truncation is a record.
-//! * A crash may tear the batch that was being written, which nobody was told of. Anything else that is not as it was
-//!   written is damage. In the segments since the last checkpoint, the log refuses to open, naming file and offset
-//!   ([`replay`]). In older ones, reading the entry fails.
-//! * A write or sync that fails stops the log for good ([`error::LogFailed`]).
-//! * Each batch, record and note carries a format version (the segment's) and a checksum.
+//! * Changes are acknowledged once they are durable, in the order of submission. A group's votes and entries share that
+//!   order.
+//! * A group's entries have no gaps. Truncated entries stay gone after a restart, because the truncation is itself
+//!   logged.
+//! * A crash can tear the batch that was being written, which was never acknowledged. Any other difference is
+//!   corruption. If it is in a segment since the last checkpoint, the log refuses to open, and names the file and
+//!   offset ([`replay`]). In an older segment, reading the entry fails.
+//! * A failed write or sync stops the log permanently ([`error::LogFailedError`]).
+//! * Frames, records and the marker of the synced position have a checksum and a format version. Frames and records use
+//!   the version of their segment.
 //!
-//! raft-engine 0.4.2 also keeps all groups in one append stream, but not these promises: deleted rows and compacted entries can come back
-//! after a restart, two logs in one process share a block cache, a missing file is skipped, a failed fdatasync panics, and there is no
-//! truncation.
+//! raft-engine 0.4.2 also keeps all groups in one stream, but lacks these guarantees: deleted rows and compacted
+//! entries can reappear after a restart, two logs in one process share a block cache, a missing file is skipped, a
+//! failed fdatasync panics, and there is no truncation.
 
 mod command;
 pub mod config;
@@ -29,7 +34,7 @@ pub mod error;
 mod frame;
 mod group;
 mod index;
-// Only tests use it. Behind a feature, it would make them rebuild every crate that depends on this one.
+// Only tests use this module. A feature gate would make test builds recompile every crate that depends on this one.
 pub mod power_loss;
 mod raft_log;
 mod read;
@@ -42,7 +47,7 @@ mod synced;
 mod tests;
 mod writer;
 
-pub use command::{Checkpointed, Done};
-pub use group::Purged;
-pub use raft_log::{LogEntry, RaftLog, Span};
-pub use record::Row;
+pub use command::{CheckpointOutcome, WriteCallback};
+pub use group::PurgePoint;
+pub use raft_log::{LogSpan, RaftLog, RawLogEntry};
+pub use record::MetadataRow;

@@ -1,37 +1,37 @@
-//! How many files this process may open. Connections, segments of the log and tables of records all count.
+//! Manages the process's limit on file descriptors, which connections, Raft log segments and SSTables share.
 
 use std::io;
 
 use rustix::io::Errno;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// No node uses more.
-const ENOUGH: u64 = 65_536;
+/// More file descriptors than any node needs.
+const TARGET_LIMIT: u64 = 65_536;
 
-/// The most tables of records that are kept open: as many as fjall keeps by itself.
+/// The most SSTables that are kept open, which is fjall's default.
 const TABLES_MAX: u64 = 900;
 
-/// Raises the limit as far as this process may, if it is not enough. Returns what it is then.
-pub fn raise() -> u64 {
+/// Raises the soft limit to the target, as far as the hard limit allows. Returns the resulting limit.
+pub fn raise_limit() -> u64 {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
-    let wanted = maximum.unwrap_or(ENOUGH).min(ENOUGH);
+    let wanted = maximum.unwrap_or(TARGET_LIMIT).min(TARGET_LIMIT);
     if current.is_some_and(|current| current < wanted) {
-        // Refused, the limit stays as it is.
+        // On failure, the limit stays unchanged.
         let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum });
     }
-    allowed()
+    current_limit()
 }
 
-/// Whether something failed only because the process, or the system, has no file left to open.
-pub(crate) fn are_used_up(error: &io::Error) -> bool {
+/// Returns whether `error` means that the process or the system has run out of file descriptors.
+pub(crate) fn is_exhausted(error: &io::Error) -> bool {
     matches!(Errno::from_io_error(error), Some(Errno::MFILE | Errno::NFILE))
 }
 
-/// What a record store keeps open: a quarter of all that there may be.
-pub(crate) fn tables() -> usize {
-    usize::try_from((allowed() / 4).min(TABLES_MAX)).unwrap_or(usize::MAX)
+/// Returns how many SSTables a record store may keep open: at most a quarter of the limit.
+pub(crate) fn table_cache_capacity() -> usize {
+    usize::try_from((current_limit() / 4).min(TABLES_MAX)).unwrap_or(usize::MAX)
 }
 
-fn allowed() -> u64 {
+fn current_limit() -> u64 {
     getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX)
 }

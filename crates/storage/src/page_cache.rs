@@ -1,4 +1,5 @@
-//! What the kernel remembers of files whose sync has failed: bytes that never reached the disk, marked as if they had.
+//! Evicts files from the kernel's page cache. After a failed sync, the cache can contain pages that are marked as clean
+//! but never reached the disk.
 
 use std::fs::{self, File};
 use std::io;
@@ -7,13 +8,13 @@ use std::path::Path;
 
 use rustix::fs::{Advice, fadvise};
 
-/// Has the kernel forget what it holds of the files below `folder`, so that whoever opens them next reads what the disk has.
-pub fn forget(folder: &Path) -> io::Result<()> {
-    for entry in fs::read_dir(folder)? {
+/// Evicts all files under `directory` from the page cache, so that the next reader sees what is really on the disk.
+pub fn evict(directory: &Path) -> io::Result<()> {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let kind = entry.file_type()?;
         if kind.is_dir() {
-            forget(&entry.path())?;
+            evict(&entry.path())?;
         } else if !kind.is_socket() {
             fadvise(File::open(entry.path())?, 0, None, Advice::DontNeed)?;
         }

@@ -21,7 +21,7 @@ use baton_ports::replica::read_rows;
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_stats::Calendar;
 use baton_storage::records::merged_into;
-use baton_storage::records::{ReadError, load_customer};
+use baton_storage::records::{ReadRowError, load_customer};
 use futures::{FutureExt, StreamExt, TryStreamExt};
 use jiff::Timestamp;
 
@@ -140,7 +140,7 @@ impl LocalCustomers {
     /// Scans all shards that this node leads, several at a time. The results are in the order of the shards.
     pub async fn walk_led<T: Send + 'static>(
         &self,
-        walk: impl Fn(&dyn Records) -> Result<T, ReadError> + Send + Sync + 'static,
+        walk: impl Fn(&dyn Records) -> Result<T, ReadRowError> + Send + Sync + 'static,
     ) -> Result<Vec<T>, AskError> {
         let walk = Arc::new(walk);
         let mut walks = Vec::new();
@@ -155,7 +155,7 @@ impl LocalCustomers {
     pub async fn read<T: Send + 'static>(
         &self,
         customer: &CustomerId,
-        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, AskError> {
         let id = customer.clone();
         self.shard_with(customer)?.read(move |records| unless_alias(records, &id, read)).await?
@@ -166,7 +166,7 @@ impl LocalCustomers {
         &self,
         level: ReadLevel,
         customer: &CustomerId,
-        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<Aged<T>, AskError> {
         if level == ReadLevel::Linearizable {
             return Ok(Aged { answer: self.read(customer, read).await?, staleness: None });
@@ -239,7 +239,7 @@ impl ServedShard {
     /// Reads committed rows, after a check that this node still leads the shard.
     pub async fn read<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, AskError> {
         self.confirm_leadership().await?;
         self.read_applied(read).await
@@ -248,7 +248,7 @@ impl ServedShard {
     /// Reads what is applied here.
     pub async fn read_applied<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, AskError> {
         let found = read_rows(Arc::clone(&self.replica), read).await;
         found.map_err(|error| AskError::unavailable(self.shard, error))?.map_err(AskError::internal)
@@ -257,7 +257,7 @@ impl ServedShard {
     /// Reads many committed rows, at a low priority. When the caller goes away, it reads no further.
     pub async fn walk<T: Send + 'static>(
         &self,
-        walk: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+        walk: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, AskError> {
         self.confirm_leadership().await?;
         let found = self.group.scan(|records| Ok(walk(records))).await;
@@ -277,8 +277,8 @@ pub fn no_customer(customer: &CustomerId) -> AskError {
 fn unless_alias<T>(
     records: &dyn Records,
     id: &CustomerId,
-    read: impl FnOnce(&dyn Records) -> Result<T, ReadError>,
-) -> Result<Result<T, AskError>, ReadError> {
+    read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError>,
+) -> Result<Result<T, AskError>, ReadRowError> {
     Ok(match merged_into(records, id)? {
         None => Ok(read(records)?),
         Some((into, true)) => Err(AskError::Merged { into }),

@@ -13,8 +13,8 @@ use std::time::Duration;
 use baton_control::suppression::SuppressionList;
 use baton_model::ids::{DefinitionsVersion, ReplicaId, ShardId};
 use baton_ports::record_store::ScrubWait;
-use baton_storage::records::scrubs::{NodeReport, Scrub, ScrubId, ShardReport, Stage};
-use baton_storage::records::{restored, sweep as rows};
+use baton_storage::records::scrubs::{NodeScrubReport, ScrubId, ScrubRun, ScrubStage, ShardScrubReport};
+use baton_storage::records::{restored_backup_id, sweep as rows};
 use futures::future::join_all;
 use jiff::SignedDuration;
 use tokio::sync::watch;
@@ -72,7 +72,7 @@ impl Scrubber {
         let mut topology = self.customers.system.watch_topology();
         while topology.wait_for(|topology| topology.scrubs.running().is_some()).await.is_ok() {
             let Some(scrub) = topology.borrow().scrubs.running().cloned() else { continue };
-            let is_same = |now: &Scrub| (now.id, now.stage) == (scrub.id, scrub.stage);
+            let is_same = |now: &ScrubRun| (now.id, now.stage) == (scrub.id, scrub.stage);
             tokio::select! {
                 _ = topology.wait_for(|topology| !topology.scrubs.running().is_some_and(is_same)) => {}
                 () = self.work_on(&scrub) => {}
@@ -83,12 +83,12 @@ impl Scrubber {
     }
 
     /// How far this node and the shards that it leads are.
-    pub async fn report(self: Arc<Self>, hold: bool) -> NodeReport {
+    pub async fn report(self: Arc<Self>, hold: bool) -> NodeScrubReport {
         self.is_held.store(hold, Ordering::Relaxed);
         let of_shard = async |served: Arc<ServedShard>| {
             let report = timeout(REPORT_MAX, self.report_of(&served)).await.ok()??;
             let obstacle = self.progress().shard_obstacles.get(&served.shard).cloned();
-            Some((served.shard, ShardReport { obstacle, ..report }))
+            Some((served.shard, ShardScrubReport { obstacle, ..report }))
         };
         let shards = join_all(self.customers.led().into_iter().map(of_shard)).await.into_iter().flatten().collect();
         let waits_for = self.waits_for.borrow().map(|wait| match wait {
@@ -98,21 +98,22 @@ impl Scrubber {
         });
         let progress = self.progress();
         let obstacle = progress.obstacle.clone().or(waits_for.map(str::to_owned));
-        NodeReport { shards, rewritten: progress.rewritten, obstacle }
+        NodeScrubReport { shards, rewritten: progress.rewritten, obstacle }
     }
 
     /// `None` unless this node leads the shard, and no restore is writing to it.
-    async fn report_of(&self, served: &ServedShard) -> Option<ShardReport> {
-        let (report, is_restored) = served.read(|all| Ok((rows::report(all)?, restored(all)?.is_some()))).await.ok()?;
+    async fn report_of(&self, served: &ServedShard) -> Option<ShardScrubReport> {
+        let (report, is_restored) =
+            served.read(|all| Ok((rows::report(all)?, restored_backup_id(all)?.is_some()))).await.ok()?;
         let LocalCustomers { system, definitions, .. } = &*self.customers;
         let has_ended = system.topology().restoration.is_some() || definitions.version() > DefinitionsVersion(0);
         (!is_restored || has_ended).then_some(report)
     }
 
     /// Never returns: leadership can change and replicas can arrive until the stage ends.
-    async fn work_on(&self, scrub: &Scrub) {
+    async fn work_on(&self, scrub: &ScrubRun) {
         loop {
-            if scrub.stage == Stage::Rewriting {
+            if scrub.stage == ScrubStage::Rewriting {
                 self.rewrite_if_due(scrub).await;
             } else {
                 self.sweep_led_shards(scrub).await;
@@ -121,16 +122,16 @@ impl Scrubber {
         }
     }
 
-    async fn sweep_led_shards(&self, scrub: &Scrub) {
+    async fn sweep_led_shards(&self, scrub: &ScrubRun) {
         for served in self.customers.led() {
-            let Some(ShardReport { swept, covered, .. }) = self.report_of(&served).await else { continue };
+            let Some(ShardScrubReport { swept, covered, .. }) = self.report_of(&served).await else { continue };
             let done = match scrub.stage {
-                Stage::Sweeping if swept < scrub.id => {
+                ScrubStage::Sweeping if swept < scrub.id => {
                     let Some(slots) = self.customers.system.topology().slots.slots(served.shard) else { continue };
                     sweep::sweep(&served, &self.list, self.customers.definitions.newest().current(), slots, scrub.id)
                         .await
                 }
-                Stage::Confirming(at) if swept == scrub.id && covered.is_some() => {
+                ScrubStage::Confirming(at) if swept == scrub.id && covered.is_some() => {
                     sweep::confirm(&served, scrub.id, at).await
                 }
                 _ => Ok(()),
@@ -142,7 +143,7 @@ impl Scrubber {
         }
     }
 
-    async fn rewrite_if_due(&self, scrub: &Scrub) {
+    async fn rewrite_if_due(&self, scrub: &ScrubRun) {
         let LocalCustomers { system, shards, clock, .. } = &*self.customers;
         let topology = system.topology();
         let node = system.node();
@@ -181,7 +182,9 @@ impl Scrubber {
                 return Err(format!("waiting for the split of shard {} to end", split.shard));
             }
             let behind = || format!("waiting for its replica of shard {shard} to catch up");
-            if shards.get(shard).ok_or_else(behind)?.read_applied(rows::swept).await.map_err(|_| behind())? < scrub {
+            if shards.get(shard).ok_or_else(behind)?.read_applied(rows::last_swept_scrub).await.map_err(|_| behind())?
+                < scrub
+            {
                 return Err(behind());
             }
         }

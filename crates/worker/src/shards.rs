@@ -24,7 +24,7 @@ use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::observed::RaftGroup;
 use baton_ports::replica::Replica;
 use baton_storage::records::ShardRecord;
-use baton_storage::records::splits::Split;
+use baton_storage::records::splits::SplitRecord;
 use baton_telemetry::Metrics;
 use tokio::task::{JoinError, spawn_blocking};
 use tokio::time::{Instant, sleep};
@@ -211,7 +211,7 @@ impl Shards {
                 all = all.and(self.end(shard, generation.replica, topology).await);
             }
         }
-        for record in topology.shards.values().chain(topology.running_splits().flat_map(Split::children)) {
+        for record in topology.shards.values().chain(topology.running_splits().flat_map(SplitRecord::children)) {
             let shard = record.shard;
             let node = self.node;
             let replica = topology.replica_on(shard, node).or_else(|| topology.joining(shard, node));

@@ -13,8 +13,8 @@ use baton_consensus::state_machine::rows::AppliedState;
 use baton_placement::split::SplitState;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::{Applied, Entry};
-use baton_storage::records::split_copy::{Copier, CopyProgress, Snapshot, seal};
-use baton_storage::records::splits::Split;
+use baton_storage::records::split_copy::{CopyProgress, ReplicaSnapshot, SplitCopier, seal};
+use baton_storage::records::splits::SplitRecord;
 use futures::future::try_join;
 use tokio::task::spawn_blocking;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -62,9 +62,9 @@ pub(crate) async fn progress(child: &GroupHandle) -> Result<Option<CopyProgress>
 /// A split whose three replicas run on this node.
 struct LocalSplit<'a> {
     customers: &'a LocalCustomers,
-    split: Split,
+    split: SplitRecord,
     parent: Arc<ServedShard>,
-    children: [(GroupHandle, Copier); 2],
+    children: [(GroupHandle, SplitCopier); 2],
 }
 
 impl<'a> LocalSplit<'a> {
@@ -74,7 +74,7 @@ impl<'a> LocalSplit<'a> {
         let split = topology.running_splits().find(|split| topology.replica_on(split.shard, node).is_some())?.clone();
         let [lower, upper] = topology.slots.halves(split.shard)?;
         let child = |shard, slots, is_first| {
-            Some((customers.shards.group(shard)?, Copier { node, slots, is_first, scan_bytes: SCAN_BYTES }))
+            Some((customers.shards.group(shard)?, SplitCopier { node, slots, is_first, scan_bytes: SCAN_BYTES }))
         };
         let children = [child(split.first.shard, lower, true)?, child(split.second.shard, upper, false)?];
         Some(Self { customers, parent: customers.shards.get(split.shard)?, split, children })
@@ -138,7 +138,7 @@ impl<'a> LocalSplit<'a> {
             == (true, true))
     }
 
-    async fn step(&self, (child, copier): &(GroupHandle, Copier), through: u64) -> Result<bool> {
+    async fn step(&self, (child, copier): &(GroupHandle, SplitCopier), through: u64) -> Result<bool> {
         let parent = self.parent.group.clone();
         let log = match progress(child).await? {
             Some(known) => {
@@ -152,7 +152,7 @@ impl<'a> LocalSplit<'a> {
         };
         let is_current = log.as_ref().is_none_or(|log| log.index >= through);
         // A backlog of the log is not throttled, so the scan waits for it.
-        let copier = Copier { scan_bytes: if is_current { copier.scan_bytes } else { 0 }, ..copier.clone() };
+        let copier = SplitCopier { scan_bytes: if is_current { copier.scan_bytes } else { 0 }, ..copier.clone() };
         let target = child.clone();
         let step = move |parent: &dyn Records| -> Result<Option<Entry>> {
             target.read_blocking(|child| Ok(copier.step(snapshot(parent)?, log, snapshot(child)?)?))?
@@ -210,7 +210,7 @@ impl Drop for LocalSplit<'_> {
     }
 }
 
-fn snapshot(rows: &dyn Records) -> Result<Snapshot<'_>> {
+fn snapshot(rows: &dyn Records) -> Result<ReplicaSnapshot<'_>> {
     let state = AppliedState::read(rows)?;
-    Ok(Snapshot { rows, index: state.position.map_or(0, |entry| entry.index), gate: state.gate })
+    Ok(ReplicaSnapshot { rows, index: state.position.map_or(0, |entry| entry.index), gate: state.gate })
 }

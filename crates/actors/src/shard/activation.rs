@@ -17,7 +17,7 @@ use baton_ports::replica::{Leadership, read_rows};
 use baton_shard_protocol::course::{Course, Next, Round};
 use baton_shard_protocol::entry::{Activate, Entry};
 use baton_shard_protocol::outcome::Outcome;
-use baton_storage::records::{self, Adoption, Indexed, ReadError};
+use baton_storage::records::{self, AddressIndexProgress, AdoptionProgress, ReadRowError};
 
 use crate::shard::ShardActor;
 use crate::shard::backlog::Backlogs;
@@ -58,19 +58,19 @@ impl Default for Activation {
 /// The shard-wide state that a leader reads from storage to open an epoch.
 struct ShardMetadata {
     counts: ShardCounts,
-    adoption: Adoption,
+    adoption: AdoptionProgress,
     backlogs: Backlogs,
     erasures: PendingErasures,
     requests: Vec<baton_customer::CrossCustomerRequest>,
     caught_up_at: Option<jiff::Timestamp>,
-    indexed: Option<Indexed>,
+    indexed: Option<AddressIndexProgress>,
     is_converted: bool,
     writes_feed: bool,
-    stats: (Option<records::Counting>, records::JournalPlace),
+    stats: (Option<records::GaugeCoverage>, records::JournalBounds),
 }
 
 impl ShardMetadata {
-    fn read(rows: &dyn Records) -> Result<Self, ReadError> {
+    fn read(rows: &dyn Records) -> Result<Self, ReadRowError> {
         let erasures = PendingErasures::from_stored(records::erasures::pending(rows)?);
         let mut backlogs = records::backlogs(rows)?;
         backlogs.retain(|customer, _| !erasures.is_pending(customer));
@@ -82,9 +82,9 @@ impl ShardMetadata {
             requests: records::merges::requests(rows)?,
             caught_up_at: records::caught_up_at(rows)?,
             is_converted: records::is_converted(rows)?,
-            indexed: records::indexed(rows)?,
+            indexed: records::address_index_progress(rows)?,
             writes_feed: records::feed::state(rows)?.is_on,
-            stats: (records::counting(rows)?, records::journal_place(rows)?),
+            stats: (records::gauge_coverage(rows)?, records::journal_bounds(rows)?),
         })
     }
 }

@@ -13,7 +13,7 @@ use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::read_rows_ahead;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::{self, Indexed};
+use baton_storage::records::{self, AddressIndexProgress};
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
@@ -31,14 +31,14 @@ impl ShardActor {
     pub(super) fn open_address_index(
         &mut self,
         context: &Rc<ShardContext>,
-        indexed: Option<Indexed>,
+        indexed: Option<AddressIndexProgress>,
         ctx: &mut Context<Self>,
     ) {
         context.writes_address_index.set(indexed.is_some());
         match indexed {
             None => self.begin_address_index(context, ctx),
-            Some(Indexed::UpTo(last)) => self.index_next_page(context, last, ctx),
-            Some(Indexed::Everybody) => {}
+            Some(AddressIndexProgress::UpTo(last)) => self.index_next_page(context, last, ctx),
+            Some(AddressIndexProgress::Complete) => {}
         }
     }
 
@@ -50,12 +50,12 @@ impl ShardActor {
         // Decisions that did not maintain the index go into the log first, so that the backfill sees their rows.
         self.propose_batches(context, ctx);
         context.writes_address_index.set(true);
-        self.write_index_page(context, Vec::new(), Indexed::UpTo(None), ctx);
+        self.write_index_page(context, Vec::new(), AddressIndexProgress::UpTo(None), ctx);
     }
 
     fn index_next_page(&mut self, context: &Rc<ShardContext>, after: Option<CustomerId>, ctx: &mut Context<Self>) {
         let replica = Arc::clone(&self.ports.replica);
-        let read = read_rows_ahead(replica, move |rows| records::index_some(rows, after, PAGE_SIZE));
+        let read = read_rows_ahead(replica, move |rows| records::index_addresses(rows, after, PAGE_SIZE));
         let context = Rc::clone(context);
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
             match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {
@@ -70,7 +70,7 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         mut rows: Vec<RowWrite>,
-        indexed: Indexed,
+        indexed: AddressIndexProgress,
         ctx: &mut Context<Self>,
     ) {
         if !self.is_current_epoch(context) {
@@ -81,9 +81,9 @@ impl ShardActor {
             ctx.run_later(TRANSFER_PAUSE, move |actor, ctx| actor.write_index_page(&written_in, rows, indexed, ctx));
             return;
         }
-        rows.push(records::indexed_write(Some(&indexed)));
+        rows.push(records::address_index_progress_write(Some(&indexed)));
         let reply: ReplyFn = Box::new(move |actor, ctx, fate| {
-            if let (CommandOutcome::Applied(..), Indexed::UpTo(last)) = (fate, indexed)
+            if let (CommandOutcome::Applied(..), AddressIndexProgress::UpTo(last)) = (fate, indexed)
                 && actor.is_current_epoch(&written_in)
             {
                 actor.index_next_page(&written_in, last, ctx);

@@ -23,7 +23,7 @@ use baton_ports::clock::MachineTime;
 use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
-use baton_storage::records::{self, Behind, ReadError};
+use baton_storage::records::{self, OutdatedCustomers, ReadRowError};
 
 use crate::shard::ShardActor;
 use crate::shard::context::ShardContext;
@@ -53,7 +53,7 @@ const UNRECORDED_VERSIONS_MAX: u64 = 8;
 /// The state of a shard's adoption scan.
 #[derive(Default)]
 pub(super) struct AdoptionScan {
-    progress: records::Adoption,
+    progress: records::AdoptionProgress,
     /// The version that is being adopted; `None` if no scan is running.
     in_progress: Option<DefinitionsVersion>,
     /// The segments whose members are visited; `None` if all customers are.
@@ -64,7 +64,7 @@ pub(super) struct AdoptionScan {
 
 impl AdoptionScan {
     /// Resumes from the stored progress when this node activates the shard.
-    pub(super) fn open(&mut self, progress: records::Adoption) {
+    pub(super) fn open(&mut self, progress: records::AdoptionProgress) {
         *self = Self { progress, ..Self::default() };
     }
 
@@ -106,7 +106,7 @@ impl ShardActor {
             if version.0 - progress.everybody.0 >= UNRECORDED_VERSIONS_MAX {
                 self.record_adoption(
                     context,
-                    |progress| *progress = records::Adoption { everybody: version, ..Default::default() },
+                    |progress| *progress = records::AdoptionProgress { everybody: version, ..Default::default() },
                     ctx,
                 );
             }
@@ -146,7 +146,7 @@ impl ShardActor {
             if self.ports.traffic.had_call(IDLE_AFTER, context.machine_now()) { PAGE_SIZE } else { IDLE_PAGE_SIZE };
         let read = read_rows(replica, move |rows| match segments {
             Some(segments) => next_members(rows, &segments, cursor.as_ref(), page_size),
-            None => records::behind(rows, version, cursor.as_ref(), page_size),
+            None => records::outdated_customers(rows, version, cursor.as_ref(), page_size),
         });
         let context = Rc::clone(context);
         ctx.spawn(read.into_actor(self).map(move |page, actor, ctx| {
@@ -154,10 +154,10 @@ impl ShardActor {
                 return;
             }
             match page {
-                Ok(Ok(Behind { customers, last: None })) if customers.is_empty() => {
+                Ok(Ok(OutdatedCustomers { customers, last: None })) if customers.is_empty() => {
                     actor.finish_adoption(&context, version, ctx);
                 }
-                Ok(Ok(Behind { customers, last })) if customers.is_empty() => {
+                Ok(Ok(OutdatedCustomers { customers, last })) if customers.is_empty() => {
                     actor.read_adoption_page(&context, version, last, ctx);
                 }
                 Ok(Ok(page)) => actor.adopt_page(&context, version, after, page, ctx),
@@ -172,10 +172,10 @@ impl ShardActor {
         context: &Rc<ShardContext>,
         version: DefinitionsVersion,
         after: Option<CustomerId>,
-        page: Behind,
+        page: OutdatedCustomers,
         ctx: &mut Context<Self>,
     ) {
-        let Behind { customers, last } = page;
+        let OutdatedCustomers { customers, last } = page;
         let remaining = Cell::new(customers.len());
         let started_at = context.machine_now();
         let pending =
@@ -222,7 +222,7 @@ impl ShardActor {
         self.adoption.in_progress = None;
         self.record_adoption(
             context,
-            |progress| *progress = records::Adoption { everybody: version, reached: None },
+            |progress| *progress = records::AdoptionProgress { everybody: version, reached: None },
             ctx,
         );
         tracing::info!(shard = %self.shard, %version, "the published documents have been applied to all customers");
@@ -233,7 +233,7 @@ impl ShardActor {
     fn record_adoption(
         &mut self,
         context: &Rc<ShardContext>,
-        change: impl FnOnce(&mut records::Adoption),
+        change: impl FnOnce(&mut records::AdoptionProgress),
         ctx: &mut Context<Self>,
     ) {
         change(&mut self.adoption.progress);
@@ -259,11 +259,11 @@ fn next_members(
     segments: &BTreeSet<SegmentId>,
     after: Option<&CustomerId>,
     page_size: usize,
-) -> Result<Behind, ReadError> {
+) -> Result<OutdatedCustomers, ReadRowError> {
     let mut members = BTreeSet::new();
     for segment in segments {
         members.extend(records::members(rows, segment, after, page_size)?);
     }
     let customers: Vec<_> = members.into_iter().take(page_size).collect();
-    Ok(Behind { last: customers.last().cloned(), customers })
+    Ok(OutdatedCustomers { last: customers.last().cloned(), customers })
 }

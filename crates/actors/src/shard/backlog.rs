@@ -21,7 +21,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
-use baton_storage::records::{self, Deferred};
+use baton_storage::records::{self, BacklogEvent};
 
 use crate::ports::ShardLimit;
 use crate::shard::ShardActor;
@@ -176,7 +176,8 @@ impl ShardActor {
                 CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Rejected(rejection)), position),
             );
         };
-        let row = records::deferred_write(customer, number, Some(&Deferred { received_at: context.now(), event }));
+        let row =
+            records::backlog_event_write(customer, number, Some(&BacklogEvent { received_at: context.now(), event }));
         let stored: ReplyFn = Box::new(move |actor, ctx, outcome| match outcome {
             CommandOutcome::Applied(_, at) => {
                 reply(actor, ctx, CommandOutcome::Applied(CommandResponse::Ingest(IngestVerdict::Accepted), at))
@@ -198,7 +199,8 @@ impl ShardActor {
             self.backlogs.releasing += 1;
             let id = customer.clone();
             let numbers = start..end.min(start + RELEASED_AT_ONCE);
-            let read = read_rows(Arc::clone(&self.ports.replica), move |rows| records::deferred(rows, &id, numbers));
+            let read =
+                read_rows(Arc::clone(&self.ports.replica), move |rows| records::backlog_events(rows, &id, numbers));
             let context = Rc::clone(context);
             ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
                 match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {
@@ -214,7 +216,7 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         id: &CustomerId,
-        events: Vec<Deferred>,
+        events: Vec<BacklogEvent>,
         ctx: &mut Context<Self>,
     ) {
         // An empty read means that the events' rows are not applied yet.
@@ -223,7 +225,7 @@ impl ShardActor {
             return;
         }
         let outcomes = Rc::new(RefCell::new(vec![None; events.len()]));
-        for (index, Deferred { received_at, event }) in events.into_iter().enumerate() {
+        for (index, BacklogEvent { received_at, event }) in events.into_iter().enumerate() {
             let outcomes = Rc::clone(&outcomes);
             let sent_in = Rc::clone(context);
             let customer = id.clone();
@@ -284,7 +286,7 @@ impl ShardActor {
         }
         let done = self.backlogs.finish_release(customer, decided, stopped_by);
         if !done.is_empty() {
-            let rows = done.map(|number| records::deferred_write(customer, number, None)).collect();
+            let rows = done.map(|number| records::backlog_event_write(customer, number, None)).collect();
             self.push_rows(rows, Box::new(|_, _, _| {}));
         }
     }

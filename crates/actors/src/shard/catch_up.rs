@@ -295,7 +295,7 @@ impl ShardActor {
         self.catch_up_progress.events -= job.stored;
         if job.stored > 0 && job.events.is_empty() {
             let applied = self.backlogs.remove(&job.customer, job.stored);
-            let rows = applied.map(|number| records::deferred_write(&job.customer, number, None)).collect();
+            let rows = applied.map(|number| records::backlog_event_write(&job.customer, number, None)).collect();
             self.push_rows(rows, Box::new(|_, _, _| {}));
         }
     }

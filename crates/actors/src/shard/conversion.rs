@@ -80,7 +80,7 @@ impl ShardActor {
     fn find_unconverted(&mut self, context: Rc<ShardContext>, mut pass: Pass, ctx: &mut Context<Self>) {
         let after = pass.after.clone();
         let read = read_rows_ahead(Arc::clone(&self.ports.replica), move |rows| {
-            records::unconverted(rows, after.as_ref(), PAGE_SIZE)
+            records::unconverted_customers(rows, after.as_ref(), PAGE_SIZE)
         });
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
 match read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string())) {

@@ -10,7 +10,7 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::{ReadError, Tallies, segment_size_write, segment_sizes, tallies, tally_write};
+use baton_storage::records::{ReadRowError, Tallies, segment_size_write, segment_sizes, tallies, tally_write};
 
 /// One change that a decision makes to the counters.
 pub(crate) enum CountChange {
@@ -40,7 +40,7 @@ pub(crate) struct ShardCounts {
 
 impl ShardCounts {
     /// Reads the stored counters.
-    pub(crate) fn read(records: &dyn Records) -> Result<Self, ReadError> {
+    pub(crate) fn read(records: &dyn Records) -> Result<Self, ReadRowError> {
         Ok(Self { sizes: segment_sizes(records)?, tallies: tallies(records)? })
     }
 

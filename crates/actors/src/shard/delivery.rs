@@ -87,7 +87,7 @@ impl ShardActor {
         context.forbid_early_permits();
         let replica = Arc::clone(&self.ports.replica);
         let limit = self.config.queued_sends_max;
-        let task = read_rows(replica, move |rows| records::queued(rows, &wanted, limit)).into_actor(self);
+        let task = read_rows(replica, move |rows| records::queued_sends(rows, &wanted, limit)).into_actor(self);
         let read_context = Rc::clone(context);
         ctx.spawn(task.map(move |rows, actor, ctx| {
             if !actor.is_current_epoch(&read_context) {

@@ -183,7 +183,8 @@ impl ShardActor {
     fn remove_history(&mut self, context: &Rc<ShardContext>, customer: CustomerId, ctx: &mut Context<Self>) {
         let id = customer.clone();
         let context = Rc::clone(context);
-        let read = read_rows(Arc::clone(&self.ports.replica), move |rows| erasures::removal(rows, &id, ROWS_AT_ONCE));
+        let read =
+            read_rows(Arc::clone(&self.ports.replica), move |rows| erasures::next_deletions(rows, &id, ROWS_AT_ONCE));
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
             let read = read.map_err(|error| error.to_string()).and_then(|read| read.map_err(|error| error.to_string()));
             let (rows, is_last) = match read {

@@ -18,7 +18,7 @@ use baton_ports::events::{Position, RetryReason};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::Fact;
 use baton_storage::records;
-use baton_storage::records::feed::customers::CustomerEntry;
+use baton_storage::records::feed::customers::CustomerFeedEntry;
 use baton_telemetry::trace::Span;
 
 use crate::customer::BusyGuard;
@@ -41,7 +41,7 @@ pub(crate) struct PendingDecision {
     /// Additions to the journey statistics.
     pub(crate) facts: Vec<Fact>,
     /// The entries for the change feed.
-    pub(crate) feed: Vec<CustomerEntry>,
+    pub(crate) feed: Vec<CustomerFeedEntry>,
     /// Timers to arm and disarm.
     pub(crate) timers: Vec<TimerChange>,
     /// Sends to release and withdraw.
@@ -102,7 +102,7 @@ pub(crate) struct DecisionRows {
     /// Additions to the journey statistics.
     pub(crate) facts: Vec<Fact>,
     /// The entries for the change feed.
-    pub(crate) feed: Vec<CustomerEntry>,
+    pub(crate) feed: Vec<CustomerFeedEntry>,
 }
 
 impl DecisionRows {

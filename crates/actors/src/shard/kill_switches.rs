@@ -17,7 +17,7 @@ use baton_model::kill_switch::LiftedSwitch;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::RetryReason;
 use baton_ports::replica::read_rows;
-use baton_storage::records::{self, ArmedTimer, TimerPlace};
+use baton_storage::records::{self, ArmedTimer, TimerCursor};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::shard::ShardActor;
@@ -85,7 +85,7 @@ impl ShardActor {
     fn read_resume_page(
         &mut self,
         context: &Rc<ShardContext>,
-        after: TimerPlace,
+        after: TimerCursor,
         until: Timestamp,
         ctx: &mut Context<Self>,
     ) {
@@ -113,13 +113,13 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         timers: &[ArmedTimer],
-        cursor: &TimerPlace,
+        cursor: &TimerCursor,
         until: Timestamp,
         ctx: &mut Context<Self>,
     ) {
         let may_be_paused = |timer: &&ArmedTimer| matches!(timer.2, TimerKey::Sends | TimerKey::PauseEnd);
         let customers: BTreeSet<&CustomerId> = timers.iter().filter(may_be_paused).map(|timer| &timer.1).collect();
-        let next = timers.last().map_or(cursor.clone(), |last| TimerPlace::Timer(last.clone()));
+        let next = timers.last().map_or(cursor.clone(), |last| TimerCursor::Timer(last.clone()));
         if customers.is_empty() {
             return self.read_resume_page(context, next, until, ctx);
         }
@@ -151,8 +151,8 @@ impl ShardActor {
     fn finish_resume_page(
         &mut self,
         context: &Rc<ShardContext>,
-        retry_from: Option<TimerPlace>,
-        next: TimerPlace,
+        retry_from: Option<TimerCursor>,
+        next: TimerCursor,
         until: Timestamp,
         ctx: &mut Context<Self>,
     ) {
@@ -162,7 +162,7 @@ impl ShardActor {
         }
     }
 
-    fn resume_page_later(context: &Rc<ShardContext>, cursor: TimerPlace, until: Timestamp, ctx: &mut Context<Self>) {
+    fn resume_page_later(context: &Rc<ShardContext>, cursor: TimerCursor, until: Timestamp, ctx: &mut Context<Self>) {
         let context = Rc::clone(context);
         ctx.run_later(RETRY_AFTER, move |actor, ctx| {
             if actor.is_current_epoch(&context) {

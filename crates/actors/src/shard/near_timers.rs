@@ -4,25 +4,25 @@
 
 use std::collections::BTreeSet;
 
-use baton_storage::records::{ArmedTimer, TimerPlace};
+use baton_storage::records::{ArmedTimer, TimerCursor};
 use jiff::Timestamp;
 
 /// The timers up to a horizon, ordered by due time.
 #[derive(Debug)]
 pub(crate) struct NearTimers {
     armed: BTreeSet<ArmedTimer>,
-    horizon: TimerPlace,
+    horizon: TimerCursor,
 }
 
 impl Default for NearTimers {
     fn default() -> Self {
-        Self { armed: BTreeSet::new(), horizon: TimerPlace::Instant(Timestamp::MIN) }
+        Self { armed: BTreeSet::new(), horizon: TimerCursor::Instant(Timestamp::MIN) }
     }
 }
 
 impl NearTimers {
     /// Returns the position up to which timers are in memory.
-    pub(crate) fn horizon(&self) -> &TimerPlace {
+    pub(crate) fn horizon(&self) -> &TimerCursor {
         &self.horizon
     }
 
@@ -30,7 +30,7 @@ impl NearTimers {
     /// not missed.
     pub(crate) fn extend_to(&mut self, horizon: Timestamp) {
         if !self.horizon.is_past(horizon) {
-            self.horizon = TimerPlace::Instant(horizon);
+            self.horizon = TimerCursor::Instant(horizon);
         }
     }
 
@@ -40,7 +40,7 @@ impl NearTimers {
         if self.horizon.is_before(&last) {
             return;
         }
-        self.horizon = TimerPlace::Timer(last);
+        self.horizon = TimerCursor::Timer(last);
         while self.armed.last().is_some_and(|timer| self.horizon.is_before(timer)) {
             self.armed.pop_last();
         }

@@ -30,9 +30,9 @@ impl ShardActor {
         let history = context.with_environment(None, |environment| environment.settings.history_retention);
         let leftovers_since = saturating_add(self.ports.clock.wall_now(), -history);
         let read = read_rows_ahead(Arc::clone(&self.ports.replica), move |rows| {
-            let mut old = records::old_provider_ids(rows, now, PROVIDER_IDS_AT_ONCE)?;
-            old.extend(records::old_leftovers(rows, leftovers_since, LEFTOVERS_AT_ONCE)?);
-            Ok::<_, records::ReadError>(old)
+            let mut old = records::provider_id_expiry(rows, now, PROVIDER_IDS_AT_ONCE)?;
+            old.extend(records::skipped_records_expiry(rows, leftovers_since, LEFTOVERS_AT_ONCE)?);
+            Ok::<_, records::ReadRowError>(old)
         });
         ctx.spawn(read.into_actor(self).map(move |read, actor, ctx| {
             // After a read error, the next check tries again.

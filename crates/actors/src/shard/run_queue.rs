@@ -15,7 +15,7 @@ use baton_model::text_id::CustomerId;
 use baton_ports::erasure::ErasureIds;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
-use baton_storage::records::{self, ReadError, erasures};
+use baton_storage::records::{self, ReadRowError, erasures};
 use tokio::sync::oneshot;
 
 use crate::customer::{ActiveCustomer, DecideCommand, LoadResult};
@@ -89,10 +89,12 @@ impl RunQueue {
 }
 
 /// Reads a customer. If none is stored under `id`, it looks for the tombstone of an erased one.
-fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Result<Option<Customer>, ReadError> {
-    match records::load_customer_at_rest(rows, id) {
+fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Result<Option<Customer>, ReadRowError> {
+    match records::load_customer_lazily(rows, id) {
         Ok(None) => {}
-        Err(ReadError::Row { .. }) if erasures::is_pending(rows, id)? => return records::salvage(rows, id).map(Some),
+        Err(ReadRowError::Row { .. }) if erasures::is_pending(rows, id)? => {
+            return records::salvage_customer(rows, id).map(Some);
+        }
         loaded => return loaded,
     }
     let Some(erasure) = erasure_ids.erasure_id(id) else { return Ok(None) };

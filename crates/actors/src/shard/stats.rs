@@ -16,7 +16,7 @@ use baton_ports::record_store::Records;
 use baton_ports::replica::{ReadFailed, read_rows, walk_rows};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{Calendar, Fact, JournalEntry};
-use baton_storage::records::{self, Counting, Fold, JournalPlace, ReadError, Recount};
+use baton_storage::records::{self, GaugeCoverage, GaugeRecount, JournalBounds, JournalFold, ReadRowError};
 use jiff::civil::Date;
 use tokio::sync::oneshot;
 
@@ -66,7 +66,7 @@ impl ShardActor {
     pub(super) fn open_stats(
         &mut self,
         context: &Rc<ShardContext>,
-        (counting, position): (Option<Counting>, JournalPlace),
+        (counting, position): (Option<GaugeCoverage>, JournalBounds),
         ctx: &mut Context<Self>,
     ) {
         self.journal = StatsJournal {
@@ -77,8 +77,8 @@ impl ShardActor {
         context.writes_stats.set(counting.is_some());
         match counting {
             None => self.begin_counting(context, ctx),
-            Some(Counting::Begun) => self.recount(context, ctx),
-            Some(Counting::Everybody) => {}
+            Some(GaugeCoverage::Partial) => self.recount(context, ctx),
+            Some(GaugeCoverage::Complete) => {}
         }
     }
 
@@ -97,7 +97,7 @@ impl ShardActor {
                 actor.recount(&begun_in, ctx);
             }
         });
-        self.push_rows(vec![records::counting_write(Some(Counting::Begun))], reply);
+        self.push_rows(vec![records::gauge_coverage_write(Some(GaugeCoverage::Partial))], reply);
         self.propose_batches(context, ctx);
     }
 
@@ -124,7 +124,7 @@ impl ShardActor {
         }));
     }
 
-    fn apply_recount(&mut self, context: &Rc<ShardContext>, scanned: Recount, ctx: &mut Context<Self>) {
+    fn apply_recount(&mut self, context: &Rc<ShardContext>, scanned: GaugeRecount, ctx: &mut Context<Self>) {
         if !self.is_current_epoch(context) {
             return;
         }
@@ -133,14 +133,14 @@ impl ShardActor {
             ctx.run_later(TRANSFER_PAUSE, move |actor, ctx| actor.apply_recount(&context, scanned, ctx));
             return;
         }
-        self.journal.correction = scanned.lacking;
+        self.journal.correction = scanned.correction;
         for customers in scanned.needing_attention.chunks(ROWS_AT_ONCE) {
             self.push_rows(
                 customers.iter().map(|customer| records::attention_write(customer, true)).collect(),
                 Box::new(|_, _, _| {}),
             );
         }
-        self.write_row(context, records::counting_write(Some(Counting::Everybody)), ctx);
+        self.write_row(context, records::gauge_coverage_write(Some(GaugeCoverage::Complete)), ctx);
     }
 
     /// Folds the journal if it is long enough. Once a day, that also deletes expired pages.
@@ -168,7 +168,12 @@ impl ShardActor {
         }));
     }
 
-    fn write_fold(&mut self, context: &Rc<ShardContext>, Fold { writes, folded }: Fold, ctx: &mut Context<Self>) {
+    fn write_fold(
+        &mut self,
+        context: &Rc<ShardContext>,
+        JournalFold { writes, folded }: JournalFold,
+        ctx: &mut Context<Self>,
+    ) {
         let written_in = Rc::clone(context);
         let reply: ReplyFn = Box::new(move |actor, _, outcome| {
             if matches!(outcome, CommandOutcome::Applied(..)) && actor.is_current_epoch(&written_in) {
@@ -195,7 +200,7 @@ impl Handler<ForgetExamples> for ShardActor {
         let Some(context) = self.deciding_context() else { return };
         // A fold changes the same rows, so none may run meanwhile.
         let Some(next_fold_at) = self.journal.next_fold_at.take() else { return };
-        let scan = walk_rows(Arc::clone(&self.ports.replica), records::forget_examples);
+        let scan = walk_rows(Arc::clone(&self.ports.replica), records::remove_erased_examples);
         ctx.spawn(scan.into_actor(self).map(move |scanned, actor, ctx| match flatten_read(scanned) {
             _ if !actor.is_current_epoch(&context) => {}
             Ok((rows, is_all)) if !rows.is_empty() && !actor.transfers.is_in_progress() => {
@@ -219,14 +224,18 @@ impl Handler<ForgetExamples> for ShardActor {
 
 /// Returns the writes that fold the journal and, unless `is_pruned`, delete expired pages. The flag is true if no
 /// expired page was found.
-fn fold_and_prune(rows: &dyn Records, calendar: &Calendar, is_pruned: bool) -> Result<(Fold, bool), ReadError> {
-    let mut fold = records::fold(rows, calendar)?;
-    let old = if is_pruned { Vec::new() } else { records::old_pages(rows, calendar)? };
+fn fold_and_prune(
+    rows: &dyn Records,
+    calendar: &Calendar,
+    is_pruned: bool,
+) -> Result<(JournalFold, bool), ReadRowError> {
+    let mut fold = records::fold_journal(rows, calendar)?;
+    let old = if is_pruned { Vec::new() } else { records::expired_page_deletions(rows, calendar)? };
     let is_pruned = old.is_empty();
     fold.writes.extend(old);
     Ok((fold, is_pruned))
 }
 
-fn flatten_read<T>(read: Result<Result<T, ReadError>, ReadFailed>) -> Result<T, String> {
+fn flatten_read<T>(read: Result<Result<T, ReadRowError>, ReadFailed>) -> Result<T, String> {
     read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

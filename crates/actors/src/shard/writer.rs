@@ -20,7 +20,7 @@ use baton_shard_protocol::entry::{Applied, Batch, Entry, RowWrite};
 use baton_shard_protocol::outcome::{Outcome, Told};
 use baton_shard_protocol::past::Past;
 use baton_stats::Fact;
-use baton_storage::records::feed::customers::{self as feed, CustomerEntry};
+use baton_storage::records::feed::customers::{self as feed, CustomerFeedEntry};
 
 use super::counts::CountChange;
 use crate::config::ActorsConfig;
@@ -75,7 +75,7 @@ impl BatchItem {
         }
     }
 
-    fn take_feed(&mut self) -> Vec<CustomerEntry> {
+    fn take_feed(&mut self) -> Vec<CustomerFeedEntry> {
         match self {
             Self::Decision(decided) => std::mem::take(&mut decided.feed),
             Self::ShardWrite(_) => Vec::new(),

@@ -31,7 +31,7 @@ fn id(customer: &str) -> CustomerId {
 }
 
 /// Returns the result of a read that found no older rows for `ids`.
-fn empty_reads(ids: Vec<CustomerId>) -> Vec<(Result<CustomerRows, ReadError>, CustomerId)> {
+fn empty_reads(ids: Vec<CustomerId>) -> Vec<(Result<CustomerRows, ReadRowError>, CustomerId)> {
     ids.into_iter().map(|id| (Ok(CustomerRows::default()), id)).collect()
 }
 

@@ -4,7 +4,7 @@
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::format::DataFormat;
 use baton_model::value::{Fields, Value};
-use baton_storage::records::{self, Indexed};
+use baton_storage::records::{self, AddressIndexProgress};
 
 use super::fixture::{Fixture, named_event};
 
@@ -20,7 +20,7 @@ fn set_emails(fixture: &Fixture, emails: impl IntoIterator<Item = (String, Value
 
 fn customers_with_email(fixture: &Fixture, email: &str) -> Vec<String> {
     let address = LookupAddress::new(AddressKind::Email, email).unwrap();
-    records::customers_with(&fixture.replica.rows(), &address, 10, false)
+    records::customers_with_address(&fixture.replica.rows(), &address, 10, false)
         .unwrap()
         .iter()
         .map(ToString::to_string)
@@ -28,7 +28,9 @@ fn customers_with_email(fixture: &Fixture, email: &str) -> Vec<String> {
 }
 
 fn until_indexed(fixture: &Fixture) {
-    fixture.until("all are indexed", || records::indexed(&fixture.replica.rows()).unwrap() == Some(Indexed::Everybody));
+    fixture.until("all are indexed", || {
+        records::address_index_progress(&fixture.replica.rows()).unwrap() == Some(AddressIndexProgress::Complete)
+    });
 }
 
 #[test]
@@ -45,12 +47,15 @@ fn the_index_follows_address_changes() {
 fn existing_customers_are_indexed_once_the_format_allows() {
     let fixture = Fixture::new();
     fixture.set_format(DataFormat::KEYS);
-    fixture.replica.write(&[records::indexed_write(None)]);
+    fixture.replica.write(&[records::address_index_progress_write(None)]);
     fixture.change_leader();
     let email = |number| format!("{number}@example.org");
     set_emails(&fixture, (0..600).map(|number| (format!("c{number}"), email(number).as_str().into())));
     assert_eq!(
-        (customers_with_email(&fixture, &email(0)).len(), records::indexed(&fixture.replica.rows()).unwrap()),
+        (
+            customers_with_email(&fixture, &email(0)).len(),
+            records::address_index_progress(&fixture.replica.rows()).unwrap()
+        ),
         (0, None)
     );
 

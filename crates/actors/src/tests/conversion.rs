@@ -5,7 +5,7 @@
 //! given as (customer, event id). A new fixture's shard is already marked as converted.
 
 use baton_model::format::DataFormat;
-use baton_storage::records::{self, CustomerScan, Detail};
+use baton_storage::records::{self, CustomerScan, ScanDetail};
 
 use super::fixture::Fixture;
 
@@ -14,7 +14,7 @@ const CUSTOMERS: usize = 300;
 /// Returns the state of every customer that a scan finds.
 fn states(fixture: &Fixture) -> Vec<String> {
     let rows = fixture.replica.rows();
-    CustomerScan::new(&rows, None, Detail::State)
+    CustomerScan::new(&rows, None, ScanDetail::State)
         .map(|customer| format!("{:?}", customer.unwrap().sections()))
         .collect()
 }
@@ -28,7 +28,7 @@ fn all_customers_are_converted_and_stay_visible_while_leaders_change() {
     }
     fixture.until_settled();
     let before = states(&fixture);
-    let remaining = || records::unconverted(&fixture.replica.rows(), None, usize::MAX).unwrap().0.len();
+    let remaining = || records::unconverted_customers(&fixture.replica.rows(), None, usize::MAX).unwrap().0.len();
     assert_eq!([before.len(), remaining()], [CUSTOMERS; 2]);
 
     fixture.set_format(DataFormat::BASE_ROWS);

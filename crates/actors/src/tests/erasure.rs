@@ -271,7 +271,7 @@ fn an_erasure_is_refused_for_an_id_that_has_become_an_alias() {
 fn check_counts(fixture: &Fixture) {
     let rows = fixture.replica.rows();
     let library = fixture.library.read().unwrap();
-    assert_eq!(records::recount(&rows, |customer| customer.gauges(&library)).unwrap().lacking, None);
+    assert_eq!(records::recount(&rows, |customer| customer.gauges(&library)).unwrap().correction, None);
     assert_eq!(records::segment_sizes(&rows).unwrap().into_values().collect::<Vec<_>>(), [0]);
 }
 

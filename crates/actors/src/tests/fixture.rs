@@ -108,8 +108,8 @@ impl Fixture {
     /// Starts a shard whose customers may use `memory_max` bytes, and waits until it leads.
     pub(super) fn with_memory_limit(memory_max: usize, config: ActorsConfig, documents: &str) -> Self {
         let replica = Arc::<FakeReplica>::default();
-        replica.write(&[records::indexed_write(Some(&records::Indexed::Everybody))]);
-        replica.write(&[records::counting_write(Some(records::Counting::Everybody))]);
+        replica.write(&[records::address_index_progress_write(Some(&records::AddressIndexProgress::Complete))]);
+        replica.write(&[records::gauge_coverage_write(Some(records::GaugeCoverage::Complete))]);
         replica.write(&[records::converted_write()]);
         let other_replicas = Arc::<FakeOtherReplicas>::default();
         let templates = Arc::<FakeServices>::default();

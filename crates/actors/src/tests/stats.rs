@@ -7,14 +7,14 @@
 
 use baton_model::format::DataFormat;
 use baton_stats::{Depth, Measure};
-use baton_storage::records::{self, Counting, Figures, Whose};
+use baton_storage::records::{self, GaugeCoverage, StatsReader, SubjectFilter};
 
 use super::fixture::Fixture;
 use super::replica::BatchFault;
 
 /// Returns the stored total of one statistic over all journeys.
 fn total(fixture: &Fixture, wanted: &Measure) -> i64 {
-    let totals = Figures::of(&fixture.replica.rows()).unwrap().totals(Depth::Journey, Whose::All).unwrap();
+    let totals = StatsReader::new(&fixture.replica.rows()).unwrap().totals(Depth::Journey, SubjectFilter::All).unwrap();
     totals.values().flatten().filter(|(figure, _)| figure.measure == *wanted).map(|(_, amount)| amount.count).sum()
 }
 
@@ -29,7 +29,7 @@ fn only_applied_decisions_are_counted_across_leader_changes() {
     let fixture = Fixture::new();
     sign_up_customers(&fixture, 0..70);
     fixture.until_settled();
-    fixture.until("the journal is folded", || records::journal_place(&fixture.replica.rows()).unwrap().folded > 0);
+    fixture.until("the journal is folded", || records::journal_bounds(&fixture.replica.rows()).unwrap().folded > 0);
     for (number, fault) in
         (70..).zip([BatchFault::NotAppended, BatchFault::AppliedUnconfirmed, BatchFault::LostUnconfirmed])
     {
@@ -48,19 +48,25 @@ fn only_applied_decisions_are_counted_across_leader_changes() {
 fn existing_customers_are_backfilled_while_new_ones_arrive() {
     let fixture = Fixture::new();
     fixture.set_format(DataFormat::SOURCES);
-    fixture.replica.write(&[records::counting_write(None)]);
+    fixture.replica.write(&[records::gauge_coverage_write(None)]);
     fixture.change_leader();
     sign_up_customers(&fixture, 0..20);
     fixture.until_settled();
-    assert_eq!((total(&fixture, &Measure::Customers), records::counting(&fixture.replica.rows()).unwrap()), (0, None));
+    assert_eq!(
+        (total(&fixture, &Measure::Customers), records::gauge_coverage(&fixture.replica.rows()).unwrap()),
+        (0, None)
+    );
 
     fixture.set_format(DataFormat::STATISTICS);
     let mut signed_up = 20;
-    while records::counting(&fixture.replica.rows()).unwrap() != Some(Counting::Everybody) {
+    while records::gauge_coverage(&fixture.replica.rows()).unwrap() != Some(GaugeCoverage::Complete) {
         sign_up_customers(&fixture, signed_up..signed_up + 1);
         signed_up += 1;
     }
     let library = std::sync::Arc::clone(&fixture.library.read().unwrap());
-    assert_eq!(records::recount(&fixture.replica.rows(), |customer| customer.gauges(&library)).unwrap().lacking, None);
+    assert_eq!(
+        records::recount(&fixture.replica.rows(), |customer| customer.gauges(&library)).unwrap().correction,
+        None
+    );
     assert_eq!(usize::try_from(total(&fixture, &Measure::Customers)), Ok(signed_up));
 }

@@ -10,7 +10,7 @@ use baton_rpc::places::{self, Page, Place};
 use baton_rpc::request::{check_workspace, optional};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
-use baton_storage::records::{ReadError, approvals, load_customer};
+use baton_storage::records::{ReadRowError, approvals, load_customer};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_wire::{fields, instant};
@@ -90,7 +90,7 @@ fn some(
     shard: ShardId,
     filter: &Filter,
     after: Option<&Row>,
-) -> Result<(Vec<Listed>, Option<Row>), ReadError> {
+) -> Result<(Vec<Listed>, Option<Row>), ReadRowError> {
     let rows = approvals(records, after, ROWS_AT_ONCE)?;
     let mut found: Vec<Listed> = Vec::new();
     let mut customer: Option<Customer> = None;

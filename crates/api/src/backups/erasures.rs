@@ -18,7 +18,7 @@ use baton_rpc::page;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::{ReadError, erasures, receipts};
+use baton_storage::records::{ReadRowError, erasures, receipts};
 use baton_wire::pb::admin::v1 as pb;
 
 use super::restore::already_published;
@@ -84,7 +84,7 @@ impl Step {
         hasher: &Hasher,
         tombstones: BTreeMap<ErasureId, Tombstone>,
         after: Option<&CustomerId>,
-    ) -> Result<Self, ReadError> {
+    ) -> Result<Self, ReadRowError> {
         // An interrupted restore that is run again brings the backup's list entries back, so these are applied to the list once more.
         let pending: BTreeMap<_, _> =
             erasures::pending(rows)?.into_iter().map(|(customer, it)| (it.id, (customer, it))).collect();

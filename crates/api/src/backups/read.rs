@@ -11,7 +11,7 @@ use baton_ports::replica::read_rows;
 use baton_rpc::status::Failure;
 use baton_shard_protocol::gate::Gate;
 use baton_storage::records::suppression_list::backed_up_group_rows;
-use baton_storage::records::{keyring_rows, offset_rows, shard_rows, shared_rows};
+use baton_storage::records::{keyring_rows, offset_rows, shard_rows, system_group_rows};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use futures::stream::{StreamExt, once};
@@ -35,7 +35,7 @@ impl BackupService {
         }
         let survivors = request.survivors;
         let (replica, ranges) = match part {
-            Part::Documents => (self.system.replica(), shared_rows()),
+            Part::Documents => (self.system.replica(), system_group_rows()),
             Part::Shard(shard) => (self.replica(shard)?, vec![shard_rows()]),
             Part::Offsets(shard) => (self.replica(shard)?, vec![offset_rows()]),
             Part::Keys => (self.system.replica(), vec![keyring_rows()]),

@@ -21,14 +21,14 @@ use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
 use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use baton_shard_protocol::gate::Gate;
-use baton_storage::chunk::Chunk;
+use baton_storage::chunk::RowChunk;
 use baton_storage::records::archive::event_name_rows;
-use baton_storage::records::resharding::Share;
+use baton_storage::records::resharding::PieceShare;
 use baton_storage::records::suppression_list::{self, backed_up_rows};
 use baton_storage::records::{
-    LinkKey, ReadError, counting_write, has_customers, indexed_write, keyring_in, merges, offset_rows, restored,
-    restored_write, shard_rows, shared_rows, supplement, take_kill_switches, take_link_key, take_opt_outs,
-    take_restoration,
+    LinkKey, ReadRowError, address_index_progress_write, gauge_coverage_write, has_customers, keyring_in, merges,
+    offset_rows, restored_backup_id, restored_write, shard_rows, supplement, system_group_rows, take_kill_switches,
+    take_link_key, take_opt_outs, take_restoration,
 };
 use baton_wire::pb::admin::v1 as pb;
 use jiff::SignedDuration;
@@ -47,13 +47,13 @@ const REKEYED_MAX: usize = 10_000;
 impl BackupService {
     /// Writes one piece into a cluster without customers and documents. A piece that comes again changes nothing.
     pub(super) async fn restore_here(&self, piece: Piece) -> Result<pb::RestorePieceResponse, ClusterError> {
-        let chunk = Chunk::of_bytes(piece.rows.clone()).map_err(damaged)?;
+        let chunk = RowChunk::from_bytes(piece.rows.clone()).map_err(damaged)?;
         let mut rows = chunk.rows().map_err(damaged)?;
         if piece.part == Part::Keys {
             return self.restore_keys(&piece, &rows).await;
         }
         let ranges = if piece.part == Part::Documents {
-            shared_rows()
+            system_group_rows()
         } else {
             vec![shard_rows(), offset_rows(), event_name_rows()]
         };
@@ -111,8 +111,8 @@ impl BackupService {
         mut rows: Vec<RowWrite>,
     ) -> Result<pb::RestorePieceResponse, ClusterError> {
         let requests =
-            merges::after_restore(&rows, saturating_add(piece.began_at, -CLOCK_SKEW_MAX)).map_err(damaged)?;
-        let append = if piece.is_supplement { supplement::append } else { |_: &dyn Records, rows| Ok(rows) };
+            merges::repairs_after_restore(&rows, saturating_add(piece.began_at, -CLOCK_SKEW_MAX)).map_err(damaged)?;
+        let append = if piece.is_supplement { supplement::renumber_events } else { |_: &dyn Records, rows| Ok(rows) };
         let Some(origin) = piece.origin else {
             let mut other_shards = BTreeSet::new();
             rows.retain(|_| !piece.is_foreign);
@@ -131,7 +131,7 @@ impl BackupService {
         rows.extend(requests.iter().map(merges::request_write));
         self.system.check_format(DataFormat::PORTABLE_BACKUPS).map_err(ClusterError::refused)?;
         // A cluster without documents has not been split.
-        let share = Share::of(origin, number, rows, shard, self.system.topology().slots.count());
+        let share = PieceShare::from_piece(origin, number, rows, shard, self.system.topology().slots.count());
         let share = share.map_err(damaged)?;
         let other_shards = share.other_shards.iter().map(|shard| shard.0).collect();
         self.restore_shard(shard, &piece.backup, piece.as_of, move |records| append(records, share.writes(records)?))
@@ -259,7 +259,7 @@ impl BackupService {
         shard: ShardId,
         backup: &str,
         as_of: Gate,
-        writes: impl FnOnce(&dyn Records) -> Result<Vec<RowWrite>, ReadError> + Send + 'static,
+        writes: impl FnOnce(&dyn Records) -> Result<Vec<RowWrite>, ReadRowError> + Send + 'static,
     ) -> Result<(), ClusterError> {
         let replica = self.replica(shard)?;
         let activate = Activate { node: self.system.node(), at: self.clock.now(), above: as_of.epoch };
@@ -267,7 +267,8 @@ impl BackupService {
             Applied::Activated(epoch) => epoch,
             other => return Err(ClusterError::unavailable(format!("the shard could not be activated: {other:?}"))),
         };
-        let read = read_rows(Arc::clone(&replica), |records| Ok::<_, ReadError>((whose(records)?, writes(records)?)));
+        let read =
+            read_rows(Arc::clone(&replica), |records| Ok::<_, ReadRowError>((whose(records)?, writes(records)?)));
         let (known, mut writes) = read.await.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)?;
         match known {
             Whose::Nobody => {}
@@ -285,7 +286,7 @@ impl BackupService {
         // In every batch, so that no warm standby caches a customer who is half restored.
         writes.push(restored_write(backup));
         // The backup may be from before the index and the figures, or from the midst of their making.
-        writes.extend([indexed_write(None), counting_write(None)]);
+        writes.extend([address_index_progress_write(None), gauge_coverage_write(None)]);
         // A piece of another shard may have come first.
         let definitions_version = as_of.definitions_version.max(replica.gate().definitions_version);
         let at = as_of.at;
@@ -310,8 +311,8 @@ enum Whose {
     Backup(String),
 }
 
-fn whose(records: &dyn Records) -> Result<Whose, ReadError> {
-    if let Some(backup) = restored(records)? {
+fn whose(records: &dyn Records) -> Result<Whose, ReadRowError> {
+    if let Some(backup) = restored_backup_id(records)? {
         return Ok(Whose::Backup(backup));
     }
     Ok(if has_customers(records)? { Whose::Customers } else { Whose::Nobody })

@@ -11,9 +11,9 @@ use baton_worker::shards::ServedShard;
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_rpc::status::Failure;
-use baton_storage::chunk::Chunk;
+use baton_storage::chunk::RowChunk;
 use baton_storage::records::suppression_list::backed_up_rows;
-use baton_storage::records::{CustomerScan, Detail, supplement};
+use baton_storage::records::{CustomerScan, ScanDetail, supplement};
 use baton_wire::pb::admin::v1 as pb;
 use bytes::Bytes;
 use futures::stream::{self, StreamExt, TryStreamExt};
@@ -52,7 +52,7 @@ impl BackupService {
             )
         };
         // Rows are restored at the position of their backup, so the first message has none. No part is without a piece.
-        let first = stream::iter([Ok(Bytes::new()), Ok(Chunk::of(0, false, &[]).into_piece())]);
+        let first = stream::iter([Ok(Bytes::new()), Ok(RowChunk::from_rows(0, false, &[]).into_compressed_bytes())]);
         Ok(first
             .chain(pieces)
             .map_ok(|rows| pb::PartPiece { rows, ..Default::default() })
@@ -67,13 +67,15 @@ async fn page(
     since: Timestamp,
 ) -> Result<(Vec<Bytes>, Option<CustomerId>), ClusterError> {
     let page = served.walk(move |records| {
-        let mut scan = CustomerScan::new(records, after.as_ref(), Detail::State).with_aliases();
+        let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::State).with_aliases();
         let mut rows = Vec::new();
         for customer in scan.by_ref().take(PAGE) {
-            rows.extend(supplement::rows_of(records, &customer?, since)?);
+            rows.extend(supplement::rows_for_customer(records, &customer?, since)?);
         }
         Ok((
-            rows.chunks(ROWS_PER_PIECE).map(|rows| Chunk::of_writes(1, false, rows).into_piece()).collect(),
+            rows.chunks(ROWS_PER_PIECE)
+                .map(|rows| RowChunk::from_writes(1, false, rows).into_compressed_bytes())
+                .collect(),
             scan.into_cursor(),
         ))
     });

@@ -6,7 +6,7 @@ use baton_model::text_id::{CatalogId, ItemId};
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::{ReadError, item, item_count, item_count_write, item_counts, item_write};
+use baton_storage::records::{ReadRowError, item, item_count, item_count_write, item_counts, item_write};
 
 /// The most items of a catalog, and the most bytes of one: every node has them all. What would pass either is rejected.
 const ITEMS_MAX: u64 = 1_000_000;
@@ -43,7 +43,7 @@ pub(super) fn merge(
     records: &dyn Records,
     catalog: &CatalogId,
     changes: Vec<(ItemId, ItemChange)>,
-) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadError> {
+) -> Result<(Vec<Vec<RowWrite>>, Uploaded), ReadRowError> {
     let mut uploaded = Uploaded { count: item_count(records, catalog)?, rejected: Vec::new() };
     let in_others = item_counts(records)?.iter().map(|(_, count)| count).sum::<u64>() - uploaded.count;
     let mut changed = BTreeMap::<ItemId, Option<EncodedFields>>::new();

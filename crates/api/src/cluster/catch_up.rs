@@ -20,7 +20,7 @@ use baton_rpc::method;
 use baton_rpc::request;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
-use baton_storage::records::{CustomerScan, Detail, ReadError, backlogs, deferred, load_customer};
+use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, backlog_events, backlogs, load_customer};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
@@ -83,10 +83,10 @@ fn add_shard(
     list: &SuppressionList,
     environment: &DecisionEnvironment<'_>,
     preview: &mut CatchUpPreview,
-) -> Result<(), ReadError> {
-    let mut add = |id: &CustomerId, numbers: Range<u64>| -> Result<(), ReadError> {
+) -> Result<(), ReadRowError> {
+    let mut add = |id: &CustomerId, numbers: Range<u64>| -> Result<(), ReadRowError> {
         let customer = load_customer(records, id)?.unwrap_or_else(|| Customer::new(id.clone()));
-        let stored = deferred(records, id, numbers)?.into_iter().map(|stored| (stored.event, stored.received_at));
+        let stored = backlog_events(records, id, numbers)?.into_iter().map(|stored| (stored.event, stored.received_at));
         add_to_preview(preview, customer, stored.collect(), environment, &|id, permitted| {
             is_suppressed(list, id, permitted, environment) == Some(true)
         });
@@ -97,7 +97,7 @@ fn add_shard(
         add(id, numbers.clone())?;
     }
 
-    for customer in CustomerScan::new(records, None, Detail::State).with_aliases() {
+    for customer in CustomerScan::new(records, None, ScanDetail::State).with_aliases() {
         let customer = customer?;
         if is_behind(&customer, environment.at, environment.settings) && !stored.contains_key(customer.id()) {
             add(customer.id(), 0..0)?;

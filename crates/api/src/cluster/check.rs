@@ -19,8 +19,8 @@ use baton_rpc::method;
 use baton_rpc::status::Failure;
 use baton_stats::{Amount, Figure, JournalEntry, Subject};
 use baton_storage::records::{
-    Counting, CustomerScan, Detail, ReadError, counting, has_timer, is_released, lacking, load_customer, released,
-    timers as all_timers,
+    CustomerScan, GaugeCoverage, ReadRowError, ScanDetail, gauge_correction, gauge_coverage, has_timer, is_released,
+    load_customer, released_sends, timers as all_timers,
 };
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
@@ -117,10 +117,10 @@ struct Found {
 }
 
 impl Walk<'_> {
-    fn over(shard: ShardId, records: &dyn Records, world: &World) -> Result<Found, ReadError> {
+    fn over(shard: ShardId, records: &dyn Records, world: &World) -> Result<Found, ReadRowError> {
         let mut walk =
             Walk { shard, records, found: Found::default(), timers: 0, sends: 0, gauges: JournalEntry::default() };
-        for customer in CustomerScan::new(records, None, Detail::History).with_aliases() {
+        for customer in CustomerScan::new(records, None, ScanDetail::History).with_aliases() {
             walk.look_at(customer?, world)?;
         }
         walk.look_for_strays()?;
@@ -128,7 +128,7 @@ impl Walk<'_> {
         Ok(walk.found)
     }
 
-    fn look_at(&mut self, mut customer: Customer, world: &World) -> Result<(), ReadError> {
+    fn look_at(&mut self, mut customer: Customer, world: &World) -> Result<(), ReadRowError> {
         let violations = customer.wake_violations(&world.environment());
         self.gauges.extend(customer.gauges(&world.library));
         let id = customer.id();
@@ -159,7 +159,7 @@ impl Walk<'_> {
     }
 
     /// Rows that no customer knows of.
-    fn look_for_strays(&mut self) -> Result<(), ReadError> {
+    fn look_for_strays(&mut self) -> Result<(), ReadRowError> {
         let records = self.records;
         for row in all_timers(records) {
             row?;
@@ -176,12 +176,12 @@ impl Walk<'_> {
             }
         }
         let mut rows = 0;
-        for row in released(records) {
+        for row in released_sends(records) {
             row?;
             rows += 1;
         }
         if rows > self.sends {
-            for row in released(records) {
+            for row in released_sends(records) {
                 let (send, id) = row?;
                 let customer = load_customer(records, &id)?;
                 let known = customer.as_ref().and_then(|customer| customer.sections().ledger.get(send));
@@ -194,12 +194,12 @@ impl Walk<'_> {
     }
 
     /// What the figures say of the moment must be what the customers say.
-    fn compare_gauges(&mut self) -> Result<(), ReadError> {
-        if counting(self.records)? != Some(Counting::Everybody) {
+    fn compare_gauges(&mut self) -> Result<(), ReadRowError> {
+        if gauge_coverage(self.records)? != Some(GaugeCoverage::Complete) {
             return Ok(());
         }
         for ((Subject { scope, version }, _), counts) in
-            lacking(self.records, std::mem::take(&mut self.gauges))?.unwrap_or_default().0
+            gauge_correction(self.records, std::mem::take(&mut self.gauges))?.unwrap_or_default().0
         {
             let violation = |(figure, amount): (Figure, Amount)| {
                 let what = format!(

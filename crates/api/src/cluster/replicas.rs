@@ -104,14 +104,14 @@ fn checksum_of(records: &dyn Records) -> Result<Checksum, RecordError> {
 mod tests {
     use baton_ports::record_store::KeyspaceName;
     use baton_shard_protocol::entry::RowWrite;
-    use baton_storage::engine::Engine;
+    use baton_storage::engine::StorageEngine;
     use bytes::Bytes;
 
     use super::*;
 
     fn check(one: &[(&'static [u8], &'static str)], other: &[(&'static [u8], &'static str)], are_equal: bool) {
         let folder = tempfile::tempdir().unwrap();
-        let store = Engine::Sled.open(folder.path(), 1 << 20).unwrap();
+        let store = StorageEngine::Sled.open(folder.path(), 1 << 20).unwrap();
         let sum = |name: &str, rows: &[(&'static [u8], &'static str)]| {
             let keyspace = store.open(&KeyspaceName::new(name).unwrap()).unwrap();
             let row = |(key, value): &(&'static [u8], &'static str)| RowWrite {

@@ -6,7 +6,7 @@ use baton_model::format::DataFormat;
 use baton_rpc::actor::Actor;
 
 use baton_rpc::status::Failure;
-use baton_storage::records::scrubs::{Scrubs, Stage};
+use baton_storage::records::scrubs::{ScrubSchedule, ScrubStage};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use jiff::Timestamp;
@@ -27,10 +27,10 @@ impl ClusterService {
 }
 
 /// `None` if there was no erasure and no scrub.
-pub(super) fn to_pb(scrubs: &Scrubs, now: Timestamp) -> Option<pb::Scrub> {
-    let Scrubs { oldest_erasure, last, .. } = scrubs;
+pub(super) fn to_pb(scrubs: &ScrubSchedule, now: Timestamp) -> Option<pb::Scrub> {
+    let ScrubSchedule { oldest_erasure, last, .. } = scrubs;
     let finished_at =
-        last.as_ref().and_then(|scrub| if let Stage::Finished(at) = scrub.stage { Some(at) } else { None });
+        last.as_ref().and_then(|scrub| if let ScrubStage::Finished(at) = scrub.stage { Some(at) } else { None });
     (last.is_some() || oldest_erasure.is_some()).then(|| pb::Scrub {
         id: last.as_ref().map_or(0, |scrub| scrub.id.0),
         start_time: last.as_ref().map(|scrub| instant::to_pb(scrub.started_at)),

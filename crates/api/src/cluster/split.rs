@@ -10,7 +10,7 @@ use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
-use baton_storage::records::splits::Split;
+use baton_storage::records::splits::SplitRecord;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::split_shards_request::Target;
@@ -44,10 +44,10 @@ impl ClusterService {
         Ok(pb::Operations { operations })
     }
 
-    fn estimate(&self, splits: &[Split]) -> Vec<pb::Operation> {
+    fn estimate(&self, splits: &[SplitRecord]) -> Vec<pb::Operation> {
         let observed = self.system.observed(&self.system.topology());
         let mut child_bytes = BTreeMap::new();
-        let estimate = |split: &Split| {
+        let estimate = |split: &SplitRecord| {
             let total_bytes = child_bytes.remove(&split.shard).unwrap_or_else(|| observed.shard_bytes(split.shard));
             child_bytes.extend(split.child_ids().map(|child| (child, total_bytes / 2)));
             let transfer = pb::Transfer { sent_bytes: 0, total_bytes, bytes_per_second: self.transfer_rate() };
@@ -67,7 +67,7 @@ impl ClusterService {
     }
 }
 
-pub(super) fn split_to_pb(split: &Split) -> pb::Operation {
+pub(super) fn split_to_pb(split: &SplitRecord) -> pb::Operation {
     pb::Operation {
         id: split.id.0,
         shard: split.shard.0,

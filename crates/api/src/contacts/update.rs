@@ -23,7 +23,7 @@ use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::record_store::Records;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
-use baton_storage::records::{ReadError, erasures, has_customer, merged_into, profile_of};
+use baton_storage::records::{ReadRowError, erasures, has_customer, merged_into, profile_of};
 use baton_wire::fields;
 use baton_wire::pb::v1::{self as pb, ContactChange};
 use futures::future::try_join_all;
@@ -301,7 +301,7 @@ fn has_only_imported_consent(profile: &Profile, purposes: &[String]) -> bool {
         && profile.consents.values().all(|consent| consent.authority == permission::StatementBasis::Undated)
 }
 
-fn stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Result<Stored, ReadError> {
+fn stored(records: &dyn Records, id: &CustomerId, erasure: ErasureId) -> Result<Stored, ReadRowError> {
     if let Some((primary, _)) = merged_into(records, id)? {
         return Ok(Stored::Alias(primary));
     }

@@ -10,7 +10,7 @@ use baton_rpc::request::{RequestError, check_workspace, wrong};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
 use baton_storage::records::conversations::queue;
-use baton_storage::records::{ReadError, load_customer_at_rest};
+use baton_storage::records::{ReadRowError, load_customer_lazily};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::conversation_service_client::ConversationServiceClient;
@@ -130,7 +130,7 @@ impl QueueQuery {
         if self.states == [ConversationState::Closed] { self.limit + 1 } else { COUNT_MAX }
     }
 
-    fn scan(&self, records: &dyn Records) -> Result<Vec<QueuePosition>, ReadError> {
+    fn scan(&self, records: &dyn Records) -> Result<Vec<QueuePosition>, ReadRowError> {
         let matches = |entry: &ConversationQueueEntry| {
             (self.team.is_none() || self.team == entry.team)
                 && self
@@ -148,11 +148,11 @@ impl QueueQuery {
 }
 
 /// Leaves out a conversation that has moved since the index was read.
-fn load(records: &dyn Records, positions: Vec<QueuePosition>) -> Result<Vec<pb::Conversation>, ReadError> {
+fn load(records: &dyn Records, positions: Vec<QueuePosition>) -> Result<Vec<pb::Conversation>, ReadRowError> {
     let mut all = Vec::new();
     for position in positions {
         let conversation =
-            load_customer_at_rest(records, &position.1)?.as_ref().and_then(baton_jobs::conversations::to_pb);
+            load_customer_lazily(records, &position.1)?.as_ref().and_then(baton_jobs::conversations::to_pb);
         all.extend(conversation.filter(|conversation| position_of(conversation) == Some(position)));
     }
     Ok(all)

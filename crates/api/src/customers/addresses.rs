@@ -19,7 +19,9 @@ use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::{Indexed, ReadError, customers_with, indexed, profile_of};
+use baton_storage::records::{
+    AddressIndexProgress, ReadRowError, address_index_progress, customers_with_address, profile_of,
+};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::address::Address as Written;
@@ -117,7 +119,7 @@ impl CustomerService {
             let search = move |records: &dyn Records| {
                 let holders =
                     || addresses.iter().map(|lookup| lookup.holders(records, &list, include_former)).collect();
-                (indexed(records)? == Some(Indexed::Everybody)).then(holders).transpose()
+                (address_index_progress(records)? == Some(AddressIndexProgress::Complete)).then(holders).transpose()
             };
             async move {
                 let found: Option<Vec<_>> = served.read(search).await?;
@@ -162,11 +164,11 @@ impl Lookup {
         records: &dyn Records,
         list: &SuppressionList,
         include_former: bool,
-    ) -> Result<Vec<CustomerId>, ReadError> {
-        let mut holders = customers_with(records, &self.written, Holders::MAX, include_former)?;
+    ) -> Result<Vec<CustomerId>, ReadRowError> {
+        let mut holders = customers_with_address(records, &self.written, Holders::MAX, include_former)?;
         let Some(canonical) = &self.canonical else { return Ok(holders) };
         for spelling in &self.spellings {
-            for customer in customers_with(records, spelling, Holders::MAX, false)? {
+            for customer in customers_with_address(records, spelling, Holders::MAX, false)? {
                 // The same national digits are another number in another country.
                 let theirs =
                     list.destination_of(&Channel::placeholder(canonical.kind), &profile_of(records, &customer)?);

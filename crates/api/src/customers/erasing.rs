@@ -28,7 +28,7 @@ use baton_rpc::method;
 use baton_rpc::request::{note, wrong};
 use baton_rpc::status::Failure;
 use baton_storage::records::suppression_list::is_copied;
-use baton_storage::records::{backlog, deferred, erasures, identity_of, is_known};
+use baton_storage::records::{backlog, backlog_events, erasures, identity_of, is_known_customer};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use jiff::{SignedDuration, Timestamp};
@@ -86,7 +86,7 @@ impl CustomerService {
         }
         let id = customer.clone();
         let stored =
-            self.customers.read(customer, move |records| deferred(records, &id, backlog(records, &id)?)).await?;
+            self.customers.read(customer, move |records| backlog_events(records, &id, backlog(records, &id)?)).await?;
         let settings = self.customers.settings();
         let visitors: BTreeSet<_> = stored
             .iter()
@@ -107,7 +107,7 @@ impl CustomerService {
             _ => return Ok(()),
         };
         let id = customer.clone();
-        if self.customers.read(customer, move |records| is_known(records, &id)).await?
+        if self.customers.read(customer, move |records| is_known_customer(records, &id)).await?
             || self.find_erasure(customer).await?.is_some()
         {
             return Ok(());
@@ -243,7 +243,7 @@ impl CustomerService {
         let served = self.customers.shard_with(customer)?;
         let epoch = served.handle.status().epoch;
         let id = customer.clone();
-        let rows = served.walk(move |records| erasures::derived_rows(records, &id)).await?;
+        let rows = served.walk(move |records| erasures::derived_row_deletions(records, &id)).await?;
         if rows.is_empty() || served.handle.write(epoch, rows).await {
             Ok(())
         } else {

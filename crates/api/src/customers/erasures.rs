@@ -12,8 +12,8 @@ use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
-use baton_storage::records::scrubs::Scrubs;
-use baton_storage::records::{ReadError, erasures, receipts};
+use baton_storage::records::scrubs::ScrubSchedule;
+use baton_storage::records::{ReadRowError, erasures, receipts};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
@@ -104,8 +104,8 @@ fn read_page(
     in_progress: bool,
     after: Option<ErasureId>,
     limit: usize,
-) -> Result<(Vec<Tombstone>, bool), ReadError> {
-    let all: Box<dyn Iterator<Item = Result<Tombstone, ReadError>>> = if in_progress {
+) -> Result<(Vec<Tombstone>, bool), ReadRowError> {
+    let all: Box<dyn Iterator<Item = Result<Tombstone, ReadRowError>>> = if in_progress {
         let mut pending: Vec<_> =
             erasures::pending(records)?.into_values().filter(|one| Some(one.id) > after).collect();
         pending.sort_by_key(|tombstone| tombstone.id);
@@ -130,11 +130,11 @@ fn read_page(
 pub(super) struct ErasureView {
     pub(super) hasher: Hasher,
     list: Option<GroupHandle>,
-    scrubs: Scrubs,
+    scrubs: ScrubSchedule,
 }
 
 impl ErasureView {
-    pub(super) fn to_pb(&self, records: &dyn Records, tombstone: &Tombstone) -> Result<pb::Erasure, ReadError> {
+    pub(super) fn to_pb(&self, records: &dyn Records, tombstone: &Tombstone) -> Result<pb::Erasure, ReadRowError> {
         let allowed = tombstone.allowed.as_ref();
         let outstanding_removals = match &self.list {
             Some(list) => list.read_blocking(|list| baton_jobs::syncs::outstanding_removals(list, tombstone))??,

@@ -15,7 +15,7 @@ use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{self, RequestError, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::{ReadError, attempts, decision_records, inputs};
+use baton_storage::records::{ReadRowError, attempts, decision_records, inputs};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
 use baton_wire::summary::{Clock, sentence};
@@ -286,7 +286,7 @@ fn records_about(
     customer: &CustomerId,
     subject: &ExplainSubject,
     library: &Library,
-) -> Result<Vec<DecisionRecord>, ReadError> {
+) -> Result<Vec<DecisionRecord>, ReadRowError> {
     let mut about = Vec::<DecisionRecord>::new();
     for record in decision_records(records, customer) {
         let record = record?;

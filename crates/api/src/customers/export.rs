@@ -11,7 +11,9 @@ use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::page;
 use baton_rpc::status::Failure;
-use baton_storage::records::{ReadError, backlog, deferred, has_customer, load_customer_at_rest, render_inputs};
+use baton_storage::records::{
+    ReadRowError, backlog, backlog_events, has_customer, load_customer_lazily, render_inputs,
+};
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{fields, instant};
@@ -64,7 +66,7 @@ impl CustomerService {
         let library = self.customers.world().library;
         let read = move |records: &dyn Records| {
             // During a catch-up, an id may have stored events and no customer yet.
-            let known = match load_customer_at_rest(records, &id)? {
+            let known = match load_customer_lazily(records, &id)? {
                 None if backlog(records, &id)?.is_empty() => return Ok(None),
                 known => known.unwrap_or_else(|| Customer::new(id.clone())),
             };
@@ -208,7 +210,7 @@ fn messages(
     customer: &Customer,
     all: &MessageFilter,
     first: SendId,
-) -> Result<Page, ReadError> {
+) -> Result<Page, ReadRowError> {
     let mut sends = matching(customer.sections().ledger, all);
     sends.retain(|found| found.send.id >= first);
     sends.sort_by_key(|found| found.send.id);
@@ -231,12 +233,12 @@ fn messages(
     Ok((pb::ExportCustomerResponse { messages, message_values, ..Default::default() }, Some(next)))
 }
 
-fn stored_events(records: &dyn Records, known: &Customer, first: u64, library: &Library) -> Result<Page, ReadError> {
+fn stored_events(records: &dyn Records, known: &Customer, first: u64, library: &Library) -> Result<Page, ReadRowError> {
     let customer = known.id();
     let numbers = backlog(records, customer)?;
     let first = first.max(numbers.start);
     let end = first.saturating_add(EVENTS_AT_ONCE.into());
-    let events = deferred(records, customer, first..end)?.into_iter();
+    let events = backlog_events(records, customer, first..end)?.into_iter();
     let events = events.map(|mut stored| {
         library.current().index.conceal(&mut stored.event);
         CustomerEvent { customer: customer.clone(), event: stored.event.stamped(stored.received_at) }

@@ -18,7 +18,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, customer, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::restored;
+use baton_storage::records::restored_backup_id;
 use baton_wire::instant;
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::peer::v1 as peer;
@@ -83,7 +83,7 @@ impl CustomerService {
                 })??,
                 None => reader.read()?,
             };
-            Ok(peer::HistoryPart { histories, backup: restored(records)?.unwrap_or_default() })
+            Ok(peer::HistoryPart { histories, backup: restored_backup_id(records)?.unwrap_or_default() })
         };
         Ok(served.walk(read).await?)
     }

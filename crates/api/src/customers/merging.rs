@@ -15,7 +15,7 @@ use baton_ports::errors::AskError;
 use baton_rpc::actor::Actor;
 use baton_rpc::request::{note, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::merges::{self, Call, Reply};
+use baton_storage::records::merges::{self, MergeCall, MergeReply};
 use baton_wire::decision;
 use baton_wire::pb::v1 as pb;
 use tokio::time::{Instant, sleep};
@@ -93,11 +93,13 @@ impl CustomerService {
         let mut steps = vec![claim];
         let mut from = None;
         loop {
-            let call = Call::Seal { into: primary.id().clone(), claim: None, from };
+            let call = MergeCall::Seal { into: primary.id().clone(), claim: None, from };
             let (piece, next) = match self.call(secondary, &call).await? {
-                Reply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
-                Reply::Refused(reason) => return Ok(refused(reason)),
-                Reply::Done | Reply::OptOuts(_) => return Err(AskError::internal("a preview got no piece").into()),
+                MergeReply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
+                MergeReply::Refused(reason) => return Ok(refused(reason)),
+                MergeReply::Done | MergeReply::OptOuts(_) => {
+                    return Err(AskError::internal("a preview got no piece").into());
+                }
             };
             let settings = self.customers.settings();
             if let Some(reason) =

@@ -17,7 +17,7 @@ use baton_rpc::method;
 use baton_rpc::page;
 use baton_rpc::request::{RequestError, check_workspace, instant, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::{Counting, CustomerScan, Detail, counting};
+use baton_storage::records::{CustomerScan, GaugeCoverage, ScanDetail, gauge_coverage};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use jiff::Timestamp;
@@ -109,12 +109,12 @@ impl CustomerService {
         let walk = move |records: &dyn Records| {
             let wants_dead =
                 search.messages.as_ref().is_some_and(|(filter, _)| filter.state.as_deref() == Some("dead"));
-            let scan = if (search.parked || wants_dead) && counting(records)? == Some(Counting::Everybody) {
+            let scan = if (search.parked || wants_dead) && gauge_coverage(records)? == Some(GaugeCoverage::Complete) {
                 CustomerScan::needing_attention(records, search.after.as_ref())
             } else {
-                CustomerScan::new(records, search.after.as_ref(), Detail::State)
+                CustomerScan::new(records, search.after.as_ref(), ScanDetail::State)
             };
-            let mut scan = scan.within(page_budget(clock));
+            let mut scan = scan.with_budget(page_budget(clock));
             let mut page = SearchPage::default();
             let mut hits = Vec::new();
             let mut count = 0;

@@ -13,7 +13,7 @@ use baton_rpc::places::{self, Page, Place};
 use baton_rpc::request::{check_workspace, wrong};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
-use baton_storage::records::{ReadError, members, profile_of, segment_sizes};
+use baton_storage::records::{ReadRowError, members, profile_of, segment_sizes};
 use baton_wire::fields;
 use baton_wire::limits::encoded_bytes;
 use baton_wire::pb::v1 as pb;
@@ -137,7 +137,12 @@ impl CustomerService {
     }
 }
 
-fn member(records: &dyn Records, shard: ShardId, id: &CustomerId, traits: &[String]) -> Result<pb::Member, ReadError> {
+fn member(
+    records: &dyn Records,
+    shard: ShardId,
+    id: &CustomerId,
+    traits: &[String],
+) -> Result<pb::Member, ReadRowError> {
     let member = pb::Member { customer_id: id.to_string(), shard: shard.0, ..Default::default() };
     if traits.is_empty() {
         return Ok(member);

@@ -11,7 +11,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::forward::PeerError;
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
-use baton_storage::records::{ReadError, decision_records, has_customer, inputs};
+use baton_storage::records::{ReadRowError, decision_records, has_customer, inputs};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_wire::{decision, instant, stored_event, summary};
@@ -80,7 +80,7 @@ pub(super) fn read_timeline(
     customer: &CustomerId,
     before: u64,
     limit: usize,
-) -> Result<(Vec<pb::TimelineEntry>, Option<u64>), ReadError> {
+) -> Result<(Vec<pb::TimelineEntry>, Option<u64>), ReadRowError> {
     if !has_customer(records, customer)? {
         return Ok((Vec::new(), None));
     }

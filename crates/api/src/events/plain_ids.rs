@@ -13,8 +13,8 @@ use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
-use baton_storage::records::merges::{Call, Reply};
-use baton_storage::records::{erasures, is_known, load_customer_at_rest};
+use baton_storage::records::merges::{MergeCall, MergeReply};
+use baton_storage::records::{erasures, is_known_customer, load_customer_lazily};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_worker::shards::ServedShard;
@@ -51,17 +51,17 @@ impl LocalEvents {
         answers.into_iter().flatten().collect()
     }
 
-    /// Answers [`Call::OptOuts`].
-    pub(crate) async fn opt_outs_here(&self, id: CustomerId) -> Result<Reply, Failure> {
+    /// Answers [`MergeCall::OptOuts`].
+    pub(crate) async fn opt_outs_here(&self, id: CustomerId) -> Result<MergeReply, Failure> {
         let erasure = self.list.hasher().map_err(ClusterError::from)?.erasure_id(&id);
         let served = self.customers.shard_with(&id)?;
         let reply = served.read(move |records| {
-            if let Some(customer) = load_customer_at_rest(records, &id)? {
-                return Ok(Reply::OptOuts(customer.opt_outs()));
+            if let Some(customer) = load_customer_lazily(records, &id)? {
+                return Ok(MergeReply::OptOuts(customer.opt_outs()));
             }
             Ok(match erasures::tombstone(records, erasure)? {
-                Some(tombstone) if tombstone.allowed.is_none() => Reply::Refused(ReasonCode::Erased),
-                tombstone => Reply::OptOuts(tombstone.map(|tombstone| tombstone.kept).unwrap_or_default()),
+                Some(tombstone) if tombstone.allowed.is_none() => MergeReply::Refused(ReasonCode::Erased),
+                tombstone => MergeReply::OptOuts(tombstone.map(|tombstone| tombstone.kept).unwrap_or_default()),
             })
         });
         Ok(reply.await?)
@@ -78,15 +78,15 @@ impl LocalEvents {
             return Ok(None);
         };
         let id = visitor.clone();
-        if served.read_applied(move |records| is_known(records, &id)).await? {
+        if served.read_applied(move |records| is_known_customer(records, &id)).await? {
             return Ok(None);
         }
-        let request = Request::new(pb::MergeCall { customer_id: plain.to_string(), call: Call::OptOuts.encode() });
+        let request = Request::new(pb::MergeCall { customer_id: plain.to_string(), call: MergeCall::OptOuts.encode() });
         let here = |_, id| async move { Ok(pb::MergeReply { reply: self.opt_outs_here(id).await?.encode() }) };
         let reply =
             self.forwarder.for_new_call().ask_leader_of(plain, request, here, method!(PeerServiceClient::merge)).await;
         let reply = reply.map_err(|status| PeerError::Answered(Box::new(status)))?;
-        let Reply::OptOuts(kept) = Reply::decode(&reply.get_ref().reply).map_err(AskError::internal)? else {
+        let MergeReply::OptOuts(kept) = MergeReply::decode(&reply.get_ref().reply).map_err(AskError::internal)? else {
             let detail = "the visitor was erased before merging was turned on: stop sending their events, or allow the id without its prefix";
             return Ok(Some(EventAnswer::Rejected {
                 reason: Reason::new(ReasonCode::Erased, detail),

@@ -2,7 +2,7 @@
 
 use baton_model::reason::ReasonCode;
 use baton_ports::errors::AskError;
-use baton_storage::records::budgets::drawn;
+use baton_storage::records::budgets::drawn_amount;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
@@ -28,7 +28,7 @@ impl InsightService {
                 used: self
                     .0
                     .system
-                    .read(move |records| drawn(records, &account))
+                    .read(move |records| drawn_amount(records, &account))
                     .await
                     .map_err(AskError::internal)?
                     .amount(),

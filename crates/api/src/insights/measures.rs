@@ -12,7 +12,7 @@ use baton_rpc::request::{optional, wrong};
 use baton_rpc::status::Failure;
 use baton_stats::Subject;
 use baton_stats::{Calendar, Counts, Depth, Grain, LABELS_MAX, Measure, OTHER_LABELS, Period, Query, Scope};
-use baton_storage::records::{Figures, ReadError, Whose};
+use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter};
 use baton_wire::instant;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
@@ -76,12 +76,12 @@ fn read(
     query: &Query,
     calendar: &Calendar,
     has_groups: bool,
-) -> Result<Vec<pb::MeasureResult>, ReadError> {
-    let figures = Figures::of(records)?;
+) -> Result<Vec<pb::MeasureResult>, ReadRowError> {
+    let figures = StatsReader::new(records)?;
     let mut rows = Vec::new();
     for measure in measures {
         let scope = Scope::Measure(measure.id.clone());
-        let totals = figures.totals(Depth::Steps, Whose::Of(&scope))?;
+        let totals = figures.totals(Depth::Steps, SubjectFilter::Only(&scope))?;
         // Results without an edition count until the measure is edited.
         let is_unedited = totals.keys().all(|it| it.version.0 == 0 || it.version == measure.edition);
         let counts = |it: &Subject| it.version == measure.edition || is_unedited;

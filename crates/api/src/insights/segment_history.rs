@@ -9,7 +9,7 @@ use baton_rpc::method;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
 use baton_stats::{Calendar, Figure, Grain, Measure, Period, Scope};
-use baton_storage::records::{Figures, ReadError, segment_sizes};
+use baton_storage::records::{ReadRowError, StatsReader, segment_sizes};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 
@@ -56,14 +56,14 @@ fn read(
     segment: SegmentId,
     count: usize,
     calendar: &Calendar,
-) -> Result<Vec<pb::SegmentDay>, ReadError> {
+) -> Result<Vec<pb::SegmentDay>, ReadRowError> {
     let mut members = segment_sizes(records)?.into_iter().find(|(id, _)| *id == segment).map_or(0, |(_, size)| size);
     let today = calendar.day(calendar.now);
     let oldest = calendar.oldest(Grain::Day);
     let days = std::iter::successors(Some(today), |day| day.yesterday().ok());
     let days: Vec<_> = days.take(count).take_while(|day| Period::Day(*day) >= oldest).collect();
     let since = Calendar::from_day(days.last().copied().unwrap_or(today));
-    let pages = Figures::of(records)?.days(&Scope::Segment(segment), &since, calendar)?;
+    let pages = StatsReader::new(records)?.days(&Scope::Segment(segment), &since, calendar)?;
     let pages: BTreeMap<_, _> = pages.into_iter().map(|(page, counts)| (page.period, counts)).collect();
     let of_day = |day| {
         let [entered, left] = [Measure::Joined, Measure::Departed].map(|measure| {

@@ -8,7 +8,7 @@ use baton_rpc::method;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
 use baton_stats::Scope;
-use baton_storage::records::Figures;
+use baton_storage::records::StatsReader;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
 
@@ -45,7 +45,12 @@ impl InsightService {
                     let scope = Scope::Policy(policy.id.clone());
                     let calendar = self.0.customers.calendar();
                     let read = served.read(move |records| {
-                        Participants::read(&Figures::of(records)?, &scope, &selection(None, None, &calendar), &calendar)
+                        Participants::read(
+                            &StatsReader::new(records)?,
+                            &scope,
+                            &selection(None, None, &calendar),
+                            &calendar,
+                        )
                     });
                     participants.add(read.await?);
                 }

@@ -21,7 +21,7 @@ use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
 use baton_stats::Sum;
-use baton_storage::records::{CustomerScan, Detail};
+use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_worker::customers::World;
@@ -163,11 +163,11 @@ impl JourneyService {
     ) -> Result<AudiencePage, AskError> {
         let query = SegmentQuery::new(world.library.current(), &segment)
             .ok_or_else(|| AskError::NotFound { what: "segment", id: segment.to_string() })?;
-        let detail = if query.reads_events() { Detail::History } else { Detail::State };
+        let detail = if query.reads_events() { ScanDetail::History } else { ScanDetail::State };
         let clock = Arc::clone(&self.clock);
         let walk = move |records: &dyn Records| {
             let environment = DecisionEnvironment { at: clock.now(), ..world.environment() };
-            let mut scan = CustomerScan::new(records, after.as_ref(), detail).within(page_budget(clock));
+            let mut scan = CustomerScan::new(records, after.as_ref(), detail).with_budget(page_budget(clock));
             let mut page = AudiencePage::default();
             for customer in &mut scan {
                 let mut customer = customer?;

@@ -13,7 +13,9 @@ use baton_rpc::method;
 use baton_rpc::request::optional;
 use baton_rpc::status::Failure;
 use baton_stats::{Depth, Measure, Scope, Subject};
-use baton_storage::records::{Counting, CustomerScan, Detail, Figures, ReadError, Whose, counting, tallies};
+use baton_storage::records::{
+    CustomerScan, GaugeCoverage, ReadRowError, ScanDetail, StatsReader, SubjectFilter, gauge_coverage, tallies,
+};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_worker::shards::ServedShard;
@@ -113,7 +115,7 @@ impl JourneyService {
         let walk = move |records: &dyn Records| {
             let mut counts = Gauges::default();
             let is_wanted = |id: &JourneyId| only.as_ref().is_none_or(|only| only == id);
-            for customer in CustomerScan::new(records, None, Detail::State) {
+            for customer in CustomerScan::new(records, None, ScanDetail::State) {
                 let customer = customer?;
                 let live = customer.sections().enrolments.live.values();
                 for one in live.filter(|one| is_wanted(&one.journey)) {
@@ -134,13 +136,14 @@ impl JourneyService {
 }
 
 /// `None` unless the shard's gauges count all its customers.
-fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Option<Gauges>, ReadError> {
-    if counting(records)? != Some(Counting::Everybody) {
+fn from_gauges(records: &dyn Records, journey: Option<&JourneyId>) -> Result<Option<Gauges>, ReadRowError> {
+    if gauge_coverage(records)? != Some(GaugeCoverage::Complete) {
         return Ok(None);
     }
     let mut gauges = Gauges::default();
     let only = journey.cloned().map(Scope::Journey);
-    let totals = Figures::of(records)?.totals(Depth::Steps, only.as_ref().map_or(Whose::All, Whose::Of))?;
+    let totals = StatsReader::new(records)?
+        .totals(Depth::Steps, only.as_ref().map_or(SubjectFilter::All, SubjectFilter::Only))?;
     for (Subject { scope, version }, counts) in totals {
         for (figure, amount) in counts.into_iter().filter(|(figure, _)| figure.variant.is_none()) {
             let (Some(journey), Some(step)) = (scope.journey().cloned(), figure.step) else { continue };

@@ -17,7 +17,7 @@ use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
 use baton_rpc::status::Failure;
 use baton_stats::Selection;
 use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Query, Scope, Subject, Table, Variant};
-use baton_storage::records::{Counting, Figures, ReadError, Whose, counting, has_customer};
+use baton_storage::records::{GaugeCoverage, ReadRowError, StatsReader, SubjectFilter, gauge_coverage, has_customer};
 use baton_wire::instant;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
@@ -135,15 +135,20 @@ impl JourneyService {
     }
 }
 
-fn read(records: &dyn Records, query: &Query, calendar: &Calendar, selection: &Selection) -> Result<Part, ReadError> {
-    let figures = Figures::of(records)?;
-    let totals = figures.totals(Depth::Journey, Whose::Of(&Scope::Customers))?;
+fn read(
+    records: &dyn Records,
+    query: &Query,
+    calendar: &Calendar,
+    selection: &Selection,
+) -> Result<Part, ReadRowError> {
+    let figures = StatsReader::new(records)?;
+    let totals = figures.totals(Depth::Journey, SubjectFilter::Only(&Scope::Customers))?;
 
     let of_journey = |id| Participants::read(&figures, &Scope::Journey(id), selection, calendar);
     let participants = query.journey.clone().map(of_journey).transpose()?.unwrap_or_default();
     let mut table = figures.table(query, calendar)?;
     omit_erased(records, &mut table)?;
-    Ok(Part { table, totals, participants, is_whole: counting(records)? == Some(Counting::Everybody) })
+    Ok(Part { table, totals, participants, is_whole: gauge_coverage(records)? == Some(GaugeCoverage::Complete) })
 }
 
 /// The days of a query, unless it is about all time.
@@ -153,7 +158,7 @@ fn days_of(query: &Query, calendar: &Calendar) -> Option<Range<Date>> {
 }
 
 /// Removes the examples that the shard has no customer for.
-fn omit_erased(records: &dyn Records, table: &mut Table) -> Result<(), ReadError> {
+fn omit_erased(records: &dyn Records, table: &mut Table) -> Result<(), ReadRowError> {
     let named = table.0.values().flat_map(BTreeMap::values).flat_map(|sum| &sum.customers);
     let mut erased = BTreeSet::new();
     for customer in named.collect::<BTreeSet<_>>() {

@@ -11,7 +11,7 @@ use baton_rpc::deadline::Deadline;
 use baton_rpc::method;
 use baton_rpc::request::{check_workspace, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::{has_customer, send_of};
+use baton_storage::records::{has_customer, send_for_provider_id};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
 use futures::future::join_all;
@@ -72,7 +72,7 @@ impl MessageService {
                 let mut found = Vec::new();
                 for id in &request.provider_ids {
                     // The rows of an erased customer stay until they expire.
-                    if let Some((customer, send)) = send_of(records, &request.provider, id, now)?
+                    if let Some((customer, send)) = send_for_provider_id(records, &request.provider, id, now)?
                         && has_customer(records, &customer)?
                     {
                         found.push(pb::FoundMessage {

@@ -14,7 +14,7 @@ use baton_rpc::deadline::CALL_MAX;
 use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
 use baton_rpc::status::Failure;
 use baton_rpc::{method, page};
-use baton_storage::records::{CustomerScan, Detail, ReadError, attempts, load_customer, load_customer_at_rest};
+use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, attempts, load_customer, load_customer_lazily};
 use baton_wire::message;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
@@ -189,12 +189,12 @@ fn views_of_all(
     filter: &MessageFilter,
     after: Option<&(CustomerId, SendId)>,
     wanted: usize,
-) -> Result<Vec<SendView>, ReadError> {
+) -> Result<Vec<SendView>, ReadRowError> {
     let mut found = Vec::new();
     let mut left = wanted;
     let last = after.map(|(customer, _)| customer);
-    let unfinished = last.and_then(|id| load_customer_at_rest(records, id).transpose());
-    for customer in unfinished.into_iter().chain(CustomerScan::new(records, last, Detail::State)) {
+    let unfinished = last.and_then(|id| load_customer_lazily(records, id).transpose());
+    for customer in unfinished.into_iter().chain(CustomerScan::new(records, last, ScanDetail::State)) {
         let customer = customer?;
         let mut sends = matching(customer.sections().ledger, filter);
         if let Some((_, after)) = after.filter(|(id, _)| id == customer.id()) {
@@ -240,7 +240,7 @@ pub(crate) fn views(
     shard: ShardId,
     customer: &CustomerId,
     sends: Vec<Found>,
-) -> Result<Vec<SendView>, ReadError> {
+) -> Result<Vec<SendView>, ReadRowError> {
     let mut attempts = attempts(records, customer, sends.iter().map(|found| &found.send))?;
     let view = |found: Found| {
         let attempts = attempts.remove(&found.send.id).unwrap_or_default();

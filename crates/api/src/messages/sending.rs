@@ -20,7 +20,7 @@ use baton_ports::events::WhenParked;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::{ReadError, decision_records, load_customer_at_rest};
+use baton_storage::records::{ReadRowError, decision_records, load_customer_lazily};
 use baton_wire::event::CustomerEvent;
 use baton_wire::message;
 use baton_wire::pb::v1 as pb;
@@ -62,11 +62,11 @@ impl MessageService {
 
 impl Start {
     /// What has become of it.
-    fn result(&self, records: &dyn Records) -> Result<pb::SendMessageResponse, ReadError> {
+    fn result(&self, records: &dyn Records) -> Result<pb::SendMessageResponse, ReadRowError> {
         let without_message = |state: &str, reason: &str| {
             Ok(pb::SendMessageResponse { state: state.to_owned(), reason: reason.to_owned(), ..Default::default() })
         };
-        let Some(customer) = load_customer_at_rest(records, &self.customer)? else {
+        let Some(customer) = load_customer_lazily(records, &self.customer)? else {
             return without_message("pending", "");
         };
         let CustomerSections { enrolments, identity, ledger, .. } = customer.sections();

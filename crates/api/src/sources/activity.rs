@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 use baton_model::source::{RecordLoss, SkippedItem, SourceCounts};
 use baton_model::text_id::SourceId;
 use baton_source::SignatureError;
-use baton_storage::records::scrubs::{ScrubId, Scrubs};
+use baton_storage::records::scrubs::{ScrubId, ScrubSchedule};
 use jiff::{SignedDuration, Timestamp};
 
 /// A source is failing after this many requests with a bad signature and no valid one between them. Anyone can send one such request.
@@ -75,7 +75,7 @@ impl SourceActivity {
 
 impl SeenOfSource {
     /// Deletes the excerpts from before the newest scrub, which may be an erased customer's.
-    pub fn follow_scrubs(&mut self, scrubs: &Scrubs) {
+    pub fn follow_scrubs(&mut self, scrubs: &ScrubSchedule) {
         let newest = scrubs.last.as_ref().map(|scrub| scrub.id);
         if std::mem::replace(&mut self.scrub, newest) != newest {
             self.leftovers.clear();

@@ -94,11 +94,11 @@ fn leftover(partition: Option<u32>, SkippedItem { kind, at, offset, reason, exce
 }
 
 /// Those of a shard; of one source with their leftovers.
-fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, records::ReadError> {
+fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, records::ReadRowError> {
     let mut all = records::all_progress(rows)?;
     all.retain(|progress| only.is_none_or(|only| *only == progress.partition.source));
     let with_leftovers = |progress: PartitionProgress| {
-        let leftovers = only.map(|_| records::leftovers(rows, &progress.partition)).transpose()?;
+        let leftovers = only.map(|_| records::skipped_records(rows, &progress.partition)).transpose()?;
         Ok((progress, leftovers.unwrap_or_default()))
     };
     all.into_iter().map(with_leftovers).collect()

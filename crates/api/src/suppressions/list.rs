@@ -8,7 +8,7 @@ use baton_rpc::actor::Actor;
 use baton_rpc::page;
 use baton_rpc::request::check_workspace;
 use baton_rpc::status::Failure;
-use baton_storage::records::ReadError;
+use baton_storage::records::ReadRowError;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
 use baton_wire::pb::v1 as pb;
 use baton_wire::suppression::to_pb;
@@ -78,7 +78,7 @@ fn scan(
     filter: Filter,
     after: Option<u128>,
     limit: usize,
-) -> Result<(Vec<SuppressionRecord>, Option<u128>), ReadError> {
+) -> Result<(Vec<SuppressionRecord>, Option<u128>), ReadRowError> {
     let mut found = Vec::new();
     let mut entries = 0;
     let mut last = None;

@@ -7,7 +7,7 @@ use baton_model::erasure::Tombstone;
 use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::kinds::{Backup, Kind};
+use baton_storage::records::kinds::{BackupInclusion, Kind};
 use baton_storage::records::{self, erasures};
 use baton_wire::pb::admin::v1 as admin;
 use bytes::Bytes;
@@ -63,7 +63,7 @@ impl Contents {
                     }
                     _ => {
                         let repeated =
-                            rows.iter().filter_map(|row| records::supplement::repetition_of(row).transpose());
+                            rows.iter().filter_map(|row| records::supplement::row_for_log_write(row).transpose());
                         statements.add(group, repeated.collect::<Result<_, _>>().map_err(unreadable)?)?;
                     }
                 }
@@ -73,7 +73,7 @@ impl Contents {
         changes.flush()?;
         statements.flush()?;
         let contents = Self { archive, plan, identities, changes, statements, offsets, settings: BTreeMap::new() };
-        let settings = contents.rows(SYSTEM, |kind| kind.handling().backup != Backup::System);
+        let settings = contents.rows(SYSTEM, |kind| kind.handling().backup != BackupInclusion::System);
         let settings = settings.map_ok(|row| (row.key, row.value.unwrap_or_default())).try_collect().await?;
         Ok(Self { settings, ..contents })
     }
@@ -112,12 +112,12 @@ impl Contents {
                 self.rows(group, |kind| kind != Kind::Progress),
                 rows::from_vec(self.offsets.get(&group).cloned().unwrap_or_default()),
             ],
-            None if part.file == KEYS => vec![self.settings_in(Backup::Keys)],
+            None if part.file == KEYS => vec![self.settings_in(BackupInclusion::Keys)],
             None => vec![
-                self.settings_in(Backup::SystemFirst),
-                self.rows(LIST, |kind| kind.handling().backup == Backup::List),
-                self.rows(SYSTEM, |kind| kind.handling().backup == Backup::System),
-                self.settings_in(Backup::SystemLast),
+                self.settings_in(BackupInclusion::SystemFirst),
+                self.rows(LIST, |kind| kind.handling().backup == BackupInclusion::List),
+                self.rows(SYSTEM, |kind| kind.handling().backup == BackupInclusion::System),
+                self.settings_in(BackupInclusion::SystemLast),
             ],
         };
         rows::to_pieces(stream::iter(runs).flatten().boxed_local())
@@ -176,7 +176,7 @@ impl Contents {
     }
 
     /// In descending order, as a backup has them.
-    fn settings_in(&self, part: Backup) -> Rows<'static> {
+    fn settings_in(&self, part: BackupInclusion) -> Rows<'static> {
         let rows = self
             .settings
             .iter()

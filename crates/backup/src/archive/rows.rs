@@ -3,7 +3,7 @@
 use std::pin::Pin;
 
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::chunk::Chunk;
+use baton_storage::chunk::RowChunk;
 use bytes::{Buf, Bytes};
 use futures::stream::{self, LocalBoxStream, StreamExt, TryStreamExt};
 
@@ -46,7 +46,7 @@ pub(super) fn split(rows: &[RowWrite], bytes_max: usize) -> impl Iterator<Item =
         bytes = if bytes < bytes_max { bytes } else { 0 } + size(row);
         bytes >= bytes_max
     };
-    rows.split_inclusive(is_full).map(|rows| Chunk::of_writes(0, false, rows).into_piece())
+    rows.split_inclusive(is_full).map(|rows| RowChunk::from_writes(0, false, rows).into_compressed_bytes())
 }
 
 pub(super) fn from_pieces(pieces: Pieces<'_>) -> Rows<'_> {
@@ -69,7 +69,10 @@ pub(super) fn to_pieces(rows: Rows<'_>) -> Pieces<'_> {
             rows.push(row);
         }
         let is_last = Pin::new(&mut rest).peek().await.is_none();
-        Ok(Some((Chunk::of_writes(number, is_last, &rows).into_piece(), (rest, (!is_last).then_some(number + 1)))))
+        Ok(Some((
+            RowChunk::from_writes(number, is_last, &rows).into_compressed_bytes(),
+            (rest, (!is_last).then_some(number + 1)),
+        )))
     })
     .boxed_local()
 }
@@ -108,5 +111,5 @@ pub(super) fn unreadable(error: impl std::fmt::Display) -> BackupError {
 }
 
 fn decode(piece: Bytes) -> Result<Vec<RowWrite>, BackupError> {
-    Chunk::of_bytes(piece).and_then(|chunk| chunk.rows()).map_err(unreadable)
+    RowChunk::from_bytes(piece).and_then(|chunk| chunk.rows()).map_err(unreadable)
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::chunk::Chunk;
+use baton_storage::chunk::RowChunk;
 use baton_storage::records::kinds::Kind;
 use bytes::Bytes;
 use jiff::SignedDuration;
@@ -76,7 +76,10 @@ impl Cluster {
         let known = round.groups.get(&group).copied();
         if let Some(state) = known.filter(|state| round.needs_base(state)) {
             let mut writer = self.archive.base_writer(group, state.round, &Recipients::default());
-            writer.push(Chunk::of_writes(0, true, &self.rows_at(group, round.number)).into_piece()).await.unwrap();
+            writer
+                .push(RowChunk::from_writes(0, true, &self.rows_at(group, round.number)).into_compressed_bytes())
+                .await
+                .unwrap();
             report.bases.push(Base { group, after_round: state.round, files: writer.finish().await.unwrap() });
         }
         let mut state = known

@@ -24,7 +24,7 @@ use tokio::time::{MissedTickBehavior, interval};
 
 use baton_ports::record_store::RecordError;
 use baton_storage::disk_size::DiskSize;
-use baton_storage::log::error::LogFailed;
+use baton_storage::log::error::LogFailedError;
 
 use super::GroupHandle;
 use super::groups::{GroupsState, RaftGroups};
@@ -92,7 +92,7 @@ pub(super) async fn run(groups: Weak<GroupsState>, mut stop: watch::Receiver<boo
 /// Returns whether the data disk is known to have less than `bytes` free.
 pub(super) async fn is_free_space_below(inner: &GroupsState, bytes: u64) -> bool {
     let Some(directory) = inner.config.data_directory.clone() else { return false };
-    matches!(spawn_blocking(move || DiskSize::of(&directory)).await, Ok(Ok(disk)) if disk.free_bytes < bytes)
+    matches!(spawn_blocking(move || DiskSize::for_directory(&directory)).await, Ok(Ok(disk)) if disk.free_bytes < bytes)
 }
 
 /// Makes one checkpoint.
@@ -206,7 +206,7 @@ pub enum CheckpointError {
     Records(#[from] RecordError),
     /// The log failed.
     #[error(transparent)]
-    Log(#[from] LogFailed),
+    Log(#[from] LogFailedError),
     /// The storage job did not complete.
     #[error(transparent)]
     Lost(#[from] StorageJobError),

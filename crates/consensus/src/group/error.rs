@@ -2,7 +2,7 @@
 
 use baton_model::ids::ReplicaId;
 use baton_ports::record_store::RecordError;
-use baton_storage::log::error::LogFailed;
+use baton_storage::log::error::LogFailedError;
 use bytes::Bytes;
 use openraft::errors::{ForwardToLeader, LinearizableReadError, RaftError};
 
@@ -170,7 +170,7 @@ fn leader_hint(forward: ForwardToLeader<TypeConfig>) -> Option<LeaderHint> {
 pub enum RetireError {
     /// The log failed.
     #[error(transparent)]
-    Log(#[from] LogFailed),
+    Log(#[from] LogFailedError),
     /// The replica's records cannot be deleted.
     #[error(transparent)]
     Records(#[from] GenerationError),

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use baton_model::ids::ReplicaId;
-use baton_storage::log::{RaftLog, Row};
+use baton_storage::log::{MetadataRow, RaftLog};
 use baton_storage::priority::at_low_priority;
 use futures::future::BoxFuture;
 use tokio::runtime::Handle;
@@ -197,7 +197,7 @@ impl RaftGroups {
             let opened = inner.appliers.run(move || StoredReplica::open(records, id, replica_id)).await?;
             let replica = Arc::new(opened.map_err(|source| CreateGroupError::Records { group: id, source })?);
             inner.check_log(id, &replica).await?;
-            let restarted = inner.log.row(id.0, Row::Vote).is_some();
+            let restarted = inner.log.row(id.0, MetadataRow::Vote).is_some();
             let (raft, released) = self.start_raft(id, replica_id, &replica).await?;
             let failed = |reason: String| CreateGroupError::Raft { group: id, reason };
             let rules = CandidacyRules {
@@ -402,7 +402,7 @@ impl GroupsState {
         {
             return Err(CreateGroupError::RecordsBehindLog { group, applied, purged });
         }
-        if applied.is_some() && self.log.row(group.0, Row::Vote).is_none() {
+        if applied.is_some() && self.log.row(group.0, MetadataRow::Vote).is_none() {
             return Err(CreateGroupError::LogLost { group });
         }
         Ok(())

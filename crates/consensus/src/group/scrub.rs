@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_ports::record_store::{ScrubError, ScrubWait};
-use baton_storage::log::error::LogFailed;
+use baton_storage::log::error::LogFailedError;
 use futures::future::BoxFuture;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
@@ -43,7 +43,7 @@ pub enum NodeScrubError {
     Checkpoint(#[from] CheckpointError),
     /// The log failed.
     #[error(transparent)]
-    Log(#[from] LogFailed),
+    Log(#[from] LogFailedError),
     /// A local snapshot remains.
     #[error("cannot delete old snapshots: {0}")]
     Snapshots(#[from] io::Error),

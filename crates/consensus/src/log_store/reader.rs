@@ -5,7 +5,7 @@ use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 
 use baton_storage::log::RaftLog;
-use baton_storage::log::error::ReadError;
+use baton_storage::log::error::ReadLogError;
 use futures::stream::{self, Stream};
 use openraft::storage::RaftLogReader;
 use openraft::{OptionalSend, alias};
@@ -27,7 +27,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, io::Error> {
-        let vote = self.log.row(self.group, baton_storage::log::Row::Vote);
+        let vote = self.log.row(self.group, baton_storage::log::MetadataRow::Vote);
         vote.map(|bytes| codec::decode(&bytes)).transpose()
     }
 
@@ -54,8 +54,8 @@ pub(crate) async fn entries(
     bytes_max: usize,
 ) -> Result<Vec<RaftLogEntry>, io::Error> {
     let read = log.entries(group, range, bytes_max).await.map_err(|e| match e {
-        ReadError::Damaged { .. } => io::Error::new(io::ErrorKind::InvalidData, e),
-        ReadError::Disk { .. } | ReadError::Failed(_) => io::Error::other(e),
+        ReadLogError::Damaged { .. } => io::Error::new(io::ErrorKind::InvalidData, e),
+        ReadLogError::Disk { .. } | ReadLogError::Failed(_) => io::Error::other(e),
     })?;
     read.iter().map(|entry| codec::decode(&entry.bytes)).collect()
 }

@@ -11,7 +11,7 @@ use baton_wire::pb::peer::v1::SnapshotPart;
 use bytes::Bytes;
 
 use crate::snapshot::{SnapshotData, SnapshotError, file};
-use baton_storage::chunk::{Chunk, HEADER_BYTES};
+use baton_storage::chunk::{HEADER_BYTES, RowChunk};
 
 /// The file extension of a snapshot that is being received.
 const EXTENSION: &str = "incoming";
@@ -89,12 +89,12 @@ impl Drop for IncomingSnapshot {
     }
 }
 
-fn decode_chunk(part: &SnapshotPart) -> Result<Chunk, SnapshotError> {
+fn decode_chunk(part: &SnapshotPart) -> Result<RowChunk, SnapshotError> {
     let damaged = |source| SnapshotError::Chunk { number: part.number, source };
     let Some((header, _)) = part.chunk.split_first_chunk::<HEADER_BYTES>() else {
         return Err(SnapshotError::Truncated { expected: part.number });
     };
-    let chunk = Chunk::decode(header, part.chunk.slice(HEADER_BYTES..)).map_err(damaged)?;
+    let chunk = RowChunk::decode(header, part.chunk.slice(HEADER_BYTES..)).map_err(damaged)?;
     if chunk.number == part.number {
         Ok(chunk)
     } else {

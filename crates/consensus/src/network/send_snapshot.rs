@@ -18,7 +18,7 @@ use openraft::raft::SnapshotResponse;
 use super::peer::{RaftCallError, RaftPeerClient, decode, encode};
 use crate::snapshot::SnapshotData;
 use crate::type_config::{TypeConfig, Vote};
-use baton_storage::chunk::Chunk;
+use baton_storage::chunk::RowChunk;
 
 /// How often one part is sent before the transfer is given up. openraft then begins another.
 const TRIES_MAX: u32 = 5;
@@ -57,8 +57,8 @@ impl SnapshotSendSettings {
         Duration::from_micros(bytes as u64 * 1_000_000 / self.0.bytes_per_second.load(Ordering::Relaxed).max(1))
     }
 
-    fn compress_if_enabled(&self, chunk: Chunk) -> Chunk {
-        if self.0.compressed.load(Ordering::Relaxed) { chunk.packed() } else { chunk }
+    fn compress_if_enabled(&self, chunk: RowChunk) -> RowChunk {
+        if self.0.compressed.load(Ordering::Relaxed) { chunk.compressed() } else { chunk }
     }
 }
 

@@ -8,7 +8,7 @@ use std::path::Path;
 use bytes::Bytes;
 
 use super::{SnapshotData, SnapshotError};
-use baton_storage::chunk::{Chunk, HEADER_BYTES};
+use baton_storage::chunk::{HEADER_BYTES, RowChunk};
 
 /// Opens a snapshot file. Its chunks are read lazily.
 pub(crate) fn read(path: &Path) -> Result<SnapshotData, SnapshotError> {
@@ -27,14 +27,14 @@ pub(crate) fn read(path: &Path) -> Result<SnapshotData, SnapshotError> {
 }
 
 /// Reads the next chunk, or returns `None` at the end of the file.
-fn read_chunk(file: &mut impl Read, number: u32) -> Result<Option<Chunk>, SnapshotError> {
+fn read_chunk(file: &mut impl Read, number: u32) -> Result<Option<RowChunk>, SnapshotError> {
     let mut header = [0; HEADER_BYTES];
     match file.read_exact(&mut header) {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
         read => read?,
     }
     let damaged = |source| SnapshotError::Chunk { number, source };
-    let mut body = vec![0; Chunk::body_bytes(&header).map_err(damaged)?];
+    let mut body = vec![0; RowChunk::body_bytes(&header).map_err(damaged)?];
     file.read_exact(&mut body)?;
-    Chunk::decode(&header, Bytes::from(body)).map(Some).map_err(damaged)
+    RowChunk::decode(&header, Bytes::from(body)).map(Some).map_err(damaged)
 }

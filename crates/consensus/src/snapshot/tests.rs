@@ -27,11 +27,11 @@ fn row(number: usize, value_bytes: usize) -> Row {
     Row { key: format!("key-{number:04}").into(), value: vec![b'v'; value_bytes].into() }
 }
 
-fn chunks_of(rows: Vec<Row>) -> Vec<Chunk> {
+fn chunks_of(rows: Vec<Row>) -> Vec<RowChunk> {
     SnapshotData::from_view(&FakeRecords(rows)).into_chunks().map(Result::unwrap).collect()
 }
 
-fn read(chunks: Vec<Chunk>) -> Result<Vec<Row>, SnapshotError> {
+fn read(chunks: Vec<RowChunk>) -> Result<Vec<Row>, SnapshotError> {
     let mut rows = Vec::new();
     for chunk in SnapshotData::from_chunks(chunks.into_iter().map(Ok)).chunks() {
         rows.extend(chunk?.into_iter().map(|row| Row { key: row.key, value: row.value.unwrap() }));
@@ -70,7 +70,7 @@ fn a_retried_transfer_keeps_its_progress() {
 #[test]
 fn an_incomplete_snapshot_is_refused() {
     #[track_caller]
-    fn check(change: impl FnOnce(&mut Vec<Chunk>), expected: &str) {
+    fn check(change: impl FnOnce(&mut Vec<RowChunk>), expected: &str) {
         let mut chunks = chunks_of((0..5).map(|number| row(number, CHUNK_BYTES / 2)).collect());
         change(&mut chunks);
         assert_eq!(read(chunks).unwrap_err().to_string(), expected);
@@ -88,7 +88,7 @@ fn every_flipped_byte_of_a_chunk_is_detected() {
     let whole = [header, body].concat();
     let decode = |bytes: &[u8]| {
         let header: &[u8; HEADER_BYTES] = bytes[..HEADER_BYTES].try_into().unwrap();
-        Chunk::decode(header, Bytes::copy_from_slice(&bytes[HEADER_BYTES..]))
+        RowChunk::decode(header, Bytes::copy_from_slice(&bytes[HEADER_BYTES..]))
     };
     assert_eq!(decode(&whole).unwrap(), chunk);
     for at in 0..whole.len() {
@@ -110,11 +110,11 @@ fn golden_bytes_of_versions_1_and_2() {
         let checksum = crc32fast::hash(&[&bytes[..], &body].concat());
         bytes.extend(checksum.to_be_bytes());
         bytes.extend(&body);
-        let chunk = Chunk::of_bytes(bytes.clone().into()).unwrap();
+        let chunk = RowChunk::from_bytes(bytes.clone().into()).unwrap();
         assert_eq!((chunk.number, chunk.last), (3, true));
         assert_eq!(chunk.rows().unwrap(), [RowWrite { key: row.key.clone(), value: Some(row.value.clone()) }]);
-        let written = Chunk::of(3, true, std::slice::from_ref(&row));
-        let written = if version == 2 { written.packed() } else { written };
+        let written = RowChunk::from_rows(3, true, std::slice::from_ref(&row));
+        let written = if version == 2 { written.compressed() } else { written };
         assert_eq!(written.encode().concat(), bytes);
     }
 }

@@ -13,7 +13,7 @@ use baton_placement::operation::{Next, Operation, OperationId, Seen, Sending, St
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::steer::{Steered, steer};
-use baton_storage::records::{Duty, NodeRecord};
+use baton_storage::records::{NodeRecord, NodeRestriction};
 use futures::future::{BoxFuture, join_all};
 use jiff::SignedDuration;
 use tokio::time::Instant;
@@ -197,7 +197,8 @@ impl Controller {
     async fn see_deleted(&self, operation: &Operation, topology: &Topology) -> Result<(), String> {
         let from = operation.from.and_then(|from| Some((from, topology.nodes.get(&from.node)?)));
         if let Some((from, node)) = from {
-            let leaves = topology.duties.get(&from.node).is_some_and(|record| record.duty == Duty::Leaves);
+            let leaves =
+                topology.duties.get(&from.node).is_some_and(|record| record.duty == NodeRestriction::Decommissioning);
             if !leaves || !self.system.away(topology).contains(&from.node) {
                 let there = self.ask(node, operation.shard, Step::Look, LOOK_MAX).await;
                 let there = there.map_err(|reason| {

@@ -13,7 +13,9 @@ use baton_ports::errors::ClusterError;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::scrub;
 use baton_storage::records::NodeRecord;
-use baton_storage::records::scrubs::{NodeReport, Scrub, Scrubs, ShardReport, Stage, scrubs_write};
+use baton_storage::records::scrubs::{
+    NodeScrubReport, ScrubRun, ScrubSchedule, ScrubStage, ShardScrubReport, scrubs_write,
+};
 use futures::future::{BoxFuture, join_all};
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, sleep};
@@ -34,14 +36,14 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 const SHARDS_NAMED_MAX: usize = 20;
 
 /// By the nodes that responded.
-type Reports = BTreeMap<NodeId, NodeReport>;
+type Reports = BTreeMap<NodeId, NodeScrubReport>;
 
 /// Runs the scrubs on the leader of the system group. `own` tells this node whether to hold its rewrite, and returns its report.
 pub async fn schedule(
     system: Arc<SystemGroup>,
     peers: PeerChannels,
     clock: Arc<dyn Clock>,
-    own: impl Fn(bool) -> BoxFuture<'static, NodeReport> + Sync,
+    own: impl Fn(bool) -> BoxFuture<'static, NodeScrubReport> + Sync,
 ) {
     let mut complete_at: Option<Timestamp> = None;
     let mut blocked_since = BTreeMap::<NodeId, Instant>::new();
@@ -65,7 +67,7 @@ pub async fn schedule(
             }
             Some((
                 *node,
-                NodeReport::decode(&scrub::report(&peers, *node, peer_address, hold, ANSWER_MAX).await?).ok()?,
+                NodeScrubReport::decode(&scrub::report(&peers, *node, peer_address, hold, ANSWER_MAX).await?).ok()?,
             ))
         };
         let reports: Reports = join_all(topology.nodes.values().map(ask)).await.into_iter().flatten().collect();
@@ -100,20 +102,23 @@ async fn record(system: &SystemGroup, reports: &Reports, now: Timestamp) -> Resu
     let topology = system.read_topology().await.map_err(ClusterError::unavailable)?;
     let scrubs = advance(&topology, reports, now, system.now());
     writer.write(vec![scrubs_write(&scrubs)], writer.version()).await.map_err(ClusterError::unavailable)?;
-    let stage = |scrubs: &Scrubs| scrubs.last.as_ref().map(|scrub| scrub.stage);
+    let stage = |scrubs: &ScrubSchedule| scrubs.last.as_ref().map(|scrub| scrub.stage);
     match stage(&scrubs).filter(|now| Some(*now) != stage(&topology.scrubs)) {
-        Some(Stage::Sweeping) => tracing::info!("started a scrub to remove the data of erased customers from disk"),
-        Some(Stage::Finished(_)) => tracing::info!("all nodes have finished the scrub"),
+        Some(ScrubStage::Sweeping) => {
+            tracing::info!("started a scrub to remove the data of erased customers from disk")
+        }
+        Some(ScrubStage::Finished(_)) => tracing::info!("all nodes have finished the scrub"),
         _ => {}
     }
     system.refresh().await.map_err(ClusterError::unavailable)
 }
 
 /// What follows from the reports.
-fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Timestamp) -> Scrubs {
+fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Timestamp) -> ScrubSchedule {
     let mut scrubs = topology.scrubs.clone();
     let shards = shard_reports(topology, reports);
-    let oldest = |of: fn(&ShardReport) -> Option<Timestamp>| shards.values().flatten().filter_map(|it| of(it)).min();
+    let oldest =
+        |of: fn(&ShardScrubReport) -> Option<Timestamp>| shards.values().flatten().filter_map(|it| of(it)).min();
     let waiting = oldest(|shard| shard.waiting);
     let covered = oldest(|shard| shard.covered);
     let unreported = scrubs.oldest_erasure.filter(|_| shards.values().any(Option::is_none));
@@ -122,10 +127,10 @@ fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Tim
     let starts = if let Some(mut scrub) = topology.scrubs.running().cloned() {
         advance_stage(&mut scrub, topology, reports, now);
         // One blocked node must not keep the others from removing newer erasures.
-        let works = |(node, report): (&NodeId, &NodeReport)| {
+        let works = |(node, report): (&NodeId, &NodeScrubReport)| {
             report.obstacle.is_none() && !topology.has_rewritten(*node, &scrub)
         };
-        let is_blocked = scrub.stage == Stage::Rewriting && !reports.iter().any(works);
+        let is_blocked = scrub.stage == ScrubStage::Rewriting && !reports.iter().any(works);
         scrubs.last = Some(scrub);
         is_blocked && is_due(waiting)
     } else {
@@ -137,17 +142,17 @@ fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Tim
     scrubs
 }
 
-fn advance_stage(scrub: &mut Scrub, topology: &Topology, reports: &Reports, now: Timestamp) {
+fn advance_stage(scrub: &mut ScrubRun, topology: &Topology, reports: &Reports, now: Timestamp) {
     for (node, report) in reports {
         if let Some((_, newest)) = report.rewritten.filter(|(id, _)| *id == scrub.id) {
             scrub.rewritten.insert(*node, newest);
         }
     }
-    let open_shards = |doing: &str, is_done: &dyn Fn(&ShardReport) -> bool| {
+    let open_shards = |doing: &str, is_done: &dyn Fn(&ShardScrubReport) -> bool| {
         let open = shard_reports(topology, reports).into_iter().filter_map(|(shard, report)| match report {
             None => Some(format!("shard {shard} has no leader, or is being restored")),
             Some(report) if report.swept == scrub.id && is_done(report) => None,
-            Some(ShardReport { obstacle: Some(obstacle), .. }) => Some(format!("shard {shard}: {obstacle}")),
+            Some(ShardScrubReport { obstacle: Some(obstacle), .. }) => Some(format!("shard {shard}: {obstacle}")),
             Some(_) => Some(format!("shard {shard} is {doing}")),
         });
         open.take(SHARDS_NAMED_MAX).collect::<Vec<_>>()
@@ -163,10 +168,12 @@ fn advance_stage(scrub: &mut Scrub, topology: &Topology, reports: &Reports, now:
         Some(None) => format!("node {node} is rewriting its files"),
     });
     let (waits_for, next) = match scrub.stage {
-        Stage::Sweeping => (open_shards("deleting references to erased customers", &|_| true), Stage::Rewriting),
-        Stage::Rewriting => (open_nodes.collect(), Stage::Confirming(now)),
-        Stage::Confirming(at) | Stage::Finished(at) => {
-            (open_shards("issuing receipts", &|shard| shard.covered.is_none()), Stage::Finished(at))
+        ScrubStage::Sweeping => {
+            (open_shards("deleting references to erased customers", &|_| true), ScrubStage::Rewriting)
+        }
+        ScrubStage::Rewriting => (open_nodes.collect(), ScrubStage::Confirming(now)),
+        ScrubStage::Confirming(at) | ScrubStage::Finished(at) => {
+            (open_shards("issuing receipts", &|shard| shard.covered.is_none()), ScrubStage::Finished(at))
         }
     };
     if waits_for.is_empty() {
@@ -176,7 +183,7 @@ fn advance_stage(scrub: &mut Scrub, topology: &Topology, reports: &Reports, now:
 }
 
 /// Each shard, with the report of its leader if there is one.
-fn shard_reports<'r>(topology: &Topology, reports: &'r Reports) -> BTreeMap<ShardId, Option<&'r ShardReport>> {
+fn shard_reports<'r>(topology: &Topology, reports: &'r Reports) -> BTreeMap<ShardId, Option<&'r ShardScrubReport>> {
     let of = |shard: &ShardId| reports.values().find_map(|node| node.shards.get(shard));
     topology.shards.keys().map(|shard| (*shard, of(shard))).collect()
 }

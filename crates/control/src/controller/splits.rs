@@ -7,7 +7,7 @@ use baton_placement::observed::ObservedState;
 use baton_placement::operation::{Sending, Step};
 use baton_placement::split::SplitState;
 use baton_rpc::peer::steer::Steered;
-use baton_storage::records::splits::Split;
+use baton_storage::records::splits::SplitRecord;
 use futures::StreamExt;
 use futures::future::{join_all, ready};
 use futures::stream::FuturesUnordered;
@@ -46,13 +46,13 @@ impl Controller {
         }
     }
 
-    async fn begin_split(&self, split: &Split, observed: &ObservedState) -> Result<(), String> {
+    async fn begin_split(&self, split: &SplitRecord, observed: &ObservedState) -> Result<(), String> {
         self.system.topology().may_begin_split(split, observed)?;
         self.set_state(split, SplitState::Copying).await
     }
 
     /// An error says what the split waits for.
-    async fn advance_split(&self, split: &Split) -> Result<(), String> {
+    async fn advance_split(&self, split: &SplitRecord) -> Result<(), String> {
         let nodes: Vec<_> = split.first.replicas.iter().map(|placed| placed.node).collect();
         let next = if split.state == SplitState::Copying {
             self.check_archive(split)?;
@@ -74,7 +74,7 @@ impl Controller {
     }
 
     /// Until the children have bases, nothing that they decide can be restored.
-    fn check_archive(&self, split: &Split) -> Result<(), &'static str> {
+    fn check_archive(&self, split: &SplitRecord) -> Result<(), &'static str> {
         let is_recent = |at| self.system.now().duration_since(at) < ARCHIVE_WAIT_MAX;
         let topology = self.system.topology();
         let working = topology
@@ -94,13 +94,13 @@ impl Controller {
             .map_err(|reason| format!("node {node} is not responding: {reason}"))
     }
 
-    async fn set_state(&self, split: &Split, state: SplitState) -> Result<(), String> {
+    async fn set_state(&self, split: &SplitRecord, state: SplitState) -> Result<(), String> {
         self.system.place(|placing| placing.advance_split(split, state)).await.map_err(|error| error.to_string())
     }
 }
 
 /// An estimate from the sizes on disk.
-fn progress(split: &Split, observed: &ObservedState) -> Sending {
+fn progress(split: &SplitRecord, observed: &ObservedState) -> Sending {
     let sent = split.child_ids().map(|child| observed.shard_bytes(child)).iter().sum();
     Sending { sent, total: observed.shard_bytes(split.shard).max(sent) }
 }

@@ -21,7 +21,7 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::record_store::Records;
 use baton_storage::records::{
-    JOURNEY_EXIT, PublishedDocument, ReadError, document_names, documents_at, revision_at, revisions,
+    JOURNEY_EXIT, PublishedDocument, ReadRowError, document_names, documents_at, revision_at, revisions,
 };
 use jiff::Timestamp;
 
@@ -36,7 +36,7 @@ pub struct StoredVersions(pub(super) Arc<SystemGroup>);
 #[derive(Debug, thiserror::Error)]
 pub enum Unusable {
     #[error(transparent)]
-    Rows(#[from] ReadError),
+    Rows(#[from] ReadRowError),
     #[error("{0}")]
     Fault(String),
 }
@@ -93,7 +93,7 @@ impl StoredVersions {
 
     /// Tries twice, because a snapshot of the group may replace the rows during a read.
     fn read<T>(&self, read: impl Fn(&dyn Records) -> Result<T, Unusable>) -> Result<T, Unusable> {
-        let attempt = || self.0.group().read_blocking(&read).map_err(ReadError::from)?;
+        let attempt = || self.0.group().read_blocking(&read).map_err(ReadRowError::from)?;
         attempt().or_else(|error| if matches!(error, Unusable::Rows(_)) { attempt() } else { Err(error) })
     }
 }
@@ -158,7 +158,7 @@ fn differing(
     records: &dyn Records,
     one: DefinitionsVersion,
     other: DefinitionsVersion,
-) -> Result<Vec<(String, String)>, ReadError> {
+) -> Result<Vec<(String, String)>, ReadRowError> {
     let between = DefinitionsVersion(one.min(other).0 + 1)..=one.max(other);
     let mut changed = Vec::new();
     let mut with_rules = Vec::new();

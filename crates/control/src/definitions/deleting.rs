@@ -13,7 +13,7 @@ use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::errors::DefinitionsError;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::{ReadError, item_count, item_count_write, item_counts, item_write, items, revision_at};
+use baton_storage::records::{ReadRowError, item_count, item_count_write, item_counts, item_write, items, revision_at};
 
 use super::requests::{ApplyRequest, Deleting};
 use super::{Compiled, DefinitionStore, unavailable};
@@ -196,14 +196,14 @@ fn catalog_ids(names: &[Name]) -> Vec<CatalogId> {
 }
 
 /// The rows that remove the first items of a catalog that is deleted at `version`; none if no such catalog has items.
-fn removals(records: &dyn Records, version: DefinitionsVersion) -> Result<Vec<RowWrite>, ReadError> {
+fn removals(records: &dyn Records, version: DefinitionsVersion) -> Result<Vec<RowWrite>, ReadRowError> {
     for (catalog, count) in item_counts(records)?.into_iter().filter(|(_, count)| *count > 0) {
         if revision_at(records, DocumentKind::Catalog.name(), catalog.as_str(), version)?
             .is_some_and(|row| row.is_deletion())
         {
             let first = items(records, &catalog, None).take(ITEMS_AT_ONCE);
             let mut writes =
-                first.map(|item| Ok(item_write(&catalog, &item?.0, None))).collect::<Result<Vec<_>, ReadError>>()?;
+                first.map(|item| Ok(item_write(&catalog, &item?.0, None))).collect::<Result<Vec<_>, ReadRowError>>()?;
             let left = if writes.len() < ITEMS_AT_ONCE { 0 } else { count.saturating_sub(writes.len() as u64) };
             writes.push(item_count_write(&catalog, left));
             return Ok(writes);

@@ -5,7 +5,7 @@ use baton_journey::parse::parse;
 use baton_journey::text::Source;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
-use baton_storage::records::{PublishedDocument, ReadError, revisions};
+use baton_storage::records::{PublishedDocument, ReadRowError, revisions};
 
 use super::requests::DocumentView;
 use super::{DefinitionStore, invalid, unavailable, view};
@@ -18,7 +18,7 @@ impl DefinitionStore {
         let rows = self.system.read(move |records| {
             let rows = revisions(records, DocumentKind::Fit.name(), &id, versions).take(limit);
             rows.take_while(|row| !row.as_ref().is_ok_and(PublishedDocument::is_deletion))
-                .collect::<Result<Vec<_>, ReadError>>()
+                .collect::<Result<Vec<_>, ReadRowError>>()
         });
         let mut fits = Vec::new();
         for row in rows.await.map_err(|error| unavailable(&error))? {

@@ -9,7 +9,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::actor::Actor;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::proposals::{proposal_details, proposal_details_write, proposal_write, proposals};
-use baton_storage::records::{ReadError, audit_write, revision_at};
+use baton_storage::records::{ReadRowError, audit_write, revision_at};
 use baton_wire::credential::principal;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -150,7 +150,11 @@ impl DefinitionStore {
     }
 }
 
-fn is_outdated(records: &dyn Records, proposal: &pb::Proposal, newest: DefinitionsVersion) -> Result<bool, ReadError> {
+fn is_outdated(
+    records: &dyn Records,
+    proposal: &pb::Proposal,
+    newest: DefinitionsVersion,
+) -> Result<bool, ReadRowError> {
     for (kind, id) in proposal.documents.iter().filter_map(|name| name.split_once('/')) {
         if revision_at(records, kind, id, newest)?.is_some_and(|revision| revision.version.0 > proposal.base_version) {
             return Ok(true);

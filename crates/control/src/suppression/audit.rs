@@ -18,7 +18,7 @@ impl SuppressionList {
     pub async fn reference(&self, address: &CanonicalAddress) -> Result<String, ListError> {
         let key = self.hasher()?.address(address.kind, &address.text);
         if self.read(move |records, _| rows::record(records, key)).await?.is_none() {
-            self.write(vec![rows::name_write(key, address.clone()).into()]).await?;
+            self.write(vec![rows::address_only_write(key, address.clone()).into()]).await?;
         }
         Ok(reference_to(key))
     }

@@ -12,8 +12,8 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::erasure::ErasureIds;
 use baton_ports::record_store::Records;
-use baton_storage::records::ReadError;
-use baton_storage::records::suppression_list::{self as rows, Change, ListKey};
+use baton_storage::records::ReadRowError;
+use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange};
 
 use super::{BY_ERASURE, Hasher, ListError, SuppressionList, new_id};
 
@@ -40,7 +40,7 @@ impl Hasher {
         records: &dyn Records,
         destination: &DestinationAddress,
         is_current: bool,
-    ) -> Result<Vec<HashedAddress>, ReadError> {
+    ) -> Result<Vec<HashedAddress>, ReadRowError> {
         let CanonicalAddress { kind, text } = &destination.address;
         let national = destination::national_digits(&destination.address).map(|digits| self.national(*kind, &digits).0);
         let mut forms = Vec::new();
@@ -84,15 +84,17 @@ impl SuppressionList {
                     let missing = address.opt_outs.iter().filter(is_missing);
                     let mut of_address: Vec<_> = missing.map(|opt_out| restated(address, opt_out)).collect();
                     if record.is_some() || !of_address.is_empty() {
-                        of_address
-                            .extend((!shared.contains(&address.key)).then_some(Change::Conceal(ListKey(address.key))));
+                        of_address.extend(
+                            (!shared.contains(&address.key))
+                                .then_some(SuppressionChange::Conceal(ListKey(address.key))),
+                        );
                         changes.push(of_address);
                     }
                 }
                 for token in tombstone.tokens.iter().copied().map(ListKey) {
                     let owner = rows::token_owner(records, token)?;
                     let owner = owner.filter(|owner| hasher.erasure_id(&owner.customer) == tombstone.id);
-                    changes.extend(owner.map(|owner| vec![Change::Release(token, owner)]));
+                    changes.extend(owner.map(|owner| vec![SuppressionChange::Release(token, owner)]));
                 }
             }
             Ok(changes)
@@ -106,9 +108,10 @@ impl SuppressionList {
     /// Like [`state`](Self::state) for an erased recipient: neither the rows nor the Raft log get the address.
     pub async fn state_concealed(&self, statements: Vec<SuppressionStatement>) -> Result<(), ListError> {
         let hasher = self.hasher()?;
-        let mut changes: Vec<Change> = statements.into_iter().map(|statement| hasher.change(statement)).collect();
+        let mut changes: Vec<SuppressionChange> =
+            statements.into_iter().map(|statement| hasher.change(statement)).collect();
         for change in &mut changes {
-            if let Change::State { statement, .. } = change {
+            if let SuppressionChange::State { statement, .. } = change {
                 statement.address.text.clear();
                 statement.detail.clear();
             }
@@ -118,7 +121,7 @@ impl SuppressionList {
 }
 
 /// The change that adds an entry. It has no readable address.
-fn restated(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &RetainedOptOut) -> Change {
+fn restated(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &RetainedOptOut) -> SuppressionChange {
     let statement = SuppressionStatement {
         address: CanonicalAddress { kind: ChannelKind::Email, text: String::new() },
         action: SuppressionAction::Suppress(*cause, scope.clone()),
@@ -127,5 +130,5 @@ fn restated(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &Retai
         by: BY_ERASURE.to_owned(),
         detail: String::new(),
     };
-    Change::State { key: ListKey(address.key), national: address.national.map(ListKey), statement }
+    SuppressionChange::State { key: ListKey(address.key), national: address.national.map(ListKey), statement }
 }

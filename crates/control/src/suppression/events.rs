@@ -18,8 +18,8 @@ use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::events::{EventAnswer, IngestEvent};
 use baton_ports::replica::{Replica, read_rows};
 use baton_rpc::actor::Actor;
-use baton_storage::records::suppression_list::{self as rows, Change, Effect, TokenOwner};
-use baton_storage::records::{ReadError, profile_of};
+use baton_storage::records::suppression_list::{self as rows, SuppressionChange, SuppressionEffect, TokenOwner};
+use baton_storage::records::{ReadRowError, profile_of};
 use futures::future::join_all;
 use jiff::Timestamp;
 
@@ -104,7 +104,9 @@ impl SuppressionList {
             let mut changes = Vec::new();
             for token in tokens.iter().map(|token| hasher.token(token)) {
                 let owner = rows::token_owner(records, token)?.filter(|owner| owner.customer == from);
-                changes.extend(owner.map(|owner| Change::Claim(token, TokenOwner { customer: to.clone(), ..owner })));
+                changes.extend(
+                    owner.map(|owner| SuppressionChange::Claim(token, TokenOwner { customer: to.clone(), ..owner })),
+                );
             }
             Ok(changes)
         });
@@ -115,10 +117,11 @@ impl SuppressionList {
     /// Records who registered tokens, and removes each device from the customer who loses it.
     pub(super) async fn claim(&self, claims: Vec<(String, TokenOwner)>) -> Result<(), ListError> {
         let hasher = self.hasher()?;
-        let changes = claims.iter().map(|(token, owner)| Change::Claim(hasher.token(token), owner.clone())).collect();
+        let changes =
+            claims.iter().map(|(token, owner)| SuppressionChange::Claim(hasher.token(token), owner.clone())).collect();
         let lost = self.write(changes).await?.into_iter().zip(claims).filter_map(|(effect, (token, _))| match effect {
-            Effect::Lost(customer, at) => Some(self.tell_token_lost(customer, token, at)),
-            Effect::None | Effect::Turned => None,
+            SuppressionEffect::TokenLost(customer, at) => Some(self.tell_token_lost(customer, token, at)),
+            SuppressionEffect::None | SuppressionEffect::Toggled => None,
         });
         join_all(lost).await;
         Ok(())
@@ -137,7 +140,7 @@ impl SuppressionList {
                 let owner = rows::token_owner(records, hasher.token(token))?;
                 Ok(owner.is_none_or(|owner| owner.customer != one.customer).then_some(one))
             };
-            watched.into_iter().filter_map(|one| is_news(one).transpose()).collect::<Result<Vec<_>, ReadError>>()
+            watched.into_iter().filter_map(|one| is_news(one).transpose()).collect::<Result<Vec<_>, ReadRowError>>()
         });
         let news = news.await?;
         if news.is_empty() {
@@ -147,7 +150,7 @@ impl SuppressionList {
         let profiles = read_rows(Arc::clone(shard), move |records| {
             news.into_iter()
                 .map(|one| Ok((profile_of(records, &one.customer)?, one)))
-                .collect::<Result<Vec<_>, ReadError>>()
+                .collect::<Result<Vec<_>, ReadRowError>>()
         });
         let mut claims = Vec::new();
         let mut opt_ins = Vec::new();

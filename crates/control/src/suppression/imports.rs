@@ -5,7 +5,7 @@ use std::collections::btree_map::Entry;
 
 use baton_model::format::DataFormat;
 use baton_model::suppression::{ImportId, SuppressionAction, SuppressionStatement};
-use baton_storage::records::suppression_list::{self as rows, Change, Effect, ListKey};
+use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange, SuppressionEffect};
 
 use super::{ListError, SuppressionList};
 
@@ -51,8 +51,8 @@ impl SuppressionList {
             let hasher = self.hasher()?;
             let is_tracked = self.system.format() >= DataFormat::CONTACT_IMPORTS;
             let changes = statements.into_iter().map(|statement| match hasher.change(statement) {
-                Change::State { key, national, statement } if is_tracked => {
-                    Change::Import { key, national, statement, import: import.0 }
+                SuppressionChange::State { key, national, statement } if is_tracked => {
+                    SuppressionChange::Import { key, national, statement, import: import.0 }
                 }
                 change => change,
             });
@@ -69,10 +69,11 @@ impl SuppressionList {
         let mut undone = Undone { next: page.get(UNDO_PAGE - 1).map(|(key, _)| *key), ..Undone::default() };
         let concerned: Vec<_> =
             page.iter().filter(|(_, record)| record.imports.iter().any(|it| it.import == import)).collect();
-        let effects = self.write(concerned.iter().map(|(key, _)| Change::UndoImport(*key, import)).collect()).await?;
+        let effects =
+            self.write(concerned.iter().map(|(key, _)| SuppressionChange::UndoImport(*key, import)).collect()).await?;
         for ((_, record), effect) in concerned.into_iter().zip(effects) {
             for imported in record.imports.iter().filter(|it| it.import == import) {
-                if effect == Effect::Turned && !imported.is_touched {
+                if effect == SuppressionEffect::Toggled && !imported.is_touched {
                     undone.removed += 1;
                 } else {
                     undone.kept += 1;

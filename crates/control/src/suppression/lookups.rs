@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_ports::record_store::Records;
-use baton_storage::records::ReadError;
+use baton_storage::records::ReadRowError;
 use tokio::sync::oneshot;
 
 use super::{Hasher, ListError, QUEUED_MAX, SuppressionList};
@@ -15,7 +15,7 @@ impl SuppressionList {
     /// Like [`read`](Self::read), for a few rows. The snapshot is taken after the call.
     pub(super) async fn look_up<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records, &Hasher) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records, &Hasher) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, ListError> {
         let (answer, answered) = oneshot::channel();
         let lookup: Lookup = Box::new(move |records, hasher| drop(answer.send(read(records, hasher))));

@@ -25,7 +25,7 @@ use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_ports::replica::{Replica, read_rows_ahead};
 use baton_storage::records::suppression_list::{self as rows, ListGroup, TokenOwner};
-use baton_storage::records::{opt_out, opt_out_forget, opt_outs};
+use baton_storage::records::{opt_out, opt_out_deletion, opt_outs};
 use tokio::time::sleep;
 
 use self::profiles::{Stored, read_page};
@@ -184,7 +184,7 @@ impl SuppressionList {
                 return Ok(true);
             }
             let mut writer = self.system.writer().await.map_err(ListError::of)?;
-            let rows = page.iter().map(|(number, _)| opt_out_forget(number)).collect();
+            let rows = page.iter().map(|(number, _)| opt_out_deletion(number)).collect();
             writer.write(rows, writer.version()).await.map_err(ListError::of)?;
         }
     }

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::replica::read_rows_ahead;
-use baton_storage::records::suppression_list::{self as rows, Change, ListKey, TokenOwner};
-use baton_storage::records::{ReadError, is_known, profile_of};
+use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange, TokenOwner};
+use baton_storage::records::{ReadRowError, is_known_customer, profile_of};
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 
@@ -84,13 +84,13 @@ impl SuppressionList {
                     let is_unused = if now.duration_since(owner.at) > history {
                         profile_of(records, &owner.customer)?.devices.keys().all(|known| hasher.token(known) != token)
                     } else {
-                        !is_known(records, &owner.customer)?
+                        !is_known_customer(records, &owner.customer)?
                     };
                     if is_unused {
-                        unused.push(Change::Release(token, owner));
+                        unused.push(SuppressionChange::Release(token, owner));
                     }
                 }
-                Ok::<_, ReadError>(unused)
+                Ok::<_, ReadRowError>(unused)
             });
             unused.extend(found.await.map_err(ListError::of)?.map_err(ListError::of)?);
         }

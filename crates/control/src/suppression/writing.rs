@@ -7,7 +7,7 @@ use baton_consensus::group::GroupHandle;
 use baton_consensus::group::leadership::GroupLeadership;
 use baton_model::suppression::SuppressionStatement;
 use baton_rpc::peer::suppressions::change_suppressions;
-use baton_storage::records::suppression_list::{self as rows, Change, Effect};
+use baton_storage::records::suppression_list::{self as rows, SuppressionChange, SuppressionEffect};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -29,8 +29,8 @@ const BATCH_CHANGES_MAX: usize = 1_000;
 
 /// Changes that wait for the next batch.
 pub(super) struct Write {
-    changes: Vec<Change>,
-    done: oneshot::Sender<Result<Vec<Effect>, ListError>>,
+    changes: Vec<SuppressionChange>,
+    done: oneshot::Sender<Result<Vec<SuppressionEffect>, ListError>>,
 }
 
 /// Where the leader of a group is.
@@ -56,11 +56,11 @@ impl SuppressionList {
     pub async fn state(&self, statements: Vec<SuppressionStatement>) -> Result<Vec<bool>, ListError> {
         let hasher = self.hasher()?;
         let effects = self.write(statements.into_iter().map(|statement| hasher.change(statement)).collect()).await?;
-        Ok(effects.into_iter().map(|effect| effect == Effect::Turned).collect())
+        Ok(effects.into_iter().map(|effect| effect == SuppressionEffect::Toggled).collect())
     }
 
     /// Makes changes durable, and returns the effect of each.
-    pub async fn write(&self, changes: Vec<Change>) -> Result<Vec<Effect>, ListError> {
+    pub async fn write(&self, changes: Vec<SuppressionChange>) -> Result<Vec<SuppressionEffect>, ListError> {
         if changes.is_empty() {
             return Ok(Vec::new());
         }
@@ -113,7 +113,11 @@ impl SuppressionList {
         }
     }
 
-    async fn try_write(&self, group: &GroupHandle, changes: &Vec<Change>) -> Result<Vec<Effect>, ListError> {
+    async fn try_write(
+        &self,
+        group: &GroupHandle,
+        changes: &Vec<SuppressionChange>,
+    ) -> Result<Vec<SuppressionEffect>, ListError> {
         match Leader::of(group) {
             Leader::Here => self.write_here(changes.clone()).await,
             Leader::At(address) => {
@@ -125,7 +129,7 @@ impl SuppressionList {
     }
 
     /// Like [`write`](Self::write), but fails unless this node leads, and is not repeated.
-    pub async fn write_here(&self, changes: Vec<Change>) -> Result<Vec<Effect>, ListError> {
+    pub async fn write_here(&self, changes: Vec<SuppressionChange>) -> Result<Vec<SuppressionEffect>, ListError> {
         if !self.group().is_some_and(|group| leads(&group)) {
             return Err(ListError::of("this node is not its leader"));
         }
@@ -134,7 +138,11 @@ impl SuppressionList {
         effects.await.map_err(ListError::of)?
     }
 
-    async fn write_batch(&self, writer: &SoleWriter, changes: Vec<Change>) -> Result<Vec<Effect>, ListError> {
+    async fn write_batch(
+        &self,
+        writer: &SoleWriter,
+        changes: Vec<SuppressionChange>,
+    ) -> Result<Vec<SuppressionEffect>, ListError> {
         let mut writer = writer.lock().await.map_err(ListError::of)?;
         let now = self.clock.now();
         let format = self.system.format();

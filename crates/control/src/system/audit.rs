@@ -14,9 +14,11 @@ use baton_placement::balancer::Balancer;
 use baton_placement::operation::Operation;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
-use baton_storage::records::rebuilds::Rebuild;
-use baton_storage::records::splits::Split;
-use baton_storage::records::{ClusterRecord, Duty, DutyRecord, NodeRecord, audit, audit_expiry, audit_write};
+use baton_storage::records::rebuilds::RebuildRecord;
+use baton_storage::records::splits::SplitRecord;
+use baton_storage::records::{
+    ClusterRecord, NodeRecord, NodeRestriction, NodeRestrictionRecord, audit, audit_expiry, audit_write,
+};
 use jiff::SignedDuration;
 
 use super::topology::Topology;
@@ -191,14 +193,14 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     words
 }
 
-fn split(Split { id, shard, first, second, state, .. }: &Split) -> (String, String) {
+fn split(SplitRecord { id, shard, first, second, state, .. }: &SplitRecord) -> (String, String) {
     (
         format!("operation {id}"),
         format!("shard {shard} into shards {} and {}: {}", first.shard, second.shard, state.as_str()),
     )
 }
 
-fn rebuild(Rebuild { shard, survivor, catch_up, .. }: &Rebuild) -> (String, String) {
+fn rebuild(RebuildRecord { shard, survivor, catch_up, .. }: &RebuildRecord) -> (String, String) {
     let state = match catch_up.finish.map(|finish| finish.drop_before) {
         None => format!("from node {}, complete until {}", survivor.node, catch_up.backup_at),
         Some(None) => "released".to_owned(),
@@ -234,11 +236,11 @@ fn settings(cluster: &ClusterRecord) -> [(String, String); 7] {
 }
 
 /// What an operator keeps a node from, in words.
-pub fn duty(record: &DutyRecord) -> String {
-    let DutyRecord { duty, by, reason, .. } = record;
+pub fn duty(record: &NodeRestrictionRecord) -> String {
+    let NodeRestrictionRecord { duty, by, reason, .. } = record;
     let what = match duty {
-        Duty::Follows => "maintenance",
-        Duty::Leaves => "decommissioned",
+        NodeRestriction::Maintenance => "maintenance",
+        NodeRestriction::Decommissioning => "decommissioned",
     };
     format!("{what} by {by}{}", because(reason))
 }

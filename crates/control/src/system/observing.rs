@@ -12,7 +12,7 @@ use baton_placement::observed::{NodeStatus, ObservedState, RaftGroup, ReplicaSta
 use baton_rpc::peer::PeerChannels;
 use baton_rpc::peer::clock::{PeerClock, read_clock};
 use baton_storage::log::disk_guard::DiskSpace;
-use baton_storage::records::{Duty, NodeRecord};
+use baton_storage::records::{NodeRecord, NodeRestriction};
 use futures::future::join_all;
 use tokio::sync::watch;
 
@@ -158,7 +158,7 @@ impl Topology {
                 .voters
                 .insert(RaftGroup::Shard(shard.shard), shard.replicas.iter().map(|placed| placed.node).collect());
         }
-        let in_maintenance = self.duties.values().filter(|record| record.duty == Duty::Follows);
+        let in_maintenance = self.duties.values().filter(|record| record.duty == NodeRestriction::Maintenance);
         ObservedState { in_maintenance: in_maintenance.map(|record| record.node).collect(), ..observed }
     }
 }

@@ -29,8 +29,8 @@ use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{
-    Duty, Pin, PlacedReplica, audit_write, cluster_write, operation_forget, operation_write, placement_write,
-    shard_write,
+    LeaderPin, NodeRestriction, PlacedReplica, audit_write, cluster_write, operation_deletion, operation_write,
+    placement_write, shard_write,
 };
 use jiff::Timestamp;
 
@@ -233,10 +233,10 @@ impl Placing {
             let instead =
                 if able.is_empty() { String::new() } else { format!(", or choose node {}", able.join(" or ")) };
             return Err(refused(match self.topology.duties.get(&node).map(|record| record.duty) {
-                Some(Duty::Follows) => format!(
+                Some(NodeRestriction::Maintenance) => format!(
                     "node {node} cannot lead in maintenance: run `baton cluster maintenance {node} --off`{instead}"
                 ),
-                Some(Duty::Leaves) => format!(
+                Some(NodeRestriction::Decommissioning) => format!(
                     "node {node} cannot lead while decommissioning: run `baton cluster recommission {node}`{instead}"
                 ),
                 None => format!("node {node} is down and cannot lead shard {shard}: bring it back first{instead}"),
@@ -279,7 +279,7 @@ impl Placing {
         let pins = &mut self.topology.placement.pins;
         pins.retain(|pin| pin.shard != shard);
         let Some(node) = node else { return Ok(()) };
-        pins.push(Pin { shard, node });
+        pins.push(LeaderPin { shard, node });
         self.choose_leader(shard, node)
     }
 
@@ -401,7 +401,7 @@ impl Placing {
         let over: Vec<OperationId> = over.map(|operation| operation.id).collect();
         for id in over.iter().take(over.len().saturating_sub(ENDED_MAX)) {
             self.topology.operations.remove(id);
-            self.writes.push(operation_forget(*id));
+            self.writes.push(operation_deletion(*id));
         }
     }
 }

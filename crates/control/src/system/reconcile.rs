@@ -17,7 +17,9 @@ use baton_placement::operation::LAG_MAX;
 use baton_placement::plan::plan;
 use baton_placement::voters::{Candidate, Part, next_voters};
 use baton_storage::records::suppression_list::{ListGroup, group_write};
-use baton_storage::records::{Duty, NodeRecord, PlacedReplica, ShardRecord, cluster_write, opt_outs, shard_write};
+use baton_storage::records::{
+    NodeRecord, NodeRestriction, PlacedReplica, ShardRecord, cluster_write, opt_outs, shard_write,
+};
 
 use super::topology::Topology;
 use super::{SystemGroup, WriteError};
@@ -116,12 +118,12 @@ impl SystemGroup {
             let replica = node.system_replica;
             let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
             let duty = topology.duties.get(&node.node).map(|record| record.duty);
-            let leaves = duty == Some(Duty::Leaves);
+            let leaves = duty == Some(NodeRestriction::Decommissioning);
             let is_away = away.contains(&node.node);
             let part = match voters.contains(&replica) {
                 true if node.node == self.node() => Part::Leader,
                 // A node in maintenance is expected back.
-                true if duty == Some(Duty::Follows) => Part::Voter,
+                true if duty == Some(NodeRestriction::Maintenance) => Part::Voter,
                 true if is_lost || (leaves && is_away) => Part::LostVoter,
                 true if is_away => Part::AbsentVoter,
                 true if leaves => Part::LeavingVoter,

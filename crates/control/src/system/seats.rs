@@ -7,8 +7,8 @@ use baton_placement::layout::{Layout, Place};
 use baton_placement::observed::ObservedState;
 use baton_placement::operation::{Operation, Seat};
 use baton_placement::plan::Plan;
-use baton_storage::records::scrubs::Scrub;
-use baton_storage::records::{Duty, PlacedReplica};
+use baton_storage::records::scrubs::ScrubRun;
+use baton_storage::records::{NodeRestriction, PlacedReplica};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::topology::Topology;
@@ -39,7 +39,7 @@ impl Topology {
     pub fn layout(&self) -> Layout {
         let nodes = self.nodes.values().map(|node| {
             let duty = self.duties.get(&node.node).map(|record| record.duty);
-            let takes_replicas = duty != Some(Duty::Leaves);
+            let takes_replicas = duty != Some(NodeRestriction::Decommissioning);
             let may_lead = duty.is_none();
 
             (node.node, Place { zone: node.zone.clone(), capacity: node.capacity, takes_replicas, may_lead })
@@ -85,7 +85,7 @@ impl Topology {
     }
 
     /// Whether a node has rewritten its files for the running scrub. A replica that arrives later may bring deleted rows back.
-    pub fn has_rewritten(&self, node: NodeId, scrub: &Scrub) -> bool {
+    pub fn has_rewritten(&self, node: NodeId, scrub: &ScrubRun) -> bool {
         scrub.rewritten.get(&node).is_some_and(|newest| *newest >= self.newest_arrival(node))
     }
 

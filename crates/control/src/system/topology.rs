@@ -17,15 +17,15 @@ use baton_placement::operation::{Operation, OperationId};
 use baton_rpc::actor::Actor;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
 use baton_storage::records::job_runs::{JobRun, job_runs};
-use baton_storage::records::rebuilds::{Rebuild, rebuilds};
-use baton_storage::records::scrubs::{Scrubs, scrubs};
+use baton_storage::records::rebuilds::{RebuildRecord, rebuilds};
+use baton_storage::records::scrubs::{ScrubSchedule, scrubs};
 use baton_storage::records::sessions::{EndedSessions, ended_sessions};
-use baton_storage::records::splits::{Split, slot_table, splits};
+use baton_storage::records::splits::{SplitRecord, slot_table, splits};
 use baton_storage::records::suppression_list::{self, ListGroup};
 use baton_storage::records::{
-    ClusterRecord, DutyRecord, LinkKey, NodeRecord, PlacementRecord, ReadError, ShardRecord, audit_write, balancer,
-    cluster, cluster_write, duties, keyring, kill_switches, link_key, nodes, operations, placement, restoration,
-    shards,
+    ClusterRecord, LinkKey, NodeRecord, NodeRestrictionRecord, PlacementRecord, ReadRowError, ShardRecord, audit_write,
+    balancer, cluster, cluster_write, keyring, kill_switches, link_key, node_restrictions, nodes, operations,
+    placement, restoration, shards,
 };
 use jiff::Timestamp;
 use tokio::sync::watch;
@@ -46,13 +46,13 @@ pub struct Topology {
     /// Which shard owns which customers.
     pub slots: SlotTable,
     /// The splits that are in progress, and those that ended last.
-    pub splits: BTreeMap<OperationId, Split>,
+    pub splits: BTreeMap<OperationId, SplitRecord>,
     /// What is known of all placing.
     pub placement: PlacementRecord,
     /// Replicas on their way, and those that arrived last.
     pub operations: BTreeMap<OperationId, Operation>,
     /// What nodes are kept from.
-    pub duties: BTreeMap<NodeId, DutyRecord>,
+    pub duties: BTreeMap<NodeId, NodeRestrictionRecord>,
     /// How replicas move by themselves.
     pub balancer: Balancer,
     /// What operators hold.
@@ -70,13 +70,13 @@ pub struct Topology {
     /// How far it is archived.
     pub archive: Option<ArchiveStatus>,
     /// The removal of erased customers from disk.
-    pub scrubs: Scrubs,
+    pub scrubs: ScrubSchedule,
     /// Whether events merge customers.
     pub merge: baton_model::identity::MergeSettings,
     /// When silent customers are erased.
     pub retention: baton_model::erasure::CustomerRetention,
     /// The latest rebuild of each shard that has had one.
-    pub rebuilds: BTreeMap<ShardId, Rebuild>,
+    pub rebuilds: BTreeMap<ShardId, RebuildRecord>,
     /// The last runs of scheduled jobs.
     pub job_runs: Vec<JobRun>,
     /// The console sessions that were logged out.
@@ -102,7 +102,7 @@ impl Topology {
     }
 
     /// The rebuild of a shard, until the operator releases it.
-    pub fn unreleased_rebuild(&self, shard: ShardId) -> Option<&Rebuild> {
+    pub fn unreleased_rebuild(&self, shard: ShardId) -> Option<&RebuildRecord> {
         self.rebuilds.get(&shard).filter(|rebuild| rebuild.catch_up.finish.is_none())
     }
 
@@ -118,7 +118,7 @@ impl Topology {
     }
 
     /// The splits whose children have replicas.
-    pub fn running_splits(&self) -> impl Iterator<Item = &Split> {
+    pub fn running_splits(&self) -> impl Iterator<Item = &SplitRecord> {
         self.splits.values().filter(|split| split.state.is_running())
     }
 
@@ -130,7 +130,7 @@ impl Topology {
     }
 
     /// The running split of which a shard is a child.
-    pub fn split_into(&self, child: ShardId) -> Option<&Split> {
+    pub fn split_into(&self, child: ShardId) -> Option<&SplitRecord> {
         self.running_splits().find(|split| split.child_ids().contains(&child))
     }
 
@@ -160,7 +160,7 @@ impl Topology {
 
     /// The replica that a node has of a shard, or of a child that is being copied.
     pub fn replica_on(&self, shard: ShardId, node: NodeId) -> Option<ReplicaId> {
-        let child = || self.running_splits().flat_map(Split::children).find(|child| child.shard == shard);
+        let child = || self.running_splits().flat_map(SplitRecord::children).find(|child| child.shard == shard);
         let record = self.shards.get(&shard).or_else(child)?;
         record.replicas.iter().find(|placed| placed.node == node).map(|placed| placed.replica)
     }
@@ -194,13 +194,13 @@ impl SystemGroup {
             let nodes = nodes(records)?.into_iter().map(|node| (node.node, node)).collect();
             let shards = shards(records)?.into_iter().map(|shard| (shard.shard, shard)).collect();
             let operations = operations(records)?.into_iter().map(|operation| (operation.id, operation)).collect();
-            let duties = duties(records)?.into_iter().map(|duty| (duty.node, duty)).collect();
+            let duties = node_restrictions(records)?.into_iter().map(|duty| (duty.node, duty)).collect();
             let cluster = cluster(records)?;
             let placement = placement(records)?;
             let balancer = balancer(records)?;
             let kill_switches = kill_switches(records)?;
             let link_key = link_key(records)?;
-            Ok::<_, ReadError>(Topology {
+            Ok::<_, ReadRowError>(Topology {
                 cluster,
                 nodes,
                 shards,

@@ -22,7 +22,7 @@ use baton_ports::broker::{Partition, Reading};
 use baton_ports::record_store::Records;
 use baton_source::{Origin, Source, Start};
 use baton_storage::records;
-use baton_storage::records::scrubs::{ScrubId, Stage};
+use baton_storage::records::scrubs::{ScrubId, ScrubStage};
 use baton_worker::shards::ServedShard;
 use tokio::time::{Instant, sleep};
 
@@ -100,7 +100,11 @@ impl Reader {
         let id = self.id.clone();
         let last_sweep = self.last_sweep();
         let read = move |rows: &dyn Records| {
-            Ok((records::progress(rows, &id)?, records::leftovers(rows, &id)?, records::restored(rows)?.is_some()))
+            Ok((
+                records::progress(rows, &id)?,
+                records::skipped_records(rows, &id)?,
+                records::restored_backup_id(rows)?.is_some(),
+            ))
         };
         let (known, leftovers, is_restored) = self.served.read(read).await.map_err(|error| error.to_string())?;
         if let Some(known) = &known {
@@ -227,7 +231,7 @@ impl Reader {
     fn last_sweep(&self) -> Option<ScrubId> {
         let topology = self.sources().customers.system.topology();
         let Some(scrub) = &topology.scrubs.last else { return Some(ScrubId::default()) };
-        (scrub.stage != Stage::Sweeping).then_some(scrub.id)
+        (scrub.stage != ScrubStage::Sweeping).then_some(scrub.id)
     }
 
     /// Makes the rows durable, and tells the broker.
@@ -248,7 +252,7 @@ impl Reader {
             return Err("the disk is almost full".to_owned());
         }
         let mut writes = vec![records::progress_write(progress)];
-        writes.extend(with_leftovers.then(|| records::leftovers_write(&self.id, leftovers)));
+        writes.extend(with_leftovers.then(|| records::skipped_records_write(&self.id, leftovers)));
         if !self.served.handle.write(self.epoch, writes).await {
             return Err(format!("shard {} cannot store the offset right now", self.served.shard));
         }

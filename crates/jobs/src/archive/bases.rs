@@ -11,7 +11,7 @@ use baton_consensus::snapshot::{SnapshotChunks, SnapshotData};
 use baton_consensus::state_machine::generations::GroupId;
 use baton_placement::observed::RaftGroup;
 use baton_ports::errors::ClusterError;
-use baton_storage::chunk::Chunk;
+use baton_storage::chunk::RowChunk;
 use baton_storage::priority::at_low_priority;
 use baton_storage::records::archive::archived_rows;
 use baton_worker::job_runner::{Job, JobRunner, Scope};
@@ -116,7 +116,7 @@ pub fn pieces(chunks: SnapshotChunks) -> BoxStream<'static, Result<Bytes, Cluste
     let pieces = stream::unfold(Some(chunks), |chunks| async {
         let mut chunks = chunks?;
         match spawn_blocking(move || {
-            at_low_priority(|| (chunks.next().map(|chunk| chunk.map(Chunk::into_piece)), chunks))
+            at_low_priority(|| (chunks.next().map(|chunk| chunk.map(RowChunk::into_compressed_bytes)), chunks))
         })
         .await
         {

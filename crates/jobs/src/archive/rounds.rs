@@ -12,7 +12,7 @@ use baton_model::ids::ShardId;
 use baton_placement::observed::RaftGroup;
 use baton_storage::records::NodeRecord;
 use baton_storage::records::archive::{ArchiveStatus, round_write, status_write};
-use baton_storage::records::splits::Split;
+use baton_storage::records::splits::SplitRecord;
 use futures::future::join_all;
 use jiff::SignedDuration;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
@@ -89,7 +89,7 @@ impl Archiver {
     async fn archive_shards(&self, archive: &Archive, round: &mut Round) -> String {
         let topology = self.customers.system.topology();
         let group_of = |shard| RaftGroup::Shard(shard).number();
-        let children: Vec<_> = topology.running_splits().flat_map(Split::child_ids).map(group_of).collect();
+        let children: Vec<_> = topology.running_splits().flat_map(SplitRecord::child_ids).map(group_of).collect();
         round.set_shards(topology.slots.ranges().map(|(shard, _)| group_of(shard)).collect(), &children);
         let reports =
             join_all(topology.current_nodes().map(|node| bounded(self.report_of(node, archive, round)))).await;
@@ -153,7 +153,7 @@ impl Archiver {
         let has_base = |child: &ShardId| {
             round.groups.get(&RaftGroup::Shard(*child).number()).is_some_and(|state| state.base_after.is_some())
         };
-        let children = system.topology().running_splits().flat_map(Split::child_ids).filter(has_base).collect();
+        let children = system.topology().running_splits().flat_map(SplitRecord::child_ids).filter(has_base).collect();
         let status = ArchiveStatus { address, since, restorable_at: round.restorable_time, problem, children };
         let mut writer = system.writer().await?;
         Ok(writer.write(vec![status_write(&status)], writer.version()).await?)

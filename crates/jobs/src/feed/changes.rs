@@ -8,9 +8,9 @@ use baton_model::send::MessageStatus;
 use baton_model::suppression::{SuppressionEntry, SuppressionRecord};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
-use baton_storage::records::feed::customers::{CustomerEntry, FeedSubject, erased_at};
+use baton_storage::records::feed::customers::{CustomerFeedEntry, FeedSubject, erased_at};
 use baton_storage::records::suppression_list::{self, ListKey};
-use baton_storage::records::{ReadError, identity_of, input, load_customer_at_rest, profile_of};
+use baton_storage::records::{ReadRowError, identity_of, input, load_customer_lazily, profile_of};
 use baton_wire::pb::peer::v1::FeedQuery;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, message, profile, stored_event};
@@ -28,8 +28,8 @@ impl ChangeReader<'_> {
     pub(super) fn of_entry(
         &self,
         position: FeedPosition,
-        CustomerEntry { subject, at, items }: CustomerEntry,
-    ) -> Result<Vec<pb::Change>, ReadError> {
+        CustomerFeedEntry { subject, at, items }: CustomerFeedEntry,
+    ) -> Result<Vec<pb::Change>, ReadRowError> {
         let is_erasure = items == [FeedItem::Erased];
         let key = match subject {
             FeedSubject::Customer(id) if id.is_sign_up() || !items.iter().any(|item| self.wants(type_of(item))) => {
@@ -53,8 +53,8 @@ impl ChangeReader<'_> {
     }
 
     /// The snapshot of a customer. A sign-up is none until it is confirmed.
-    pub(super) fn of_customer(&self, position: FeedPosition, id: &CustomerId) -> Result<Vec<pb::Change>, ReadError> {
-        let Some(customer) = load_customer_at_rest(self.records, id)?.filter(|_| !id.is_sign_up()) else {
+    pub(super) fn of_customer(&self, position: FeedPosition, id: &CustomerId) -> Result<Vec<pb::Change>, ReadRowError> {
+        let Some(customer) = load_customer_lazily(self.records, id)?.filter(|_| !id.is_sign_up()) else {
             return Ok(Vec::new());
         };
         self.of_items(
@@ -71,7 +71,7 @@ impl ChangeReader<'_> {
         key: ListKey,
         at: Timestamp,
         mut entries: Vec<SuppressionEntry>,
-    ) -> Result<Option<pb::Change>, ReadError> {
+    ) -> Result<Option<pb::Change>, ReadRowError> {
         let current = suppression_list::record(self.records, key)?.unwrap_or_default();
         for entry in &mut entries {
             if let Some(same) = current
@@ -145,7 +145,7 @@ impl ChangeReader<'_> {
         id: &CustomerId,
         header: &pb::Change,
         items: Vec<FeedItem>,
-    ) -> Result<Vec<pb::Change>, ReadError> {
+    ) -> Result<Vec<pb::Change>, ReadRowError> {
         let wanted = items.into_iter().enumerate().filter(|(_, item)| self.wants(type_of(item)));
         wanted
             .map(|(number, item)| {
@@ -158,7 +158,12 @@ impl ChangeReader<'_> {
             .collect()
     }
 
-    fn with_contents(&self, mut change: pb::Change, id: &CustomerId, item: FeedItem) -> Result<pb::Change, ReadError> {
+    fn with_contents(
+        &self,
+        mut change: pb::Change,
+        id: &CustomerId,
+        item: FeedItem,
+    ) -> Result<pb::Change, ReadRowError> {
         let merge = |alias: &CustomerId, primary: &CustomerId| pb::MergeChange {
             alias: alias.to_string(),
             primary: primary.to_string(),
@@ -204,7 +209,7 @@ impl ChangeReader<'_> {
             }
             FeedItem::Conversation(cause) => {
                 change.conversation =
-                    load_customer_at_rest(self.records, id)?.as_ref().and_then(crate::conversations::to_pb);
+                    load_customer_lazily(self.records, id)?.as_ref().and_then(crate::conversations::to_pb);
                 change.expired = change.conversation.is_none();
                 if let Some(number) = cause {
                     change.event = input(self.records, id, number)?.and_then(|row| event(id, &row.input));

@@ -17,11 +17,11 @@ use baton_rpc::forward::PeerError;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
 use baton_storage::records::feed::consumers::{self as rows};
-use baton_storage::records::feed::customers::{self, CustomerEntry, FeedSubject};
+use baton_storage::records::feed::customers::{self, CustomerFeedEntry, FeedSubject};
 use baton_storage::records::feed::{self, FeedBatch};
-use baton_storage::records::suppression_list::feed::{self as list_feed, ListEntry};
+use baton_storage::records::suppression_list::feed::{self as list_feed, SuppressionFeedEntry};
 use baton_storage::records::suppression_list::{self, ListKey};
-use baton_storage::records::{ReadError, unread};
+use baton_storage::records::{ReadRowError, unread};
 use baton_wire::hidden_links::without_links;
 use baton_wire::limits::encoded_bytes;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
@@ -144,7 +144,7 @@ impl Feed {
     pub(super) async fn read_rows<T: Send + 'static>(
         &self,
         served: Option<&ServedShard>,
-        read: impl FnOnce(&dyn Records) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, Failure> {
         Ok(match served {
             Some(served) => served.read(read).await?,
@@ -162,7 +162,7 @@ struct PageBuilder<'a> {
 }
 
 impl PageBuilder<'_> {
-    fn build(mut self) -> Result<FeedPage, ReadError> {
+    fn build(mut self) -> Result<FeedPage, ReadRowError> {
         let records = self.changes.records;
         let position = self.cursor.position;
         if !feed::state(records)?.covers(position) {
@@ -181,9 +181,9 @@ impl PageBuilder<'_> {
     /// Returns whether it reached the end.
     fn add_batches<E>(
         &mut self,
-        batches: impl Iterator<Item = Result<FeedBatch<E>, ReadError>>,
-        add: fn(&mut Self, E) -> Result<(), ReadError>,
-    ) -> Result<bool, ReadError> {
+        batches: impl Iterator<Item = Result<FeedBatch<E>, ReadRowError>>,
+        add: fn(&mut Self, E) -> Result<(), ReadRowError>,
+    ) -> Result<bool, ReadRowError> {
         let start = self.cursor.position;
         for batch in batches {
             let FeedBatch { position, written_at, entries } = batch?;
@@ -201,7 +201,7 @@ impl PageBuilder<'_> {
         Ok(true)
     }
 
-    fn add_customer_entry(&mut self, entry: CustomerEntry) -> Result<(), ReadError> {
+    fn add_customer_entry(&mut self, entry: CustomerFeedEntry) -> Result<(), ReadRowError> {
         let mode = self.changes.query.mode();
         let is_relevant = mode != FeedMode::SyncSubjects || entry.items.iter().any(FeedItem::affects_syncs);
         if !is_relevant || !self.cursor.slots.as_ref().is_some_and(|slots| slots.contains(&entry.subject.slot())) {
@@ -220,18 +220,20 @@ impl PageBuilder<'_> {
         Ok(())
     }
 
-    fn add_list_entry(&mut self, entry: ListEntry) -> Result<(), ReadError> {
+    fn add_list_entry(&mut self, entry: SuppressionFeedEntry) -> Result<(), ReadRowError> {
         match entry {
-            ListEntry::Address { key, at, entries } if self.changes.query.mode() == FeedMode::Changes => {
+            SuppressionFeedEntry::Address { key, at, entries } if self.changes.query.mode() == FeedMode::Changes => {
                 self.add(self.changes.of_list_entry(self.cursor.position, key, at, entries)?);
             }
-            ListEntry::Address { key, .. } | ListEntry::NationalDigits(key) => self.page.address_tags.push(key.tag()),
+            SuppressionFeedEntry::Address { key, .. } | SuppressionFeedEntry::NationalDigits(key) => {
+                self.page.address_tags.push(key.tag())
+            }
         }
         Ok(())
     }
 
     /// Continues the snapshot of a shard, and returns whether that is complete.
-    fn add_customers(&mut self) -> Result<bool, ReadError> {
+    fn add_customers(&mut self) -> Result<bool, ReadRowError> {
         let Some(after) = &self.cursor.snapshot_after else { return Ok(true) };
         for id in unread::customers_after(self.changes.records, after.parse().ok().as_ref()) {
             let id = id?;
@@ -247,7 +249,7 @@ impl PageBuilder<'_> {
     }
 
     /// The same for the suppression list.
-    fn add_addresses(&mut self) -> Result<bool, ReadError> {
+    fn add_addresses(&mut self) -> Result<bool, ReadRowError> {
         let Some(after) = &self.cursor.snapshot_after else { return Ok(true) };
         for row in suppression_list::records(self.changes.records, after.parse().ok().map(ListKey)) {
             let (key, record) = row?;

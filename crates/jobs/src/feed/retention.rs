@@ -59,7 +59,7 @@ impl Feed {
             let epoch = group.gate().epoch;
             let cutoff = self.cutoff().await?;
             let writes = self.read_rows(served, move |records| feed::trim(records, cutoff)).await?;
-            let is_last = writes.len() <= feed::TRIMMED_AT_ONCE;
+            let is_last = writes.len() <= feed::TRIM_ROWS_MAX;
             self.write_rows(served, epoch, writes).await?;
             if is_last {
                 return Ok(());

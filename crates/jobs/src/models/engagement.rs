@@ -16,7 +16,7 @@ use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
 use baton_stats::Calendar;
-use baton_storage::records::{CustomerScan, Detail, ReadError};
+use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 use jiff::SignedDuration;
@@ -94,13 +94,13 @@ fn scan(
     records: &dyn Records,
     candidate: Option<&Engagement>,
     calendar: &Calendar,
-) -> Result<pb::EngagementCounts, ReadError> {
+) -> Result<pb::EngagementCounts, ReadRowError> {
     let mut all = Counts::default();
     let mut earlier = Counts::default();
     let mut test = Test::default();
     let mut recipients = 0;
     let sent_by = saturating_add(calendar.now, -SETTLED_AFTER);
-    for customer in CustomerScan::new(records, None, Detail::History) {
+    for customer in CustomerScan::new(records, None, ScanDetail::History) {
         let customer = customer?;
         let history = customer.interactions(&calendar.zone, sent_by);
         if history.messages.is_empty() && history.hours.is_empty() {

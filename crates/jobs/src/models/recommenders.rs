@@ -13,7 +13,7 @@ use baton_rpc::deadline::Deadline;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
-use baton_storage::records::{CustomerScan, Detail};
+use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 use xxhash_rust::xxh3::xxh3_128;
@@ -77,7 +77,7 @@ impl Models {
         let shards = self.customers.led().len();
         let scan = move |records: &dyn Records| {
             let mut sample = Sample::new(shards);
-            for customer in CustomerScan::new(records, None, Detail::History) {
+            for customer in CustomerScan::new(records, None, ScanDetail::History) {
                 let customer = customer?;
                 sample.offer(customer.id().as_str(), || to_pb(recommender.basket(customer.history(), now)));
             }

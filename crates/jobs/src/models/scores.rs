@@ -14,7 +14,7 @@ use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::request::wrong;
 use baton_rpc::status::Failure;
-use baton_storage::records::{CustomerScan, Detail};
+use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 
@@ -115,7 +115,7 @@ impl Models {
             let mut counts = Counts::new();
             let now = world.environment().at;
             let mut oldest = now;
-            for customer in CustomerScan::new(records, None, Detail::History) {
+            for customer in CustomerScan::new(records, None, ScanDetail::History) {
                 let mut customer = customer?;
                 let case = customer.training_example(&rule, &prediction, &world.environment());
                 if let Some((signals, came_true)) = case {

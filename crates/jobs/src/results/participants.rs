@@ -6,7 +6,7 @@ use std::ops::Range;
 use baton_journey::journey::Journey;
 use baton_model::ids::DefinitionsVersion;
 use baton_stats::{Calendar, Counts, Depth, Evidence, Measure, Period, Scope, Selection};
-use baton_storage::records::{Figures, ReadError, Whose};
+use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter};
 use jiff::ToSpan;
 use jiff::civil::Date;
 
@@ -45,13 +45,13 @@ pub(super) fn window_and_grace(journey: &Journey) -> (u16, u16) {
 impl Participants {
     /// Reads those of one shard.
     pub fn read(
-        figures: &Figures<'_>,
+        figures: &StatsReader<'_>,
         scope: &Scope,
         selection: &Selection,
         calendar: &Calendar,
-    ) -> Result<Self, ReadError> {
+    ) -> Result<Self, ReadRowError> {
         let mut found = Self::default();
-        for (subject, counts) in figures.totals(Depth::Steps, Whose::Of(scope))? {
+        for (subject, counts) in figures.totals(Depth::Steps, SubjectFilter::Only(scope))? {
             found.add_page(selection, subject.version, Period::Total, &counts);
         }
         for (page, counts) in figures.days(scope, &Calendar::from_day(selection.first_day()), calendar)? {

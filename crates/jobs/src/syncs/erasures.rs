@@ -12,8 +12,8 @@ use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
-use baton_storage::records::syncs::{self as rows, ListRecord, holders};
-use baton_storage::records::{ReadError, erasures, receipts};
+use baton_storage::records::syncs::{self as rows, SyncedListRecord, holders};
+use baton_storage::records::{ReadRowError, erasures, receipts};
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_wire::pb::peer::v1::{self as peer};
 use baton_wire::pb::v1 as pb;
@@ -26,9 +26,9 @@ use super::Syncs;
 pub fn outstanding_removals(
     records: &dyn Records,
     tombstone: &Tombstone,
-) -> Result<Vec<pb::OutstandingRemoval>, ReadError> {
+) -> Result<Vec<pb::OutstandingRemoval>, ReadRowError> {
     let mut outstanding = Vec::new();
-    for ListRecord { target, sync, .. } in rows::lists(records)? {
+    for SyncedListRecord { target, sync, .. } in rows::lists(records)? {
         let Some(holder) = holders::holder(records, &target, tombstone.id)? else { continue };
         let has_returned =
             tombstone.allowed.is_some() && (holder.since > tombstone.erased_at || holder.former_keys.is_empty());

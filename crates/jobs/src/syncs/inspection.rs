@@ -9,8 +9,8 @@ use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::page;
 use baton_rpc::status::Failure;
-use baton_storage::records::ReadError;
-use baton_storage::records::syncs::{self as rows, ListRecord, holders};
+use baton_storage::records::ReadRowError;
+use baton_storage::records::syncs::{self as rows, SyncedListRecord, holders};
 use baton_wire::pb::v1 as pb;
 use tokio::time::{Instant, sleep};
 
@@ -69,7 +69,7 @@ impl Syncs {
         let lists = self.lists_of(&request.sync).await?;
         let read = self.store.read(move |records, hasher| {
             let mut members = Vec::new();
-            for ListRecord { target, .. } in lists.iter().map(|list| &list.record) {
+            for SyncedListRecord { target, .. } in lists.iter().map(|list| &list.record) {
                 let prefix = format!("{}\0{}\0{}\0", target.provider, target.list, target.key);
                 let Some(after) = after.strip_prefix(&prefix).or((after < prefix).then_some("")) else { continue };
                 for key in rows::refused_members(records, target, after) {
@@ -94,7 +94,7 @@ fn refused_member(
     hasher: &Hasher,
     target: &ExternalList,
     key: &str,
-) -> Result<pb::RefusedMember, ReadError> {
+) -> Result<pb::RefusedMember, ReadRowError> {
     let holders = holders::with_tag(records, target, key_tag(hasher, target, key))?;
     let customer = holders
         .into_iter()

@@ -17,7 +17,7 @@ use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::status::Failure;
 use baton_storage::records::{
-    ReadError, has_customer, identity_of, is_member, is_parked, members, profile_of, segment_sizes,
+    ReadRowError, has_customer, identity_of, is_member, is_parked, members, profile_of, segment_sizes,
 };
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_wire::pb::peer::v1::{self as peer, SyncMember, SyncMembers, SyncQuery};
@@ -174,7 +174,7 @@ fn screen(
     member: &mut SyncMember,
     person: Option<CustomerRecipient<'_>>,
     addresses: &[Addresses],
-) -> Result<(), ReadError> {
+) -> Result<(), ReadRowError> {
     let if_listed = match member.eligibility() {
         peer::Eligibility::Member if sync.purpose.is_none() => return Ok(()),
         peer::Eligibility::Withdrawn | peer::Eligibility::Erased => return Ok(()),
@@ -211,7 +211,7 @@ struct MemberReader {
 }
 
 impl MemberReader {
-    fn read(&self, records: &dyn Records) -> Result<(SyncMembers, Vec<Moved>), ReadError> {
+    fn read(&self, records: &dyn Records) -> Result<(SyncMembers, Vec<Moved>), ReadRowError> {
         let Self { sync, query, .. } = self;
         let mut found = SyncMembers::default();
         let mut customers: Vec<_> = query.customers.iter().filter_map(|id| CustomerId::new(id).ok()).collect();
@@ -230,7 +230,7 @@ impl MemberReader {
         Ok((found, moved))
     }
 
-    fn member(&self, records: &dyn Records, id: &CustomerId, profile: &Profile) -> Result<SyncMember, ReadError> {
+    fn member(&self, records: &dyn Records, id: &CustomerId, profile: &Profile) -> Result<SyncMember, ReadRowError> {
         let Self { sync, query, default_country } = self;
         let is_page = query.customers.is_empty();
         let identity = identity_of(records, id)?;

@@ -11,8 +11,8 @@ use baton_model::sync::{BrakeState, EditEffect, ExternalList};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
-use baton_storage::records::ReadError;
-use baton_storage::records::syncs::{self as rows, ListRecord};
+use baton_storage::records::ReadRowError;
+use baton_storage::records::syncs::{self as rows, SyncedListRecord};
 use baton_wire::pb::peer::v1::SyncQuery;
 use jiff::Timestamp;
 use tokio::time::Instant;
@@ -95,7 +95,7 @@ pub(super) async fn run(
     let behind_since =
         (!matches!(ended, Ok(Some(_))) || pass.counts.is_behind()).then(|| record.behind_since.unwrap_or(began));
     if behind_since != record.behind_since {
-        pass.write([rows::list_write(target, Some(&ListRecord { behind_since, ..record }))]).await?;
+        pass.write([rows::list_write(target, Some(&SyncedListRecord { behind_since, ..record }))]).await?;
     }
     Ok(Ending::NextIn(ended?.unwrap_or(BUILDING_WAIT)))
 }
@@ -299,7 +299,7 @@ impl Pass<'_> {
 
     pub(super) async fn read<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records, &Hasher, &ExternalList) -> Result<T, ReadError> + Send + 'static,
+        read: impl FnOnce(&dyn Records, &Hasher, &ExternalList) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, String> {
         let target = self.target().clone();
         self.service.store.read(move |records, hasher| read(records, hasher, &target)).await.map_err(text)

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_model::erasure::ErasureId;
 use baton_model::sync::{ExternalList, KeyHolder, MemberRequest, MemberResponse, MemberState};
 use baton_model::text_id::CustomerId;
-use baton_storage::records::ReadError;
+use baton_storage::records::ReadRowError;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
@@ -114,8 +114,8 @@ pub(super) struct Preview {
 impl Planner {
     /// For all keys, starting with those that were sent.
     pub(super) fn of_all(
-        sent: impl Iterator<Item = Result<(String, MemberRequest), ReadError>>,
-    ) -> Result<Self, ReadError> {
+        sent: impl Iterator<Item = Result<(String, MemberRequest), ReadRowError>>,
+    ) -> Result<Self, ReadRowError> {
         let keys = sent.map(|row| row.map(|(key, sent)| (key, KeyState { sent: Some(sent), ..KeyState::default() })));
         Ok(Self { keys: keys.collect::<Result<_, _>>()?, ..Self::default() })
     }

@@ -2,7 +2,7 @@
 
 use baton_model::sync::BrakeState;
 use baton_ports::errors::ClusterError;
-use baton_storage::records::syncs::ListRecord;
+use baton_storage::records::syncs::SyncedListRecord;
 use baton_wire::pb::v1 as pb;
 
 use super::{List, Report, SyncProgress, Syncs};
@@ -50,7 +50,7 @@ impl Syncs {
 
 /// The name of the state, and what is wrong.
 fn state(list: &List, report: &Report) -> (&'static str, String) {
-    let ListRecord { sync: id, target, .. } = &list.record;
+    let SyncedListRecord { sync: id, target, .. } = &list.record;
     let counts = report.counts;
     let refusal = crate::text(report.refusal.as_ref().filter(|_| counts.refused() > 0));
     if let Some(error) = &report.error {

@@ -13,7 +13,7 @@ use baton_model::sync::{KeyHolder, SyncEligibility};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_rpc::status::Failure;
-use baton_storage::records::ReadError;
+use baton_storage::records::ReadRowError;
 use baton_storage::records::syncs::{self as rows, holders};
 use baton_wire::pb::peer::v1::{self as peer, SyncMember, SyncQuery};
 use jiff::Timestamp;
@@ -331,7 +331,7 @@ impl HolderUpdate {
         records: &dyn Records,
         hasher: &Hasher,
         member: SyncMember,
-    ) -> Result<Option<Replacement>, ReadError> {
+    ) -> Result<Option<Replacement>, ReadRowError> {
         let target = &self.list.record.target;
         let Ok(customer) = CustomerId::new(&member.customer) else { return Ok(None) };
         let id = hasher.erasure_id(&customer);

@@ -47,7 +47,7 @@ pub enum Login {
 /// A mechanism of SASL.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
 pub enum Mechanism {
-    /// `PLAIN`.
+    /// `FORMAT_PLAIN`.
     #[default]
     #[serde(rename = "plain")]
     Plain,

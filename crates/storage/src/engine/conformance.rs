@@ -1,7 +1,7 @@
-//! What a record store must do: one suite that every engine passes.
+//! The conformance suite that every record store engine must pass.
 //!
-//! A case gets a [`Store`] in an empty folder. It can reopen it cleanly, or crash it: then the folder is copied as it is on
-//! the disk while the store still runs, and the copy is opened, as after a kill.
+//! Each case gets a [`Fixture`] with an empty store, which it can reopen cleanly or crash. A crash is simulated by
+//! copying the directory while the store is running, and opening the copy.
 
 #![expect(clippy::needless_pass_by_value, reason = "the cases are one table, and some of them reopen their store")]
 
@@ -17,23 +17,24 @@ use super::*;
 
 const CACHE_BYTES: u64 = 8 << 20;
 
-type Case = (&'static str, fn(Store));
+/// A test case: its description and its body.
+type Case = (&'static str, fn(Fixture));
 
 const CASES: &[Case] = &[
-    ("a row is read back, replaced and deleted", a_row_lives),
+    ("a row is read back, replaced and deleted", rows_are_written_replaced_and_deleted),
     ("the last write of a key in a batch wins", the_last_write_wins),
     ("ranges are in byte order, both ways", ranges_are_ordered),
-    ("every kind of bound", every_bound),
+    ("every kind of bound", ranges_respect_their_bounds),
     ("a long range gives each row once, from whichever end it is read", long_ranges),
-    ("keyspaces do not see each other", keyspaces_are_apart),
-    ("a handle opened twice is one keyspace", handles_agree),
-    ("a snapshot does not move", snapshots_stand_still),
+    ("keyspaces do not see each other", keyspaces_are_isolated),
+    ("a handle opened twice is one keyspace", handles_share_one_keyspace),
+    ("a snapshot does not move", snapshots_ignore_later_writes),
     ("snapshots of different instants differ", snapshots_are_independent),
-    ("a range does not see later writes", ranges_stand_still),
+    ("a range does not see later writes", ranges_ignore_later_writes),
     ("a long snapshot range under writes", long_snapshot_range_under_writes),
     ("a reader never sees half a batch", batches_are_atomic_for_readers),
-    ("a dropped keyspace is gone, also after a reopen", dropped_is_gone),
-    ("a dropped keyspace can be made anew, empty", dropped_and_made_anew),
+    ("a dropped keyspace is gone, also after a reopen", dropped_keyspaces_stay_deleted),
+    ("a dropped keyspace can be made anew, empty", recreated_keyspaces_are_empty),
     ("rows survive a clean reopen after persist", rows_survive_a_reopen),
     ("rows survive a crash after persist", rows_survive_a_crash),
     ("a crash without persist keeps a prefix of whole batches", a_crash_keeps_a_prefix),
@@ -44,31 +45,32 @@ const CASES: &[Case] = &[
 
 #[test]
 fn fjall_conforms() {
-    run(Engine::Fjall);
+    run(StorageEngine::Fjall);
 }
 
 #[test]
 fn sled_conforms() {
-    run(Engine::Sled);
+    run(StorageEngine::Sled);
 }
 
-fn run(engine: Engine) {
+fn run(engine: StorageEngine) {
     for (name, case) in CASES {
-        // So that a failure below says which one it is.
+        // Identifies the case in the output of a failed test.
         eprintln!("{engine:?}: {name}");
-        let folder = tempfile::tempdir().unwrap();
-        let records = engine.open(folder.path(), CACHE_BYTES).unwrap();
-        case(Store { engine, folder, records });
+        let directory = tempfile::tempdir().unwrap();
+        let records = engine.open(directory.path(), CACHE_BYTES).unwrap();
+        case(Fixture { engine, directory, records });
     }
 }
 
-struct Store {
-    engine: Engine,
-    folder: TempDir,
+/// An open record store in a temporary directory.
+struct Fixture {
+    engine: StorageEngine,
+    directory: TempDir,
     records: Arc<dyn RecordStore>,
 }
 
-impl Store {
+impl Fixture {
     fn keyspace(&self, name: &str) -> Arc<dyn Keyspace> {
         self.records.open(&KeyspaceName::new(name).unwrap()).unwrap()
     }
@@ -78,28 +80,28 @@ impl Store {
     }
 
     fn reopen(self) -> Self {
-        let Self { engine, folder, records } = self;
+        let Self { engine, directory, records } = self;
         drop(records);
-        let records = engine.open(folder.path(), CACHE_BYTES).unwrap();
-        Self { engine, folder, records }
+        let records = engine.open(directory.path(), CACHE_BYTES).unwrap();
+        Self { engine, directory, records }
     }
 
-    /// Opens a copy of what the disk holds now. The first store runs on until the copy is made.
+    /// Simulates a kill: copies the files while the store is still running, and opens the copy.
     fn crash(self) -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        copy_folder(self.folder.path(), folder.path());
-        let records = self.engine.open(folder.path(), CACHE_BYTES).unwrap();
-        Self { engine: self.engine, folder, records }
+        let directory = tempfile::tempdir().unwrap();
+        copy_directory(self.directory.path(), directory.path());
+        let records = self.engine.open(directory.path(), CACHE_BYTES).unwrap();
+        Self { engine: self.engine, directory, records }
     }
 }
 
-fn copy_folder(from: &Path, to: &Path) {
+fn copy_directory(from: &Path, to: &Path) {
     fs::create_dir_all(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let entry = entry.unwrap();
         let target = to.join(entry.file_name());
         if entry.file_type().unwrap().is_dir() {
-            copy_folder(&entry.path(), &target);
+            copy_directory(&entry.path(), &target);
         } else {
             fs::copy(entry.path(), &target).unwrap();
         }
@@ -114,66 +116,66 @@ fn delete(key: &str) -> RowWrite {
     RowWrite { key: Bytes::copy_from_slice(key.as_bytes()), value: None }
 }
 
-fn numbered(number: usize) -> String {
+fn zero_padded(number: usize) -> String {
     format!("{number:05}")
 }
 
-fn text(row: &Row) -> String {
+fn format_row(row: &Row) -> String {
     format!("{}={}", String::from_utf8_lossy(&row.key), String::from_utf8_lossy(&row.value))
 }
 
-/// Rows as `key=value` separated by blanks.
-fn listed(rows: impl Iterator<Item = Result<Row, RecordError>>) -> String {
-    let rows: Vec<String> = rows.map(|row| text(&row.unwrap())).collect();
+/// Formats rows as `key=value`, separated by spaces.
+fn format_rows(rows: impl Iterator<Item = Result<Row, RecordError>>) -> String {
+    let rows: Vec<String> = rows.map(|row| format_row(&row.unwrap())).collect();
     rows.join(" ")
 }
 
-fn all(records: &dyn Records) -> String {
-    listed(records.range(KeyRange::all()))
+fn all_rows(records: &dyn Records) -> String {
+    format_rows(records.range(KeyRange::all()))
 }
 
-fn a_row_lives(store: Store) {
-    let keyspace = store.keyspace("k");
+fn rows_are_written_replaced_and_deleted(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     assert_eq!(keyspace.get(b"a").unwrap(), None);
     keyspace.write(&[put("a", "1")]).unwrap();
     assert_eq!(keyspace.get(b"a").unwrap().as_deref(), Some(&b"1"[..]));
     keyspace.write(&[put("a", "2")]).unwrap();
-    assert_eq!(all(&*keyspace), "a=2");
+    assert_eq!(all_rows(&*keyspace), "a=2");
     keyspace.write(&[delete("a"), delete("never was")]).unwrap();
     assert_eq!(keyspace.get(b"a").unwrap(), None);
-    assert_eq!(all(&*keyspace), "");
+    assert_eq!(all_rows(&*keyspace), "");
 }
 
-fn the_last_write_wins(store: Store) {
-    let keyspace = store.keyspace("k");
+fn the_last_write_wins(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     keyspace.write(&[put("a", "1"), put("b", "1"), delete("a"), put("b", "2"), delete("c"), put("c", "3")]).unwrap();
-    assert_eq!(all(&*keyspace), "b=2 c=3");
+    assert_eq!(all_rows(&*keyspace), "b=2 c=3");
     drop(keyspace);
-    store.records.persist().unwrap();
-    let reopened = store.reopen();
-    assert_eq!(all(&*reopened.keyspace("k")), "b=2 c=3");
+    fixture.records.persist().unwrap();
+    let reopened = fixture.reopen();
+    assert_eq!(all_rows(&*reopened.keyspace("k")), "b=2 c=3");
 }
 
-fn ranges_are_ordered(store: Store) {
-    let keyspace = store.keyspace("k");
+fn ranges_are_ordered(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     keyspace
         .write(&[put("b", "2"), put("\0", "0"), put("a\0", "1"), put("a", "x"), put("z", "9"), put("aa", "y")])
         .unwrap();
-    assert_eq!(all(&*keyspace), "\0=0 a=x a\0=1 aa=y b=2 z=9");
-    let down = listed(keyspace.range(KeyRange::all()).rev());
-    assert_eq!(down, "z=9 b=2 aa=y a\0=1 a=x \0=0");
+    assert_eq!(all_rows(&*keyspace), "\0=0 a=x a\0=1 aa=y b=2 z=9");
+    let descending = format_rows(keyspace.range(KeyRange::all()).rev());
+    assert_eq!(descending, "z=9 b=2 aa=y a\0=1 a=x \0=0");
 }
 
-fn every_bound(store: Store) {
-    let keyspace = store.keyspace("k");
+fn ranges_respect_their_bounds(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     keyspace.write(&["a", "b", "ba", "bb", "c"].map(|key| put(key, ""))).unwrap();
     let view = keyspace.snapshot().unwrap();
     let check = |range: KeyRange, expected: &str| {
         for records in [&*keyspace as &dyn Records, &*view] {
-            assert_eq!(listed(records.range(range.clone())), expected, "{range:?}");
-            let mut down: Vec<&str> = expected.split_terminator(' ').collect();
-            down.reverse();
-            assert_eq!(listed(records.range(range.clone()).rev()), down.join(" "), "{range:?} descending");
+            assert_eq!(format_rows(records.range(range.clone())), expected, "{range:?}");
+            let mut descending: Vec<&str> = expected.split_terminator(' ').collect();
+            descending.reverse();
+            assert_eq!(format_rows(records.range(range.clone()).rev()), descending.join(" "), "{range:?} descending");
         }
     };
     check(KeyRange::all(), "a= b= ba= bb= c=");
@@ -189,9 +191,9 @@ fn every_bound(store: Store) {
     check(KeyRange::prefix("x"), "");
 }
 
-fn long_ranges(store: Store) {
-    let keyspace = store.keyspace("k");
-    let rows: Vec<RowWrite> = (0..1000).map(|number| put(&numbered(number), "v")).collect();
+fn long_ranges(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
+    let rows: Vec<RowWrite> = (0..1000).map(|number| put(&zero_padded(number), "v")).collect();
     keyspace.write(&rows).unwrap();
     keyspace
         .write(&rows.iter().step_by(3).map(|row| RowWrite { value: None, ..row.clone() }).collect::<Vec<_>>())
@@ -199,11 +201,13 @@ fn long_ranges(store: Store) {
     let expected: Vec<Bytes> =
         rows.into_iter().enumerate().filter(|(number, _)| number % 3 > 0).map(|(_, row)| row.key).collect();
     let snapshot = keyspace.snapshot().unwrap();
-    keyspace.write(&[put(&numbered(0), "later"), delete(&numbered(1)), put(&numbered(1000), "later")]).unwrap();
+    keyspace
+        .write(&[put(&zero_padded(0), "later"), delete(&zero_padded(1)), put(&zero_padded(1000), "later")])
+        .unwrap();
     for from_first in [0, 1, 7, 333, expected.len()] {
         let mut rows = snapshot.range(KeyRange::all()).map(|row| row.unwrap().key);
         let mut read: Vec<Bytes> = rows.by_ref().take(from_first).collect();
-        // One from each end, and then all that is left.
+        // Take one row from each end, then the rest from the back.
         let mut last: Vec<Bytes> = rows.next_back().into_iter().collect();
         read.extend(rows.next());
         last.extend(rows.by_ref().rev());
@@ -213,66 +217,66 @@ fn long_ranges(store: Store) {
     }
 }
 
-fn keyspaces_are_apart(store: Store) {
-    let one = store.keyspace("one");
-    let two = store.keyspace("two");
+fn keyspaces_are_isolated(fixture: Fixture) {
+    let one = fixture.keyspace("one");
+    let two = fixture.keyspace("two");
     one.write(&[put("a", "1")]).unwrap();
     two.write(&[put("a", "2"), put("b", "2")]).unwrap();
     one.write(&[delete("b")]).unwrap();
-    assert_eq!((all(&*one), all(&*two)), ("a=1".to_owned(), "a=2 b=2".to_owned()));
-    assert_eq!(store.names(), ["one", "two"]);
+    assert_eq!((all_rows(&*one), all_rows(&*two)), ("a=1".to_owned(), "a=2 b=2".to_owned()));
+    assert_eq!(fixture.names(), ["one", "two"]);
 }
 
-fn handles_agree(store: Store) {
-    let first = store.keyspace("k");
+fn handles_share_one_keyspace(fixture: Fixture) {
+    let first = fixture.keyspace("k");
     let snapshot = first.snapshot().unwrap();
-    let second = store.keyspace("k");
+    let second = fixture.keyspace("k");
     second.write(&[put("a", "1")]).unwrap();
-    assert_eq!(all(&*first), "a=1");
-    assert_eq!(all(&*snapshot), "", "a write through one handle moves no snapshot of another");
-    assert_eq!(store.names(), ["k"]);
+    assert_eq!(all_rows(&*first), "a=1");
+    assert_eq!(all_rows(&*snapshot), "", "a write through one handle moves no snapshot of another");
+    assert_eq!(fixture.names(), ["k"]);
 }
 
-fn snapshots_stand_still(store: Store) {
-    let keyspace = store.keyspace("k");
+fn snapshots_ignore_later_writes(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     keyspace.write(&[put("a", "1"), put("b", "1"), put("c", "1")]).unwrap();
     let snapshot = keyspace.snapshot().unwrap();
     keyspace.write(&[put("a", "2"), delete("b"), put("d", "2")]).unwrap();
     keyspace.write(&[put("a", "3"), put("b", "3"), delete("d")]).unwrap();
-    assert_eq!(all(&*snapshot), "a=1 b=1 c=1");
-    assert_eq!(listed(snapshot.range(KeyRange::all()).rev()), "c=1 b=1 a=1");
+    assert_eq!(all_rows(&*snapshot), "a=1 b=1 c=1");
+    assert_eq!(format_rows(snapshot.range(KeyRange::all()).rev()), "c=1 b=1 a=1");
     assert_eq!(snapshot.get(b"a").unwrap().as_deref(), Some(&b"1"[..]));
     assert_eq!(snapshot.get(b"d").unwrap(), None);
-    assert_eq!(all(&*keyspace), "a=3 b=3 c=1");
+    assert_eq!(all_rows(&*keyspace), "a=3 b=3 c=1");
 }
 
-fn snapshots_are_independent(store: Store) {
-    let keyspace = store.keyspace("k");
+fn snapshots_are_independent(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     let empty = keyspace.snapshot().unwrap();
     keyspace.write(&[put("a", "1")]).unwrap();
     let one = keyspace.snapshot().unwrap();
     keyspace.write(&[put("a", "2")]).unwrap();
     let two = keyspace.snapshot().unwrap();
     keyspace.write(&[delete("a")]).unwrap();
-    assert_eq!([all(&*empty), all(&*one), all(&*two), all(&*keyspace)], ["", "a=1", "a=2", ""]);
+    assert_eq!([all_rows(&*empty), all_rows(&*one), all_rows(&*two), all_rows(&*keyspace)], ["", "a=1", "a=2", ""]);
     drop(one);
     keyspace.write(&[put("a", "4")]).unwrap();
-    assert_eq!([all(&*empty), all(&*two), all(&*keyspace)], ["", "a=2", "a=4"]);
+    assert_eq!([all_rows(&*empty), all_rows(&*two), all_rows(&*keyspace)], ["", "a=2", "a=4"]);
 }
 
-fn ranges_stand_still(store: Store) {
-    let keyspace = store.keyspace("k");
+fn ranges_ignore_later_writes(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     keyspace.write(&[put("a", "1"), put("b", "1")]).unwrap();
     let range = keyspace.range(KeyRange::all());
     keyspace.write(&[put("a", "2"), delete("b"), put("c", "2")]).unwrap();
-    let seen: Vec<String> = range.map(|row| text(&row.unwrap())).collect();
+    let seen: Vec<String> = range.map(|row| format_row(&row.unwrap())).collect();
     assert_eq!(seen, ["a=1", "b=1"]);
 }
 
-fn long_snapshot_range_under_writes(store: Store) {
+fn long_snapshot_range_under_writes(fixture: Fixture) {
     for name in ["up", "down"] {
-        let keyspace = store.keyspace(name);
-        let rows: Vec<RowWrite> = (0..1000).map(|number| put(&numbered(number * 2), "old")).collect();
+        let keyspace = fixture.keyspace(name);
+        let rows: Vec<RowWrite> = (0..1000).map(|number| put(&zero_padded(number * 2), "old")).collect();
         keyspace.write(&rows).unwrap();
         let snapshot = keyspace.snapshot().unwrap();
         let mut seen = Vec::new();
@@ -280,7 +284,7 @@ fn long_snapshot_range_under_writes(store: Store) {
         while let Some(row) = if name == "up" { rows.next() } else { rows.next_back() } {
             seen.push(row.unwrap());
             let next = (seen.len() * 7919) % 2000;
-            keyspace.write(&[put(&numbered(next), "new"), delete(&numbered((next + 4) % 2000))]).unwrap();
+            keyspace.write(&[put(&zero_padded(next), "new"), delete(&zero_padded((next + 4) % 2000))]).unwrap();
         }
         assert_eq!(seen.len(), 1000);
         assert!(seen.iter().all(|row| row.value == "old"));
@@ -291,9 +295,9 @@ fn long_snapshot_range_under_writes(store: Store) {
     }
 }
 
-fn batches_are_atomic_for_readers(store: Store) {
-    let keyspace = store.keyspace("k");
-    let value = |number: usize| [put("a", &numbered(number)), put("z", &numbered(number))];
+fn batches_are_atomic_for_readers(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
+    let value = |number: usize| [put("a", &zero_padded(number)), put("z", &zero_padded(number))];
     keyspace.write(&value(0)).unwrap();
     std::thread::scope(|threads| {
         let writer = threads.spawn(|| (1..500).for_each(|number| keyspace.write(&value(number)).unwrap()));
@@ -306,84 +310,84 @@ fn batches_are_atomic_for_readers(store: Store) {
     });
 }
 
-fn dropped_is_gone(store: Store) {
-    store.keyspace("kept").write(&[put("a", "1")]).unwrap();
-    store.keyspace("dropped").write(&[put("a", "1")]).unwrap();
-    store.records.persist().unwrap();
-    store.records.drop_keyspace(&KeyspaceName::new("dropped").unwrap()).unwrap();
-    store.records.drop_keyspace(&KeyspaceName::new("never").unwrap()).unwrap();
-    assert_eq!(store.names(), ["kept"]);
-    store.records.persist().unwrap();
-    let crashed = store.crash();
+fn dropped_keyspaces_stay_deleted(fixture: Fixture) {
+    fixture.keyspace("kept").write(&[put("a", "1")]).unwrap();
+    fixture.keyspace("dropped").write(&[put("a", "1")]).unwrap();
+    fixture.records.persist().unwrap();
+    fixture.records.drop_keyspace(&KeyspaceName::new("dropped").unwrap()).unwrap();
+    fixture.records.drop_keyspace(&KeyspaceName::new("never").unwrap()).unwrap();
+    assert_eq!(fixture.names(), ["kept"]);
+    fixture.records.persist().unwrap();
+    let crashed = fixture.crash();
     assert_eq!(crashed.names(), ["kept"]);
     let reopened = crashed.reopen();
     assert_eq!(reopened.names(), ["kept"]);
-    assert_eq!(all(&*reopened.keyspace("kept")), "a=1");
+    assert_eq!(all_rows(&*reopened.keyspace("kept")), "a=1");
 }
 
-fn dropped_and_made_anew(store: Store) {
-    store.keyspace("k").write(&[put("a", "1")]).unwrap();
-    store.records.drop_keyspace(&KeyspaceName::new("k").unwrap()).unwrap();
-    let anew = store.keyspace("k");
-    assert_eq!(all(&*anew), "");
-    anew.write(&[put("b", "2")]).unwrap();
-    drop(anew);
-    store.records.persist().unwrap();
-    assert_eq!(all(&*store.reopen().keyspace("k")), "b=2");
+fn recreated_keyspaces_are_empty(fixture: Fixture) {
+    fixture.keyspace("k").write(&[put("a", "1")]).unwrap();
+    fixture.records.drop_keyspace(&KeyspaceName::new("k").unwrap()).unwrap();
+    let recreated = fixture.keyspace("k");
+    assert_eq!(all_rows(&*recreated), "");
+    recreated.write(&[put("b", "2")]).unwrap();
+    drop(recreated);
+    fixture.records.persist().unwrap();
+    assert_eq!(all_rows(&*fixture.reopen().keyspace("k")), "b=2");
 }
 
-fn rows_survive_a_reopen(store: Store) {
-    store.keyspace("k").write(&[put("a", "1"), put("b", "2")]).unwrap();
-    store.records.persist().unwrap();
-    let store = store.reopen();
-    store.keyspace("k").write(&[delete("a")]).unwrap();
-    store.records.persist().unwrap();
-    assert_eq!(all(&*store.reopen().keyspace("k")), "b=2");
+fn rows_survive_a_reopen(fixture: Fixture) {
+    fixture.keyspace("k").write(&[put("a", "1"), put("b", "2")]).unwrap();
+    fixture.records.persist().unwrap();
+    let fixture = fixture.reopen();
+    fixture.keyspace("k").write(&[delete("a")]).unwrap();
+    fixture.records.persist().unwrap();
+    assert_eq!(all_rows(&*fixture.reopen().keyspace("k")), "b=2");
 }
 
-fn rows_survive_a_crash(store: Store) {
-    let rows: Vec<RowWrite> = (0..500).map(|number| put(&numbered(number), "v")).collect();
-    store.keyspace("one").write(&rows).unwrap();
-    store.keyspace("two").write(&[put("a", "1")]).unwrap();
-    store.records.persist().unwrap();
-    let store = store.crash();
-    assert_eq!(store.names(), ["one", "two"]);
-    assert_eq!(store.keyspace("one").range(KeyRange::all()).count(), 500);
-    assert_eq!(all(&*store.keyspace("two")), "a=1");
+fn rows_survive_a_crash(fixture: Fixture) {
+    let rows: Vec<RowWrite> = (0..500).map(|number| put(&zero_padded(number), "v")).collect();
+    fixture.keyspace("one").write(&rows).unwrap();
+    fixture.keyspace("two").write(&[put("a", "1")]).unwrap();
+    fixture.records.persist().unwrap();
+    let fixture = fixture.crash();
+    assert_eq!(fixture.names(), ["one", "two"]);
+    assert_eq!(fixture.keyspace("one").range(KeyRange::all()).count(), 500);
+    assert_eq!(all_rows(&*fixture.keyspace("two")), "a=1");
 }
 
-fn a_crash_keeps_a_prefix(store: Store) {
-    let keyspace = store.keyspace("k");
-    store.records.persist().unwrap();
+fn a_crash_keeps_a_prefix(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
+    fixture.records.persist().unwrap();
     for number in 0..200 {
-        keyspace.write(&[put(&format!("a{}", numbered(number)), "v"), put("count", &numbered(number))]).unwrap();
+        keyspace.write(&[put(&format!("a{}", zero_padded(number)), "v"), put("count", &zero_padded(number))]).unwrap();
     }
-    let keyspace = store.crash().keyspace("k");
+    let keyspace = fixture.crash().keyspace("k");
     let kept = keyspace.range(KeyRange::prefix("a")).count();
     let counted = keyspace.get(b"count").unwrap();
-    assert_eq!(counted.as_deref(), kept.checked_sub(1).map(numbered).as_ref().map(String::as_bytes));
+    assert_eq!(counted.as_deref(), kept.checked_sub(1).map(zero_padded).as_ref().map(String::as_bytes));
 }
 
-fn large_values(store: Store) {
+fn large_values(fixture: Fixture) {
     let value = "x".repeat(3 << 20);
-    store.keyspace("k").write(&[put("large", &value), put("small", "s")]).unwrap();
-    store.records.persist().unwrap();
-    let store = store.crash();
-    assert_eq!(store.keyspace("k").get(b"large").unwrap().unwrap().len(), value.len());
-    assert_eq!(store.keyspace("k").get(b"small").unwrap().as_deref(), Some(&b"s"[..]));
+    fixture.keyspace("k").write(&[put("large", &value), put("small", "s")]).unwrap();
+    fixture.records.persist().unwrap();
+    let fixture = fixture.crash();
+    assert_eq!(fixture.keyspace("k").get(b"large").unwrap().unwrap().len(), value.len());
+    assert_eq!(fixture.keyspace("k").get(b"small").unwrap().as_deref(), Some(&b"s"[..]));
 }
 
-fn empty_batches_and_values(store: Store) {
-    let keyspace = store.keyspace("k");
+fn empty_batches_and_values(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     keyspace.write(&[]).unwrap();
     keyspace.write(&[put("a", "")]).unwrap();
     assert_eq!(keyspace.get(b"a").unwrap().as_deref(), Some(&b""[..]));
-    store.records.persist().unwrap();
-    assert_eq!(store.crash().keyspace("k").get(b"a").unwrap().as_deref(), Some(&b""[..]));
+    fixture.records.persist().unwrap();
+    assert_eq!(fixture.crash().keyspace("k").get(b"a").unwrap().as_deref(), Some(&b""[..]));
 }
 
-fn key_lengths(store: Store) {
-    let keyspace = store.keyspace("k");
+fn key_lengths(fixture: Fixture) {
+    let keyspace = fixture.keyspace("k");
     for length in [1, 300, KEY_BYTES_MAX] {
         let key = "x".repeat(length);
         keyspace.write(&[put(&key, "v")]).unwrap();
@@ -394,5 +398,5 @@ fn key_lengths(store: Store) {
         let refused = keyspace.write(&[put("good", "v"), put(&"x".repeat(length), "v")]).unwrap_err();
         assert!(matches!(refused, RecordError::KeyLength { length: found } if found == length), "{refused}");
     }
-    assert_eq!(all(&*keyspace), "", "a refused batch writes nothing");
+    assert_eq!(all_rows(&*keyspace), "", "a refused batch writes nothing");
 }

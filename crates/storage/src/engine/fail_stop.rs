@@ -1,8 +1,9 @@
-//! A record store whose first failure is its last.
+//! A record store wrapper that rejects all writes after the first disk failure.
 //!
-//! After a write or a sync that failed, nobody knows what the disk holds. The kernel tells of it once: the next sync succeeds without the
-//! bytes of the one before. So nothing is changed after a failure, no later sync is believed, and whoever runs the store is told
-//! to end the process. [`page_cache`](crate::page_cache) has the next one read what is really there.
+//! After a failed write or sync, the content of the disk is unknown. The kernel reports the error only once, and the
+//! next sync succeeds without the lost bytes. The wrapper therefore rejects later writes and syncs, and notifies the
+//! store's owner, which must end the process. [`page_cache`](crate::page_cache) makes the next process read what is
+//! really on the disk.
 
 use std::error::Error;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,66 +15,71 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use tokio::sync::watch;
 
-/// Records cannot be changed any more.
+/// The record store has failed, and accepts no more writes.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("records can no longer be written: {reason}")]
-pub struct RecordsFailed {
-    /// What failed first.
+pub struct StoreFailedError {
+    /// A description of the first failure.
     pub reason: Arc<str>,
 }
 
-/// A store that changes nothing after a failure.
-pub struct FailStop {
+/// A record store that becomes read-only after its first failure.
+pub struct FailStopStore {
     store: Arc<dyn RecordStore>,
-    failure: Arc<Failure>,
+    failure: Arc<FailureLatch>,
 }
 
-struct Failure {
-    told: watch::Sender<Option<RecordsFailed>>,
-    /// Held by whoever syncs, so that nobody's sync succeeds because somebody else was told of the failure.
-    syncing: Mutex<()>,
+/// Remembers the first failure. The store and all its keyspaces share one latch.
+struct FailureLatch {
+    first_failure: watch::Sender<Option<StoreFailedError>>,
+    /// Serialises syncs. Otherwise one sync could succeed only because the kernel reported the error to a concurrent
+    /// one.
+    sync_lock: Mutex<()>,
 }
 
-impl FailStop {
-    /// Watches over a store.
-    pub fn over(store: Arc<dyn RecordStore>) -> Self {
-        Self { store, failure: Arc::new(Failure { told: watch::Sender::new(None), syncing: Mutex::default() }) }
+impl FailStopStore {
+    /// Wraps `store`.
+    pub fn new(store: Arc<dyn RecordStore>) -> Self {
+        Self {
+            store,
+            failure: Arc::new(FailureLatch { first_failure: watch::Sender::new(None), sync_lock: Mutex::default() }),
+        }
     }
 
-    /// Becomes `Some` with the first failure.
-    pub fn failed(&self) -> watch::Receiver<Option<RecordsFailed>> {
-        self.failure.told.subscribe()
+    /// Returns a watch that becomes `Some` at the first failure.
+    pub fn failed(&self) -> watch::Receiver<Option<StoreFailedError>> {
+        self.failure.first_failure.subscribe()
     }
 }
 
-impl Failure {
-    /// Changes the disk, unless that failed before.
+impl FailureLatch {
+    /// Runs `change` unless the store has already failed, and latches a disk error from it.
     fn guard<T>(&self, change: impl FnOnce() -> Result<T, RecordError>) -> Result<T, RecordError> {
-        if let Some(failed) = self.told.borrow().clone() {
+        if let Some(failed) = self.first_failure.borrow().clone() {
             return Err(RecordError::Io { action: "write records", source: Box::new(failed) });
         }
         change().inspect_err(|error| match error {
-            // Nothing was written.
+            // These errors leave the disk untouched.
             RecordError::KeyLength { .. } | RecordError::NoFiles => {}
-            RecordError::Io { .. } | RecordError::Corrupt { .. } => self.note(error),
+            RecordError::Io { .. } | RecordError::Corrupt { .. } => self.record_failure(error),
         })
     }
 
-    fn note(&self, error: &RecordError) {
+    fn record_failure(&self, error: &RecordError) {
         let cause = error.source().map(|source| format!(": {source}")).unwrap_or_default();
-        let failed = RecordsFailed { reason: format!("{error}{cause}").into() };
-        self.told.send_if_modified(|told| {
-            let is_first = told.is_none();
+        let failed = StoreFailedError { reason: format!("{error}{cause}").into() };
+        self.first_failure.send_if_modified(|current| {
+            let is_first = current.is_none();
             if is_first {
                 tracing::error!(reason = %failed.reason, "records can no longer be written");
-                *told = Some(failed);
+                *current = Some(failed);
             }
             is_first
         });
     }
 }
 
-impl RecordStore for FailStop {
+impl RecordStore for FailStopStore {
     fn open(&self, name: &KeyspaceName) -> Result<Arc<dyn Keyspace>, RecordError> {
         let keyspace = self.failure.guard(|| self.store.open(name))?;
         Ok(Arc::new(FailStopKeyspace { keyspace, failure: Arc::clone(&self.failure) }))
@@ -88,13 +94,14 @@ impl RecordStore for FailStop {
     }
 
     fn persist(&self) -> Result<(), RecordError> {
-        // A panic in a sync leaves nothing half changed here.
-        let _syncing = self.failure.syncing.lock().unwrap_or_else(PoisonError::into_inner);
+        // The lock protects no data, so poisoning can be ignored.
+        let _syncing = self.failure.sync_lock.lock().unwrap_or_else(PoisonError::into_inner);
         self.failure.guard(|| self.store.persist())
     }
 
     fn scrub(&self, observer: &ScrubObserver) -> Result<(), ScrubError> {
-        // A failed compaction loses nothing. If a write of the scrub fails, fjall itself refuses the next one.
+        // Only check for an earlier failure, and do not latch errors of the scrub (the removal of deleted rows from the
+        // files). A failed compaction loses nothing, and after a failed write fjall itself rejects the next one.
         self.failure.guard(|| Ok(()))?;
         self.store.scrub(observer)
     }
@@ -102,7 +109,7 @@ impl RecordStore for FailStop {
 
 struct FailStopKeyspace {
     keyspace: Arc<dyn Keyspace>,
-    failure: Arc<Failure>,
+    failure: Arc<FailureLatch>,
 }
 
 impl Keyspace for FailStopKeyspace {

@@ -1,8 +1,8 @@
-//! Records in `fjall`, a log-structured merge tree with one journal for all keyspaces.
+//! The record store on `fjall`, a log-structured merge tree with one journal (write-ahead log) for all keyspaces.
 //!
-//! A batch goes to the journal, whose last few KiB stay in the process, and reaches the disk for certain when
-//! [`persist`](RecordStore::persist) syncs that. Journals that are full are synced by fjall before it starts
-//! the next one, so persisting the newest persists all, and a power loss keeps a prefix of the batches.
+//! A batch is appended to the journal, whose last few KiB are buffered in the process. It is durable only after
+//! [`persist`](RecordStore::persist). fjall syncs a full journal before it starts the next, so syncing the newest
+//! journal persists everything, and a power loss keeps a prefix of the batches.
 
 mod journals;
 mod reclaimer;
@@ -31,45 +31,49 @@ use super::half_created;
 use crate::open_files;
 use crate::priority::at_low_priority;
 
-/// The size of a keyspace's memtable when it is flushed: from this to twice as much. Shards fill alike, and are not to flush theirs one after
-/// the other.
+/// A keyspace flushes its memtable at a size between this value and twice as much. The size varies by keyspace because
+/// shards fill at the same rate, and should not all flush at about the same time.
 const MEMTABLE_BYTES: u64 = 4 << 20;
-/// So much is written to a keyspace until it is looked whether a compaction is due: less than a memtable has.
-const GROWN_BYTES: u64 = MEMTABLE_BYTES / 2;
-/// Full journals on disk: with the one that is being written, what a start after a crash has to read again, at 20 MB/s. When they
-/// are more, fjall flushes the memtables that hold the oldest one back. It takes no smaller bound.
+/// The bytes written to a keyspace between checks for a due compaction. This is less than one memtable.
+const COMPACTION_CHECK_BYTES: u64 = MEMTABLE_BYTES / 2;
+/// The limit for full journals on disk, above which fjall flushes the memtables that pin the oldest one. Crash recovery
+/// replays these journals and the active one, at 20 MB/s. fjall accepts no lower limit.
 const JOURNAL_BYTES_MAX: u64 = 64 << 20;
-/// Bits of a Bloom filter for each key of a sorted run: one in a hundred keys that the run does not have seems to be there.
+/// Bloom filter bits per key of a sorted run, for a false positive rate of 1%.
 const FILTER_BITS: f32 = 10.0;
-/// Threads of fjall that flush memtables, and compact SSTables that [wait for too long](tiered_compaction). The first only flushes, and
-/// spins while all others are busy: two would burn a processor during each compaction. One alone can wait for itself for ever.
+/// The number of fjall threads, which flush memtables and compact the SSTables that [`tiered_compaction`] has left for
+/// too long. The first thread only flushes, and spins while all others are busy, so a pool of two would waste a core
+/// during each compaction. A single thread can deadlock.
 pub(crate) const WORKER_THREADS: usize = 4;
 
-/// A store of records in one folder.
+/// A fjall record store in one directory.
 pub struct FjallStore {
-    folder: PathBuf,
+    directory: PathBuf,
     database: Database,
-    upkeep: Arc<Upkeep>,
+    background: Arc<BackgroundWorkers>,
 }
 
-/// What goes on beside the store, on threads of its own.
-struct Upkeep {
-    behind: WriteBehind,
+/// The background threads of a store.
+struct BackgroundWorkers {
+    write_behind: WriteBehind,
     compactor: Compactor,
 }
 
 impl FjallStore {
-    /// Opens the store in `folder`, and creates it if there is none.
-    pub fn open(folder: &Path, cache_bytes: u64) -> Result<Self, RecordError> {
-        half_created::clear_fjall(folder).map_err(|e| failed("create the record store", e.into()))?;
+    /// Opens or creates the store in `directory`.
+    pub fn open(directory: &Path, cache_bytes: u64) -> Result<Self, RecordError> {
+        half_created::clear_fjall(directory).map_err(|e| to_record_error("create the record store", e.into()))?;
         let open = || {
-            let database =
-                Database::builder(folder).cache_size(cache_bytes).max_cached_files(Some(open_files::tables()));
+            let database = Database::builder(directory)
+                .cache_size(cache_bytes)
+                .max_cached_files(Some(open_files::table_cache_capacity()));
             let database = database.max_journaling_size(JOURNAL_BYTES_MAX).worker_threads(WORKER_THREADS);
             at_low_priority(|| database.open())
         };
         let database = match open() {
-            Err(::fjall::Error::JournalRecovery(reason)) if journals::end_at_gap(folder).is_ok_and(|ended| ended) => {
+            Err(::fjall::Error::JournalRecovery(reason))
+                if journals::truncate_at_gap(directory).is_ok_and(|ended| ended) =>
+            {
                 tracing::warn!(
                     %reason,
                     "part of the newest journal was lost on disk; later changes will be applied again"
@@ -78,26 +82,30 @@ impl FjallStore {
             }
             opened => opened,
         };
-        let database = database.map_err(|e| failed("open the record store", e))?;
-        let upkeep = Upkeep::start(folder).map_err(|e| failed("start the record store", e.into()))?;
-        Ok(Self { folder: folder.to_owned(), database, upkeep: Arc::new(upkeep) })
+        let database = database.map_err(|e| to_record_error("open the record store", e))?;
+        let background =
+            BackgroundWorkers::start(directory).map_err(|e| to_record_error("start the record store", e.into()))?;
+        Ok(Self { directory: directory.to_owned(), database, background: Arc::new(background) })
     }
 }
 
-impl Upkeep {
-    fn start(folder: &Path) -> io::Result<Self> {
-        let behind = WriteBehind::start(folder)?;
-        Ok(Self { behind, compactor: at_low_priority(Compactor::start)? })
+impl BackgroundWorkers {
+    fn start(directory: &Path) -> io::Result<Self> {
+        let write_behind = WriteBehind::start(directory)?;
+        Ok(Self { write_behind, compactor: at_low_priority(Compactor::start)? })
     }
 }
 
 impl RecordStore for FjallStore {
     fn open(&self, name: &KeyspaceName) -> Result<Arc<dyn Keyspace>, RecordError> {
-        let tree = self.database.keyspace(name.as_str(), || options(name)).map_err(|e| failed("open a keyspace", e))?;
+        let tree = self
+            .database
+            .keyspace(name.as_str(), || keyspace_options(name))
+            .map_err(|e| to_record_error("open a keyspace", e))?;
         Ok(Arc::new(FjallKeyspace {
             database: self.database.clone(),
             tree,
-            upkeep: Arc::clone(&self.upkeep),
+            background: Arc::clone(&self.background),
             grown_bytes: AtomicU64::new(0),
         }))
     }
@@ -119,14 +127,16 @@ impl RecordStore for FjallStore {
             return Ok(());
         }
         let action = "drop a keyspace";
-        let tree =
-            self.database.keyspace(name.as_str(), KeyspaceCreateOptions::default).map_err(|e| failed(action, e))?;
-        self.database.delete_keyspace(tree).map_err(|e| failed(action, e))
+        let tree = self
+            .database
+            .keyspace(name.as_str(), KeyspaceCreateOptions::default)
+            .map_err(|e| to_record_error(action, e))?;
+        self.database.delete_keyspace(tree).map_err(|e| to_record_error(action, e))
     }
 
     fn persist(&self) -> Result<(), RecordError> {
-        self.upkeep.behind.catch_up();
-        self.database.persist(PersistMode::SyncData).map_err(|e| failed("make records durable", e))
+        self.background.write_behind.sync_now();
+        self.database.persist(PersistMode::SyncData).map_err(|e| to_record_error("make records durable", e))
     }
 
     fn scrub(&self, observer: &ScrubObserver) -> Result<(), ScrubError> {
@@ -134,25 +144,25 @@ impl RecordStore for FjallStore {
     }
 }
 
-/// How a new keyspace is kept. fjall writes it down with the keyspace.
-fn options(name: &KeyspaceName) -> KeyspaceCreateOptions {
+/// Returns the options for a new keyspace. fjall persists them with the keyspace.
+fn keyspace_options(name: &KeyspaceName) -> KeyspaceCreateOptions {
     KeyspaceCreateOptions::default()
-        .max_memtable_size(MEMTABLE_BYTES + u64::from(any_number(name) >> 8) % MEMTABLE_BYTES)
+        .max_memtable_size(MEMTABLE_BYTES + u64::from(name_hash(name) >> 8) % MEMTABLE_BYTES)
         .compaction_strategy(Arc::new(tiered_compaction::fallback_strategy()))
-        // Rows are read in order, which no filter helps with; but whether somebody is new is one key.
+        // Filters do not help range reads, but the check whether a customer is new is a point read.
         .filter_policy(FilterPolicy::all(FilterPolicyEntry::Bloom(BloomConstructionPolicy::BitsPerKey(FILTER_BITS))))
 }
 
-/// The same for a name each time, and seldom for two.
-fn any_number(name: &KeyspaceName) -> u32 {
+/// Returns a hash of `name` that is stable across restarts.
+fn name_hash(name: &KeyspaceName) -> u32 {
     crc32fast::hash(name.as_str().as_bytes())
 }
 
 struct FjallKeyspace {
     database: Database,
     tree: Tree,
-    upkeep: Arc<Upkeep>,
-    /// Written since it was last looked whether a compaction is due.
+    background: Arc<BackgroundWorkers>,
+    /// The bytes written since the last check for a due compaction.
     grown_bytes: AtomicU64,
 }
 
@@ -168,14 +178,14 @@ impl Keyspace for FjallKeyspace {
                 None => batch.remove(&self.tree, key.clone()),
             }
         }
-        batch.commit().map_err(|e| failed("write records", e))?;
+        batch.commit().map_err(|e| to_record_error("write records", e))?;
         let bytes = |row: &RowWrite| row.key.len() + row.value.as_ref().map_or(0, Bytes::len);
         let bytes: usize = writes.iter().map(bytes).sum();
-        self.upkeep.behind.wrote(bytes);
+        self.background.write_behind.record_write(bytes);
         let bytes = bytes as u64;
-        if self.grown_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= GROWN_BYTES {
+        if self.grown_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= COMPACTION_CHECK_BYTES {
             self.grown_bytes.store(0, Ordering::Relaxed);
-            self.upkeep.compactor.grew(&self.database, &self.tree);
+            self.background.compactor.notify_growth(&self.database, &self.tree);
         }
         Ok(())
     }
@@ -197,12 +207,12 @@ impl FjallKeyspace {
 
 impl Records for FjallKeyspace {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
-        let value = self.tree.get(key).map_err(|e| failed("read a record", e))?;
+        let value = self.tree.get(key).map_err(|e| to_record_error("read a record", e))?;
         Ok(value.map(Bytes::from))
     }
 
     fn range(&self, range: KeyRange) -> Rows {
-        // fjall's own range over a keyspace goes on to see later writes.
+        // Read from a snapshot, because fjall's own range iterator would see later writes.
         self.view().range(range)
     }
 }
@@ -214,7 +224,7 @@ struct FjallSnapshot {
 
 impl Records for FjallSnapshot {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
-        let value = self.snapshot.get(&self.tree, key).map_err(|e| failed("read a record", e))?;
+        let value = self.snapshot.get(&self.tree, key).map_err(|e| to_record_error("read a record", e))?;
         Ok(value.map(Bytes::from))
     }
 
@@ -227,11 +237,11 @@ impl Records for FjallSnapshot {
 }
 
 fn row(guard: Guard) -> Result<Row, RecordError> {
-    let (key, value) = guard.into_inner().map_err(|e| failed("read records in order", e))?;
+    let (key, value) = guard.into_inner().map_err(|e| to_record_error("read records in order", e))?;
     Ok(Row { key: key.into(), value: value.into() })
 }
 
-fn failed(action: &'static str, error: ::fjall::Error) -> RecordError {
+fn to_record_error(action: &'static str, error: ::fjall::Error) -> RecordError {
     use ::fjall::{Error, LsmError};
     match error {
         Error::Storage(LsmError::Io(source)) => RecordError::Io { action, source: Box::new(source) },
@@ -256,21 +266,21 @@ mod tests {
 
     use super::*;
 
-    /// A full disk or a crash ends the journal anywhere in a batch; the zeros that fjall laid out before follow.
+    /// A full disk or a crash can cut the journal anywhere in a batch. The rest of the file is preallocated zeros.
     #[test]
-    fn a_store_opens_without_the_batch_of_which_the_end_is_missing() {
+    fn torn_last_batch_is_discarded_on_open() {
         let name = KeyspaceName::new("rows").unwrap();
         let row = |key: &'static str| RowWrite { key: key.into(), value: Some("a value".into()) };
-        let folder = tempfile::tempdir().unwrap();
-        let journal = folder.path().join("0.jnl");
-        let laid_out = 1 << 16;
+        let directory = tempfile::tempdir().unwrap();
+        let journal = directory.path().join("0.jnl");
+        let preallocated_bytes = 1 << 16;
         let bytes = || {
             let mut bytes = fs::read(&journal).unwrap();
             bytes.truncate(bytes.iter().rposition(|byte| *byte != 0).unwrap() + 1);
             bytes
         };
 
-        let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+        let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
         let rows = RecordStore::open(&store, &name).unwrap();
         rows.write(&[row("whole")]).unwrap();
         store.persist().unwrap();
@@ -282,24 +292,25 @@ mod tests {
 
         for cut in whole..bytes.len() {
             let mut torn = bytes[..cut].to_vec();
-            torn.resize(laid_out, 0);
+            torn.resize(preallocated_bytes, 0);
             fs::write(&journal, torn).unwrap();
-            let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+            let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
             let rows = RecordStore::open(&store, &name).unwrap();
-            let there = rows.range(KeyRange::all()).map(|row| row.unwrap().key);
-            assert_eq!(there.collect::<Vec<_>>(), ["whole"], "{cut} of {} bytes", bytes.len());
+            let keys = rows.range(KeyRange::all()).map(|row| row.unwrap().key);
+            assert_eq!(keys.collect::<Vec<_>>(), ["whole"], "{cut} of {} bytes", bytes.len());
         }
     }
 
-    /// A power loss may leave out a page although later ones reached the disk.
+    /// A power loss can lose a page even though later pages reached the disk.
     #[test]
-    fn a_store_opens_with_the_batches_before_a_page_that_was_not_written() {
+    fn batches_before_a_lost_page_are_recovered() {
         let name = KeyspaceName::new("rows").unwrap();
-        let folder = tempfile::tempdir().unwrap();
-        let journal = folder.path().join("0.jnl");
-        let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let journal = directory.path().join("0.jnl");
+        let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
         let rows = RecordStore::open(&store, &name).unwrap();
-        // Not to be compressed: what is missing of other values does not unpack, and fjall ends there.
+        // The value must be incompressible. A compressed value with a hole fails to decompress, and fjall would then
+        // stop the recovery there by itself.
         let sums = (0_u32..3 << 10).map(|number| crc32fast::hash(&number.to_be_bytes()).to_be_bytes());
         let value: Bytes = sums.flatten().collect();
         for key in ["a", "b", "c"] {
@@ -312,10 +323,10 @@ mod tests {
         bytes[16 << 10..20 << 10].fill(0);
         fs::write(&journal, bytes).unwrap();
         for _ in 0..2 {
-            let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+            let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
             let rows = RecordStore::open(&store, &name).unwrap();
-            let there = rows.range(KeyRange::all()).map(|row| row.unwrap().key);
-            assert_eq!(there.collect::<Vec<_>>(), ["a"]);
+            let keys = rows.range(KeyRange::all()).map(|row| row.unwrap().key);
+            assert_eq!(keys.collect::<Vec<_>>(), ["a"]);
         }
     }
 }

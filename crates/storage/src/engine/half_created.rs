@@ -1,28 +1,29 @@
-//! A store whose first opening ended half way. Both engines make some files before there is a store, and refuse to find them, or half of
-//! them, the next time.
+//! Cleans up after a crash during the creation of a store. Both engines write some files before the store is complete,
+//! and later refuse to open a directory in which those files are left over or truncated.
 
 use std::fs;
 use std::io;
 use std::path::Path;
 
-/// How the file begins with which a store of fjall comes to be. It is written after the first journal and before anything else.
+/// The first bytes of fjall's `version` file, which marks a store as created. fjall writes it after the first journal
+/// and before anything else.
 const FJALL_MARKER: &[u8] = b"FJL";
 
-/// Removes what fjall would stumble over, if nothing was ever stored.
-pub(super) fn clear_fjall(folder: &Path) -> io::Result<()> {
-    let is_created = fs::read(folder.join("version")).is_ok_and(|marker| marker.starts_with(FJALL_MARKER));
-    let holds_rows = fs::read_dir(folder.join("keyspaces")).is_ok_and(|mut keyspaces| keyspaces.next().is_some());
-    if is_created || holds_rows { Ok(()) } else { remove(folder, &["0.jnl", "version"]) }
+/// Removes the files of an interrupted fjall creation, provided that no rows were ever stored.
+pub(super) fn clear_fjall(directory: &Path) -> io::Result<()> {
+    let is_created = fs::read(directory.join("version")).is_ok_and(|marker| marker.starts_with(FJALL_MARKER));
+    let holds_rows = fs::read_dir(directory.join("keyspaces")).is_ok_and(|mut keyspaces| keyspaces.next().is_some());
+    if is_created || holds_rows { Ok(()) } else { remove(directory, &["0.jnl", "version"]) }
 }
 
-/// The same for sled, which writes down its settings before it makes the file of all rows.
-pub(super) fn clear_sled(folder: &Path) -> io::Result<()> {
-    let holds_rows = fs::metadata(folder.join("db")).is_ok_and(|rows| rows.len() > 0);
-    if holds_rows { Ok(()) } else { remove(folder, &["conf"]) }
+/// Removes the settings file of an interrupted sled creation. sled writes it before the `db` file that holds the rows.
+pub(super) fn clear_sled(directory: &Path) -> io::Result<()> {
+    let holds_rows = fs::metadata(directory.join("db")).is_ok_and(|rows| rows.len() > 0);
+    if holds_rows { Ok(()) } else { remove(directory, &["conf"]) }
 }
 
-fn remove(folder: &Path, names: &[&str]) -> io::Result<()> {
-    names.iter().try_for_each(|name| match fs::remove_file(folder.join(name)) {
+fn remove(directory: &Path, names: &[&str]) -> io::Result<()> {
+    names.iter().try_for_each(|name| match fs::remove_file(directory.join(name)) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
     })
@@ -33,26 +34,28 @@ mod tests {
     use baton_ports::record_store::KeyspaceName;
 
     use super::*;
-    use crate::engine::Engine;
+    use crate::engine::StorageEngine;
 
     #[test]
-    fn a_store_whose_first_opening_ended_half_way_opens() {
-        let steps: [(Engine, &[(&str, &str)]); 6] = [
-            (Engine::Fjall, &[("lock", "")]),
-            (Engine::Fjall, &[("lock", ""), ("0.jnl", "")]),
-            (Engine::Fjall, &[("lock", ""), ("0.jnl", "\0\0\0\0"), ("version", "")]),
-            (Engine::Sled, &[("conf", "")]),
-            (Engine::Sled, &[("conf", "segment_size: 524288\nuse_com")]),
-            (Engine::Sled, &[("conf", "segment_size: 524288\nuse_com"), ("db", "")]),
+    fn store_opens_after_an_interrupted_creation() {
+        let steps: [(StorageEngine, &[(&str, &str)]); 6] = [
+            (StorageEngine::Fjall, &[("lock", "")]),
+            (StorageEngine::Fjall, &[("lock", ""), ("0.jnl", "")]),
+            (StorageEngine::Fjall, &[("lock", ""), ("0.jnl", "\0\0\0\0"), ("version", "")]),
+            (StorageEngine::Sled, &[("conf", "")]),
+            (StorageEngine::Sled, &[("conf", "segment_size: 524288\nuse_com")]),
+            (StorageEngine::Sled, &[("conf", "segment_size: 524288\nuse_com"), ("db", "")]),
         ];
-        for (engine, left) in steps {
-            let folder = tempfile::tempdir().unwrap();
-            fs::create_dir(folder.path().join(if engine == Engine::Fjall { "keyspaces" } else { "blobs" })).unwrap();
-            for (name, text) in left {
-                fs::write(folder.path().join(name), text).unwrap();
+        for (engine, files) in steps {
+            let directory = tempfile::tempdir().unwrap();
+            fs::create_dir(directory.path().join(if engine == StorageEngine::Fjall { "keyspaces" } else { "blobs" }))
+                .unwrap();
+            for (name, text) in files {
+                fs::write(directory.path().join(name), text).unwrap();
             }
             for _ in 0..2 {
-                let store = engine.open(folder.path(), 1 << 20).unwrap_or_else(|error| panic!("{left:?}: {error:?}"));
+                let store =
+                    engine.open(directory.path(), 1 << 20).unwrap_or_else(|error| panic!("{files:?}: {error:?}"));
                 store.open(&KeyspaceName::new("rows").unwrap()).unwrap();
                 store.persist().unwrap();
                 assert_eq!(store.names().unwrap().len(), 1);

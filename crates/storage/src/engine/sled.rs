@@ -1,7 +1,7 @@
-//! Records in `sled` 0.34, a B-tree over a log.
+//! The record store on `sled` 0.34, a B-tree over a log.
 //!
-//! sled has no snapshots and its `flush` does not sync on Linux (it is `sync_file_range`), so this adapter adds both: see
-//! [`snapshot`] and [`SyncedFiles`].
+//! sled has no snapshots, and its `flush` is not durable on Linux (it uses `sync_file_range`). This adapter adds both:
+//! see [`snapshot`] and [`SyncedFiles`].
 
 mod snapshot;
 mod synced_files;
@@ -19,38 +19,39 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use tokio::time::Instant;
 
-use self::snapshot::Versioned;
+use self::snapshot::VersionedTree;
 use self::synced_files::SyncedFiles;
 use super::half_created;
 use crate::open_files;
 
-/// The tree that sled always has, which holds no keyspace.
+/// sled's built-in tree, which is not one of our keyspaces.
 const DEFAULT_TREE: &[u8] = b"__sled__default";
 
-/// How long a store that was closed may still hold its folder.
-const LET_GO_MAX: Duration = Duration::from_secs(10);
-const LOOK_AGAIN_AFTER: Duration = Duration::from_millis(5);
+/// How long to wait for a closed store to release the lock on its directory.
+const UNLOCK_WAIT_MAX: Duration = Duration::from_secs(10);
+const UNLOCK_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// A store of records in one folder.
+/// A sled record store in one directory.
 pub struct SledStore {
     database: ::sled::Db,
-    /// One for each open keyspace, shared by all its handles: its snapshots must see each other's writes.
-    open: Mutex<BTreeMap<KeyspaceName, Arc<Versioned>>>,
+    /// The open keyspaces. All handles to a keyspace share one entry, because every write must preserve the old rows
+    /// for the snapshots of all handles.
+    open: Mutex<BTreeMap<KeyspaceName, Arc<VersionedTree>>>,
     files: Mutex<SyncedFiles>,
 }
 
 impl SledStore {
-    /// Opens the store in `folder`, and creates it if there is none.
-    pub fn open(folder: &Path, cache_bytes: u64) -> Result<Self, RecordError> {
-        wait_until_let_go(folder);
-        half_created::clear_sled(folder).map_err(|e| failed("create the record store", e.into()))?;
+    /// Opens or creates the store in `directory`.
+    pub fn open(directory: &Path, cache_bytes: u64) -> Result<Self, RecordError> {
+        wait_until_unlocked(directory);
+        half_created::clear_sled(directory).map_err(|e| to_record_error("create the record store", e.into()))?;
         let database = ::sled::Config::new()
-            .path(folder)
+            .path(directory)
             .cache_capacity(cache_bytes)
             .flush_every_ms(None)
             .open()
-            .map_err(|e| failed("open the record store", e))?;
-        Ok(Self { database, open: Mutex::default(), files: Mutex::new(SyncedFiles::of(folder)) })
+            .map_err(|e| to_record_error("open the record store", e))?;
+        Ok(Self { database, open: Mutex::default(), files: Mutex::new(SyncedFiles::new(directory)) })
     }
 }
 
@@ -60,8 +61,8 @@ impl RecordStore for SledStore {
         if let Some(versioned) = open.get(name) {
             return Ok(Arc::new(SledKeyspace(versioned.clone())));
         }
-        let tree = self.database.open_tree(name.as_str()).map_err(|e| failed("open a keyspace", e))?;
-        let versioned = Arc::new(Versioned::new(tree));
+        let tree = self.database.open_tree(name.as_str()).map_err(|e| to_record_error("open a keyspace", e))?;
+        let versioned = Arc::new(VersionedTree::new(tree));
         open.insert(name.clone(), versioned.clone());
         Ok(Arc::new(SledKeyspace(versioned)))
     }
@@ -83,15 +84,15 @@ impl RecordStore for SledStore {
 
     fn drop_keyspace(&self, name: &KeyspaceName) -> Result<(), RecordError> {
         self.open.lock().unwrap_or_else(PoisonError::into_inner).remove(name);
-        self.database.drop_tree(name.as_str()).map(|_| ()).map_err(|e| failed("drop a keyspace", e))
+        self.database.drop_tree(name.as_str()).map(|_| ()).map_err(|e| to_record_error("drop a keyspace", e))
     }
 
     fn persist(&self) -> Result<(), RecordError> {
         let action = "make records durable";
-        self.database.flush().map_err(|e| failed(action, e))?;
+        self.database.flush().map_err(|e| to_record_error(action, e))?;
         let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
         files.sync().map_err(|e| {
-            if open_files::are_used_up(&e) {
+            if open_files::is_exhausted(&e) {
                 RecordError::NoFiles
             } else {
                 RecordError::Io { action, source: Box::new(e) }
@@ -100,7 +101,7 @@ impl RecordStore for SledStore {
     }
 }
 
-struct SledKeyspace(Arc<Versioned>);
+struct SledKeyspace(Arc<VersionedTree>);
 
 impl Keyspace for SledKeyspace {
     fn write(&self, writes: &[RowWrite]) -> Result<(), RecordError> {
@@ -112,7 +113,7 @@ impl Keyspace for SledKeyspace {
     }
 
     fn disk_bytes(&self) -> u64 {
-        // sled only knows what all trees take together.
+        // sled only reports the total size of all trees.
         0
     }
 }
@@ -127,16 +128,17 @@ impl Records for SledKeyspace {
     }
 }
 
-/// A write that sled has handed to its threads keeps the lock of the folder, also after the store was dropped.
-fn wait_until_let_go(folder: &Path) {
-    let Ok(locked) = File::open(folder.join("db")) else { return };
-    let end = Instant::now() + LET_GO_MAX;
-    while matches!(locked.try_lock(), Err(TryLockError::WouldBlock)) && Instant::now() < end {
-        std::thread::sleep(LOOK_AGAIN_AFTER);
+/// Waits for the previous store's file lock. A write that is queued on sled's threads keeps the lock even after the
+/// store is dropped.
+fn wait_until_unlocked(directory: &Path) {
+    let Ok(locked) = File::open(directory.join("db")) else { return };
+    let deadline = Instant::now() + UNLOCK_WAIT_MAX;
+    while matches!(locked.try_lock(), Err(TryLockError::WouldBlock)) && Instant::now() < deadline {
+        std::thread::sleep(UNLOCK_POLL_INTERVAL);
     }
 }
 
-fn failed(action: &'static str, error: ::sled::Error) -> RecordError {
+fn to_record_error(action: &'static str, error: ::sled::Error) -> RecordError {
     match error {
         ::sled::Error::Corruption { .. } => RecordError::Corrupt { action, source: Box::new(error) },
         _ => RecordError::Io { action, source: Box::new(error) },

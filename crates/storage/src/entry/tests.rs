@@ -1,4 +1,5 @@
-//! Golden bytes of each format version, round trips, and bytes that are no entry.
+//! Tests the encoding of Raft log entries: golden bytes, round trips and invalid input. An `Activate` entry starts a
+//! leader's epoch, and a `Batch` writes rows.
 
 use super::*;
 
@@ -28,7 +29,7 @@ fn batch() -> Entry {
     })
 }
 
-/// These bytes are on disks: a change of this test is a new format version, never an edit.
+/// Existing disks contain these bytes. Never edit them: add a new format version instead.
 #[test]
 fn golden_bytes_of_version_1() {
     #[track_caller]
@@ -50,7 +51,7 @@ fn decoded_rows_share_the_memory_of_the_entry() {
 }
 
 #[test]
-fn what_is_no_entry_is_refused() {
+fn invalid_entries_are_rejected() {
     #[track_caller]
     fn check(bytes: &[u8], expected: &str) {
         let error = decode(&Bytes::copy_from_slice(bytes)).unwrap_err();
@@ -67,7 +68,7 @@ fn what_is_no_entry_is_refused() {
 }
 
 #[test]
-fn every_cut_of_an_entry_is_refused() {
+fn truncated_entries_are_rejected() {
     let bytes = encode(&batch());
     for length in 0..bytes.len() {
         assert!(decode(&bytes.slice(..length)).is_err(), "cut at {length}");

@@ -1,44 +1,43 @@
-//! How large the log's files, batches, queues and caches are.
+//! Size limits for the Raft log's segment files, batches, queue and cache.
 
-/// The log's settings. The bounds that nobody needs to change are constants of this module.
+/// The adjustable settings of the Raft log. Fixed limits are constants of this module.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogConfig {
-    /// A segment that has reached this many bytes is followed by a new one. At most [`SEGMENT_BYTES_MAX`].
+pub struct RaftLogConfig {
+    /// The size at which the log starts a new segment. Capped at [`SEGMENT_BYTES_MAX`].
     pub segment_bytes: u64,
-    /// Entries that are durable stay in memory up to this many bytes per group, so that followers and the state machine
-    /// read them without the disk. The oldest leave first.
+    /// The bytes of durable entries that each group caches, so that replication and the state machine need not read the
+    /// disk. The oldest entries are evicted first.
     pub cached_bytes_per_group: usize,
 }
 
-impl Default for LogConfig {
+impl Default for RaftLogConfig {
     fn default() -> Self {
         Self { segment_bytes: 64 << 20, cached_bytes_per_group: 1 << 20 }
     }
 }
 
-/// No segment is asked to grow beyond this: offsets in it are 32 bits wide, and one batch may lie beyond its end.
+/// The largest segment size. Offsets in a segment have 32 bits, and the last batch may extend beyond this size.
 pub const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
-/// Changes that wait for the log thread. Enough for two batches; when it is full, the next change waits for room.
+/// The number of changes that can be queued for the log thread: two full batches. Further changes wait.
 pub(super) const QUEUE_WRITES_MAX: usize = 2 * BATCH_WRITES_MAX;
 
-/// Bytes of entries that wait for the log thread, in units of 1 KiB so that they count as semaphore permits: 64 MiB, what
-/// a disk takes in well under a second. When it is full, the next append waits for room; an append larger than all of it
-/// waits until it is alone.
+/// The total size of queued entries, as semaphore permits of 1 KiB. A disk writes these 64 MiB in well under a second.
+/// Further appends wait, and one that exceeds the limit by itself waits until no other append is queued.
 pub(super) const QUEUE_KIB_MAX: u32 = 64 << 10;
 
-/// Changes of one frame. More would make the first of them wait longer without saving syncs that matter.
+/// The most changes in one batch. More would delay the first change without saving many syncs.
 pub(super) const BATCH_WRITES_MAX: usize = 1024;
 
-/// A frame takes no further change beyond these bytes. One append may be larger by itself.
+/// The size at which a batch accepts no more changes. A single append may exceed it.
 pub(super) const BATCH_BYTES_MAX: usize = 8 << 20;
 
-/// Files of removed segments kept to be written again, which spares the file system the growth of a new one. Two
-/// segments end between checkpoints at most; the others are deleted.
+/// The number of obsolete segment files that are kept for reuse, which saves allocating new ones. At most two segments
+/// fill up between checkpoints.
 pub(super) const SPARE_SEGMENTS_MAX: usize = 2;
 
-/// A log that grew by this much since its last checkpoint is due for one. It bounds what a restart replays and applies.
+/// The growth of the log after which a checkpoint is due. This bounds how much a restart must replay and apply.
 pub const CHECKPOINT_BYTES: u64 = 64 << 20;
 
-/// A checkpoint is due after this many seconds, however little was written: an idle group may pin old segments.
+/// The time after which a checkpoint is due even if little was written, because an idle group may pin old segments.
 pub const CHECKPOINT_INTERVAL_SECONDS: u64 = 30;

@@ -1,9 +1,9 @@
-//! The folder that holds the log, as the log sees it: flat names, positioned reads and writes, two kinds of sync.
+//! The file system interface of the Raft log: one flat directory, with positioned reads and writes.
 //!
-//! * What was written is there after a power loss only once [`LogFile::sync`] returned; a created, renamed or removed
-//!   name only once [`LogDisk::sync_names`] returned.
-//! * [`FolderDisk`] is a real folder, locked against a second process. `PowerLossDisk` is one in
-//!   memory that forgets what was not synced.
+//! * Written bytes are certain to survive a power loss only after [`LogDiskFile::sync`]. Creating, renaming or removing
+//!   a file is durable only after [`LogDisk::sync_directory`].
+//! * [`DirectoryDisk`] is a real directory, locked against other processes. Tests use `PowerLossDisk`, an in-memory
+//!   implementation that can lose unsynced data.
 
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -11,90 +11,90 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The file whose lock says that a process uses the folder.
+/// The file that a process locks while it uses the directory.
 const LOCK_NAME: &str = "LOCK";
 
-/// A folder of log files.
+/// A directory of log files.
 pub trait LogDisk: Send + Sync + 'static {
-    /// Where it is, for error messages.
+    /// Returns the directory's location, for error messages.
     fn describe(&self) -> String;
-    /// All names in it, in no order.
+    /// Returns the names of all files, in no particular order.
     fn names(&self) -> io::Result<Vec<String>>;
     /// Opens an existing file for reading and writing.
-    fn open(&self, name: &str) -> io::Result<Arc<dyn LogFile>>;
-    /// Creates a file, or empties the one that has the name.
-    fn create(&self, name: &str) -> io::Result<Arc<dyn LogFile>>;
-    /// Gives a file another name, replacing the file that has it.
+    fn open(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>>;
+    /// Creates a file, or truncates an existing one.
+    fn create(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>>;
+    /// Renames a file, replacing any file named `to`.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
-    /// Removes a name.
+    /// Removes a file.
     fn remove(&self, name: &str) -> io::Result<()>;
-    /// Makes the names durable.
-    fn sync_names(&self) -> io::Result<()>;
+    /// Makes earlier creations, renames and removals durable.
+    fn sync_directory(&self) -> io::Result<()>;
 }
 
 /// One file of a [`LogDisk`].
-pub trait LogFile: Send + Sync + 'static {
-    /// Its length in bytes.
+pub trait LogDiskFile: Send + Sync + 'static {
+    /// Returns the file's length in bytes.
     fn size(&self) -> io::Result<u64>;
-    /// Fills `buffer` from `offset`; an error if the file ends before that.
+    /// Fills `buffer` from `offset`. Fails if the file is too short.
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()>;
     /// Writes all of `bytes` at `offset`.
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()>;
     /// Reserves space up to `size` bytes, so that later writes neither grow the file nor find the disk full.
     fn allocate(&self, size: u64) -> io::Result<()>;
-    /// Makes what was written durable.
+    /// Makes earlier writes durable.
     fn sync(&self) -> io::Result<()>;
 }
 
-/// A real folder, held by an exclusive lock until it is dropped.
+/// A real directory, exclusively locked until this value is dropped.
 #[derive(Debug)]
-pub struct FolderDisk {
-    folder: PathBuf,
-    /// The folder itself, so that a sync of its names needs no further file.
-    opened: File,
+pub struct DirectoryDisk {
+    directory: PathBuf,
+    /// Kept open, so that syncing the directory needs no new file descriptor.
+    directory_handle: File,
     _lock: File,
 }
 
-impl FolderDisk {
-    /// Opens `folder`, creating it if needed. An error if another process holds it.
-    pub fn open(folder: &Path) -> io::Result<Self> {
-        create_folder(folder)?;
+impl DirectoryDisk {
+    /// Opens or creates `directory`. Fails if another process has locked it.
+    pub fn open(directory: &Path) -> io::Result<Self> {
+        create_directory(directory)?;
         let lock =
-            OpenOptions::new().create(true).truncate(false).read(true).write(true).open(folder.join(LOCK_NAME))?;
+            OpenOptions::new().create(true).truncate(false).read(true).write(true).open(directory.join(LOCK_NAME))?;
         lock.try_lock().map_err(|e| {
-            let reason = format!("{} is in use by another process ({e}): stop that node first", folder.display());
+            let reason = format!("{} is in use by another process ({e}): stop that node first", directory.display());
             io::Error::new(io::ErrorKind::WouldBlock, reason)
         })?;
-        Ok(Self { folder: folder.to_owned(), opened: File::open(folder)?, _lock: lock })
+        Ok(Self { directory: directory.to_owned(), directory_handle: File::open(directory)?, _lock: lock })
     }
 }
 
-/// Creates the folder so that it is there after a power loss: what lies in it is no more durable than its own name.
-fn create_folder(folder: &Path) -> io::Result<()> {
-    let folder = std::path::absolute(folder)?;
-    let existing = folder.ancestors().find(|ancestor| ancestor.is_dir()).map(Path::to_owned);
-    std::fs::create_dir_all(&folder)?;
-    for parent in folder.ancestors().skip(1) {
+/// Creates `directory` and syncs its parents. Its files survive a power loss only if the directory itself does.
+fn create_directory(directory: &Path) -> io::Result<()> {
+    let directory = std::path::absolute(directory)?;
+    let existing = directory.ancestors().find(|ancestor| ancestor.is_dir()).map(Path::to_owned);
+    std::fs::create_dir_all(&directory)?;
+    for parent in directory.ancestors().skip(1) {
         match File::open(parent).and_then(|parent| parent.sync_all()) {
-            // A folder that someone else made, in one that this process may not read, is theirs to make durable.
+            // This process cannot read the parent, so durability is left to the user who created the directory.
             Err(e) if e.kind() == io::ErrorKind::PermissionDenied => break,
             result => result?,
         }
-        if existing.as_deref().is_none_or(|existing| existing == parent || existing == folder) {
+        if existing.as_deref().is_none_or(|existing| existing == parent || existing == directory) {
             break;
         }
     }
     Ok(())
 }
 
-impl LogDisk for FolderDisk {
+impl LogDisk for DirectoryDisk {
     fn describe(&self) -> String {
-        self.folder.display().to_string()
+        self.directory.display().to_string()
     }
 
     fn names(&self) -> io::Result<Vec<String>> {
         let mut names = Vec::new();
-        for entry in std::fs::read_dir(&self.folder)? {
+        for entry in std::fs::read_dir(&self.directory)? {
             if let Ok(name) = entry?.file_name().into_string() {
                 names.push(name);
             }
@@ -102,29 +102,29 @@ impl LogDisk for FolderDisk {
         Ok(names)
     }
 
-    fn open(&self, name: &str) -> io::Result<Arc<dyn LogFile>> {
-        Ok(Arc::new(OpenOptions::new().read(true).write(true).open(self.folder.join(name))?))
+    fn open(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>> {
+        Ok(Arc::new(OpenOptions::new().read(true).write(true).open(self.directory.join(name))?))
     }
 
-    fn create(&self, name: &str) -> io::Result<Arc<dyn LogFile>> {
-        let path = self.folder.join(name);
+    fn create(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>> {
+        let path = self.directory.join(name);
         Ok(Arc::new(OpenOptions::new().create(true).truncate(true).read(true).write(true).open(path)?))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        std::fs::rename(self.folder.join(from), self.folder.join(to))
+        std::fs::rename(self.directory.join(from), self.directory.join(to))
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        std::fs::remove_file(self.folder.join(name))
+        std::fs::remove_file(self.directory.join(name))
     }
 
-    fn sync_names(&self) -> io::Result<()> {
-        self.opened.sync_all()
+    fn sync_directory(&self) -> io::Result<()> {
+        self.directory_handle.sync_all()
     }
 }
 
-impl LogFile for File {
+impl LogDiskFile for File {
     fn size(&self) -> io::Result<u64> {
         Ok(self.metadata()?.len())
     }
@@ -139,7 +139,7 @@ impl LogFile for File {
 
     fn allocate(&self, size: u64) -> io::Result<()> {
         match rustix::fs::fallocate(self, rustix::fs::FallocateFlags::empty(), 0, size) {
-            // A file system without reservations still takes the writes.
+            // Writes still work on a file system that cannot preallocate.
             Err(rustix::io::Errno::OPNOTSUPP) | Ok(()) => Ok(()),
             Err(e) => Err(e.into()),
         }

@@ -1,7 +1,8 @@
-//! Watches the free space of the disk that holds the log.
+//! Monitors the free space of the disk that holds the Raft log.
 //!
-//! Below the watermark the node refuses proposals and transfers its leadership while the log still works. The reserve file
-//! is then deleted, so that what is in flight finds room; it comes back when there is space for it and the watermark.
+//! Below a watermark, the node refuses Raft proposals and transfers its leadership while the log still works. The guard
+//! then deletes a preallocated reserve file, to make space for writes in flight. It recreates the file once both the
+//! reserve and the watermark fit.
 
 use std::fs::File;
 use std::io::{self, ErrorKind};
@@ -12,70 +13,71 @@ use rustix::io::Errno;
 
 const RESERVE_NAME: &str = "reserve";
 
-/// What to watch.
+/// The directory and thresholds of a [`DiskGuard`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiskGuardConfig {
-    /// The folder whose disk is watched; the reserve file lies in it.
-    pub folder: PathBuf,
+    /// A directory on the monitored disk. It contains the reserve file.
+    pub directory: PathBuf,
     /// Free bytes below which the node stops taking proposals.
     pub watermark_bytes: u64,
     /// The size of the reserve file.
     pub reserve_bytes: u64,
 }
 
-/// Whether the node may take proposals.
+/// Whether the disk has enough space for the node to accept proposals.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiskSpace {
-    /// It may.
+    /// The node may accept proposals.
     Enough {
-        /// Free bytes, without the reserve.
+        /// The free space, not counting the reserve.
         free_bytes: u64,
     },
-    /// It must not: proposals are refused and leadership is transferred.
+    /// The node must refuse proposals and transfer its leadership.
     Low {
-        /// Free bytes, with the reserve let go.
+        /// The free space after deleting the reserve.
         free_bytes: u64,
-        /// So many bytes more must be free.
+        /// How much more space must be freed.
         missing_bytes: u64,
     },
 }
 
-/// Watches one folder. [`DiskGuard::check`] blocks on the file system: call it from a thread that may.
+/// Monitors the disk of one directory. [`DiskGuard::check`] does blocking I/O.
 #[derive(Debug)]
 pub struct DiskGuard {
     config: DiskGuardConfig,
 }
 
 impl DiskGuardConfig {
-    /// The default bounds for a folder: 512 MiB must stay free beside a reserve of 64 MiB.
-    pub fn new(folder: PathBuf) -> Self {
-        Self { folder, watermark_bytes: 512 << 20, reserve_bytes: 64 << 20 }
+    /// Returns the defaults: 512 MiB must stay free in addition to a reserve of 64 MiB.
+    pub fn new(directory: PathBuf) -> Self {
+        Self { directory, watermark_bytes: 512 << 20, reserve_bytes: 64 << 20 }
     }
 }
 
 impl DiskGuard {
-    /// Creates the folder if needed.
+    /// Creates the guard, and its directory if needed.
     pub fn new(config: DiskGuardConfig) -> io::Result<Self> {
-        std::fs::create_dir_all(&config.folder)?;
+        std::fs::create_dir_all(&config.directory)?;
         Ok(Self { config })
     }
 
-    /// Looks at the disk, and creates or deletes the reserve accordingly.
+    /// Measures the free space, and creates or deletes the reserve accordingly.
     ///
-    /// Without its reserve the disk is low until there is room for both: the space that the reserve gave back is not free.
+    /// The disk stays low until both the watermark and the reserve fit, so deleting the reserve does not make space for
+    /// new work.
     pub fn check(&self) -> io::Result<DiskSpace> {
-        self.check_by(|| {
-            let space = rustix::fs::statvfs(&self.config.folder)?;
+        self.check_with(|| {
+            let space = rustix::fs::statvfs(&self.config.directory)?;
             Ok(space.f_bavail.saturating_mul(space.f_frsize))
         })
     }
 
-    /// The same on a disk of which `free_bytes` says how much is free.
-    pub(crate) fn check_by(&self, free_bytes: impl Fn() -> io::Result<u64>) -> io::Result<DiskSpace> {
-        let DiskGuardConfig { folder, watermark_bytes, reserve_bytes } = &self.config;
-        let reserve = folder.join(RESERVE_NAME);
+    /// Like [`Self::check`], but measures the free space with `free_bytes`.
+    pub(crate) fn check_with(&self, free_bytes: impl Fn() -> io::Result<u64>) -> io::Result<DiskSpace> {
+        let DiskGuardConfig { directory, watermark_bytes, reserve_bytes } = &self.config;
+        let reserve = directory.join(RESERVE_NAME);
         let reserved_bytes = match std::fs::metadata(&reserve) {
-            Ok(found) => found.len(),
+            Ok(metadata) => metadata.len(),
             Err(error) if error.kind() == ErrorKind::NotFound => 0,
             Err(error) => return Err(error),
         };
@@ -92,7 +94,7 @@ impl DiskGuard {
     }
 }
 
-/// Makes the file as large as that. Says whether there was room.
+/// Creates a file and preallocates `bytes` for it. Returns `false` if the disk is too full.
 fn allocate(path: &Path, bytes: u64) -> io::Result<bool> {
     let file = File::create(path)?;
     match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, bytes) {

@@ -1,44 +1,45 @@
-//! Waiting for the log: the state machine applies an entry only when this node's own log holds it durably.
+//! Waits for Raft entries to become durable. The state machine applies an entry only once this node's own log has
+//! synced it.
 
 use tokio::sync::watch;
 
-use super::error::LogFailed;
-use super::group::Durable;
+use super::error::LogFailedError;
+use super::group::DurableState;
 
-/// Follows how far one group's log is durable.
+/// Watches how far one Raft group's log is durable.
 #[derive(Debug, Clone)]
 pub struct DurableWatch {
-    durable: watch::Receiver<Durable>,
-    failed: watch::Receiver<Option<LogFailed>>,
+    durable: watch::Receiver<DurableState>,
+    failed: watch::Receiver<Option<LogFailedError>>,
 }
 
 impl DurableWatch {
-    pub(super) fn new(durable: watch::Receiver<Durable>, failed: watch::Receiver<Option<LogFailed>>) -> Self {
+    pub(super) fn new(durable: watch::Receiver<DurableState>, failed: watch::Receiver<Option<LogFailedError>>) -> Self {
         Self { durable, failed }
     }
 
-    /// One past the last durable entry.
+    /// Returns the index after the last durable entry, or 0 if the log has stopped.
     pub fn end(&self) -> u64 {
         match *self.durable.borrow() {
-            Durable::Below(end) => end,
-            Durable::Stopped => 0,
+            DurableState::Below(end) => end,
+            DurableState::Stopped => 0,
         }
     }
 
-    /// Returns once the entry at `index` is durable; an error if it never will be.
-    pub async fn reached(&mut self, index: u64) -> Result<(), LogFailed> {
-        let found = self.durable.wait_for(|durable| match durable {
-            Durable::Below(end) => *end > index,
-            Durable::Stopped => true,
+    /// Waits until the entry at `index` is durable. Fails if the log stops or the group is dropped.
+    pub async fn wait_for_index(&mut self, index: u64) -> Result<(), LogFailedError> {
+        let changed = self.durable.wait_for(|durable| match durable {
+            DurableState::Below(end) => *end > index,
+            DurableState::Stopped => true,
         });
-        let stopped = match found.await {
-            Ok(durable) => *durable == Durable::Stopped,
-            Err(_) => return Err(LogFailed { reason: "the group was dropped from this node".into() }),
+        let stopped = match changed.await {
+            Ok(durable) => *durable == DurableState::Stopped,
+            Err(_) => return Err(LogFailedError { reason: "the group was dropped from this node".into() }),
         };
         if !stopped {
             return Ok(());
         }
-        let unknown = || LogFailed { reason: "its writer thread has exited".into() };
+        let unknown = || LogFailedError { reason: "its writer thread has exited".into() };
         Err(self.failed.borrow().clone().unwrap_or_else(unknown))
     }
 }

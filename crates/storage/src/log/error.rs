@@ -1,109 +1,109 @@
-//! What can go wrong with the log, one enum per operation.
+//! The errors of the Raft log, by operation.
 
 use std::io;
 use std::sync::Arc;
 
-/// Why a log was not opened. None of these is repaired by guessing: a replica that forgets what it acknowledged breaks
-/// its group.
+/// Why the log cannot be opened. There is no automatic repair, because a replica that forgets acknowledged data breaks
+/// the safety of its Raft group.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenLogError {
-    /// The disk did not do what it was asked.
-    #[error("cannot open the Raft log in {folder}")]
+    /// An I/O operation failed.
+    #[error("cannot open the Raft log in {directory}")]
     Disk {
-        /// The folder of the log.
-        folder: String,
-        /// What the operating system said.
+        /// The log's directory.
+        directory: String,
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
-    /// Bytes that were durable have changed.
+    /// Data that was durable is corrupt.
     #[error(
-        "the Raft log is damaged: {folder}/{file} at offset {offset}: {reason}. This node must not start with this \
+        "the Raft log is damaged: {directory}/{file} at offset {offset}: {reason}. This node must not start with this \
          log: stop it, move its data directory aside, and rebuild it from its peers as a new node"
     )]
     Damaged {
-        /// The folder of the log.
-        folder: String,
+        /// The log's directory.
+        directory: String,
         /// The segment file.
         file: String,
         /// Where the damaged batch begins, in bytes from the start of the file.
         offset: u64,
-        /// What is wrong with it.
+        /// A description of the corruption.
         reason: String,
     },
     /// Segment files that the log needs are gone.
     #[error(
-        "the Raft log in {folder} is incomplete: {reason}. This node must not start with this log: restore the missing \
+        "the Raft log in {directory} is incomplete: {reason}. This node must not start with this log: restore the missing \
          files, or move its data directory aside and rebuild it from its peers as a new node"
     )]
     Incomplete {
-        /// The folder of the log.
-        folder: String,
-        /// What is missing.
+        /// The log's directory.
+        directory: String,
+        /// A description of the missing data.
         reason: String,
     },
 }
 
-/// The log has stopped for good: a write or a sync failed, and what reached the disk is unknown.
+/// The log has stopped permanently: a write or sync failed, so the content of the disk is unknown.
 #[derive(Debug, Clone, thiserror::Error)]
 #[error("the Raft log has stopped: {reason}")]
-pub struct LogFailed {
-    /// What failed.
+pub struct LogFailedError {
+    /// A description of the failure.
     pub reason: Arc<str>,
 }
 
-impl From<LogFailed> for io::Error {
-    fn from(failed: LogFailed) -> Self {
+impl From<LogFailedError> for io::Error {
+    fn from(failed: LogFailedError) -> Self {
         Self::other(failed)
     }
 }
 
-/// Entries that would leave a hole behind the last one.
+/// An append did not start directly after the group's last entry.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("group {group}: cannot append entry {found} because the next index of the log is {expected}")]
-pub struct IndexGap {
-    /// The group.
+pub struct IndexGapError {
+    /// The Raft group.
     pub group: u32,
-    /// The index that would have followed.
+    /// The next index of the group's log.
     pub expected: u64,
-    /// The index that was given.
+    /// The first index of the append.
     pub found: u64,
 }
 
 /// Why entries were not appended.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum AppendError {
-    /// They do not follow the log. Nothing was written.
+    /// The entries do not start at the next index. Nothing was written.
     #[error(transparent)]
-    Gap(#[from] IndexGap),
+    Gap(#[from] IndexGapError),
     /// The log has stopped.
     #[error(transparent)]
-    Failed(#[from] LogFailed),
+    Failed(#[from] LogFailedError),
 }
 
 /// Why entries were not read.
 #[derive(Debug, thiserror::Error)]
-pub enum ReadError {
-    /// The disk did not do what it was asked.
+pub enum ReadLogError {
+    /// An I/O operation failed.
     #[error("cannot read entry {index} of group {group}")]
     Disk {
-        /// The group.
+        /// The Raft group.
         group: u32,
-        /// The entry.
+        /// The entry's index.
         index: u64,
-        /// What the operating system said.
+        /// The I/O error.
         #[source]
         source: io::Error,
     },
-    /// What the disk holds is not what was written.
+    /// The stored entry is corrupt.
     #[error("entry {index} of group {group} is damaged on disk: rebuild this node from its peers")]
     Damaged {
-        /// The group.
+        /// The Raft group.
         group: u32,
-        /// The entry.
+        /// The entry's index.
         index: u64,
     },
     /// The log has stopped.
     #[error(transparent)]
-    Failed(#[from] LogFailed),
+    Failed(#[from] LogFailedError),
 }

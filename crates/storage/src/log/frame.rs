@@ -1,25 +1,26 @@
-//! How one batch lies in a segment: `magic | length | checksum of the payload | checksum of this header | payload`.
+//! A frame is one batch of writes in a segment file of the Raft log:
+//! `magic | length | payload checksum | header checksum | payload`, little endian.
 //!
-//! Both checksums cover the segment's number and the frame's offset, so a frame is well formed in one place only: what an
-//! earlier life of a reused file left behind, or a copy inside a payload, is never taken for a batch. Integers are little
-//! endian. A frame is written and synced as a whole before the next is begun.
+//! Both checksums also cover the segment number and the frame's offset, so a frame is valid only where it was written.
+//! Stale bytes in a reused file, or a copy of a frame inside a payload, are therefore never mistaken for a frame. Each
+//! frame is written and synced before the next one starts.
 
-/// Bytes before a frame's payload.
+/// The length of the header that precedes the payload.
 pub(super) const FRAME_HEADER_LEN: usize = 16;
 
-/// The first bytes of each frame. A cheap filter for [`any_frame_from`]; the checksums decide.
+/// The first bytes of each frame. They are a cheap filter for [`find_frame`], while the checksums determine validity.
 const MAGIC: [u8; 4] = *b"BtnF";
 
-/// Bytes that [`any_frame_from`] looks at together: the reserved end of a segment is long and empty.
+/// The block size in which [`find_frame`] skips the long, empty, preallocated end of a segment.
 const SEARCH_STRIDE: usize = 4096;
 
-/// Begins a frame: room for the header, the payload is appended behind it.
+/// Resets `buffer` to a blank header. The caller then appends the payload.
 pub(super) fn begin(buffer: &mut Vec<u8>) {
     buffer.clear();
     buffer.resize(FRAME_HEADER_LEN, 0);
 }
 
-/// Ends a frame begun with [`begin`]: fills in the header for its place.
+/// Completes a frame from [`begin`] by filling in the header for the position where it will be written.
 pub(super) fn seal(buffer: &mut [u8], segment: u64, offset: u64) {
     let (header, payload) = buffer.split_at_mut(FRAME_HEADER_LEN);
     let length = u32::try_from(payload.len()).expect("the batch bound is far below 4 GiB");
@@ -30,7 +31,7 @@ pub(super) fn seal(buffer: &mut [u8], segment: u64, offset: u64) {
     header[12..].copy_from_slice(&header_checksum.to_le_bytes());
 }
 
-/// The payload of the well-formed frame at `offset` of a segment's bytes, if there is one.
+/// Returns the payload of the frame at `offset` in a segment's `bytes`, or `None` if no valid frame starts there.
 pub(super) fn payload_at(bytes: &[u8], segment: u64, offset: usize) -> Option<&[u8]> {
     let rest = bytes.get(offset..)?;
     let (header, rest) = rest.split_at_checked(FRAME_HEADER_LEN)?;
@@ -38,16 +39,16 @@ pub(super) fn payload_at(bytes: &[u8], segment: u64, offset: usize) -> Option<&[
         return None;
     }
     let word = |at: usize| u32::from_le_bytes([header[at], header[at + 1], header[at + 2], header[at + 3]]);
-    let place = offset as u64;
-    if word(12) != checksum(segment, place, &header[..12]) {
+    let position = offset as u64;
+    if word(12) != checksum(segment, position, &header[..12]) {
         return None;
     }
     let payload = rest.get(..word(4) as usize)?;
-    (word(8) == checksum(segment, place, payload)).then_some(payload)
+    (word(8) == checksum(segment, position, payload)).then_some(payload)
 }
 
-/// The offset of the first well-formed frame at or after `from`.
-pub(super) fn any_frame_from(bytes: &[u8], segment: u64, from: usize) -> Option<usize> {
+/// Returns the offset of the first valid frame at or after `from`.
+pub(super) fn find_frame(bytes: &[u8], segment: u64, from: usize) -> Option<usize> {
     let mut start = from;
     while start < bytes.len() {
         let end = bytes.len().min(start + SEARCH_STRIDE);

@@ -1,4 +1,5 @@
-//! One group's part of the log in memory: where its durable entries lie, its newest entries themselves, its rows.
+//! The in-memory state of one Raft group's log: the disk locations of durable entries, the newest entries themselves,
+//! and metadata rows such as the vote.
 //!
 //! ```text
 //!            first                tail_first      durable end          end
@@ -6,127 +7,130 @@
 //!                                      ├── tail: in memory, cached or not yet durable ──┤
 //! ```
 //!
-//! * What is not durable is in the tail; what is durable is located. In between both may hold an entry.
-//! * The handle changes the visible end at once ([`Group::push`], [`Group::cut`]); the log thread follows with what is
-//!   durable, in the same order.
+//! * Every durable entry has a location, and every other entry is in the tail. A cached entry is in both.
+//! * The `RaftLog` handle changes the entries that readers see immediately ([`GroupLog::push`],
+//!   [`GroupLog::begin_truncation`]). The log thread updates the durable part later, in the same order.
+//! * A *live* entry is one that is neither purged nor truncated.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
 use tokio::sync::watch;
 
-use super::error::IndexGap;
-use super::record::Row;
+use super::error::IndexGapError;
+use super::record::MetadataRow;
 
-/// Where an entry's record lies.
+/// The position of an entry's record in a segment file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Location {
+pub(super) struct EntryLocation {
     pub segment: u64,
     pub offset: u32,
     pub length: u32,
 }
 
-/// The last entry that was purged, and what consensus keeps of it.
+/// The point up to which a group's oldest entries were removed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Purged {
-    /// The highest index that is gone.
+pub struct PurgePoint {
+    /// The index of the last purged entry.
     pub through: u64,
-    /// Bytes that consensus gave with it.
+    /// Opaque bytes with which the consensus layer identifies that entry.
     pub mark: Bytes,
 }
 
 /// How far a group's log is durable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Durable {
-    /// All entries below this index.
+pub(super) enum DurableState {
+    /// All entries below this index are durable.
     Below(u64),
     /// The log has stopped; nothing more becomes durable.
     Stopped,
 }
 
+/// The log of one Raft group. `lazy_rows` are readable, but are only written together with the group's next append.
 #[derive(Debug)]
-pub(super) struct Group {
+pub(super) struct GroupLog {
     first: u64,
-    located: VecDeque<Location>,
+    locations: VecDeque<EntryLocation>,
     tail_first: u64,
     tail: VecDeque<Bytes>,
     tail_bytes: usize,
-    purged: Option<Purged>,
-    rows: BTreeMap<Row, Bytes>,
-    lazy_rows: BTreeMap<Row, Bytes>,
-    cuts_in_flight: u32,
-    durable: watch::Sender<Durable>,
+    purged: Option<PurgePoint>,
+    rows: BTreeMap<MetadataRow, Bytes>,
+    lazy_rows: BTreeMap<MetadataRow, Bytes>,
+    pending_truncations: u32,
+    durable: watch::Sender<DurableState>,
 }
 
-impl Location {
-    /// Stands for an entry in a segment that was not replayed. It is purged later, found in an index, or lost.
-    pub(super) const ELSEWHERE: Self = Self { segment: 0, offset: 0, length: 0 };
+impl EntryLocation {
+    /// A placeholder for an entry in a segment that was not replayed at start-up. Unless a later record purges the
+    /// entry or a segment index locates it, the entry is lost.
+    pub(super) const UNRESOLVED: Self = Self { segment: 0, offset: 0, length: 0 };
 }
 
-impl Default for Group {
+impl Default for GroupLog {
     fn default() -> Self {
         Self {
             first: 0,
-            located: VecDeque::new(),
+            locations: VecDeque::new(),
             tail_first: 0,
             tail: VecDeque::new(),
             tail_bytes: 0,
             purged: None,
             rows: BTreeMap::new(),
             lazy_rows: BTreeMap::new(),
-            cuts_in_flight: 0,
-            durable: watch::Sender::new(Durable::Below(0)),
+            pending_truncations: 0,
+            durable: watch::Sender::new(DurableState::Below(0)),
         }
     }
 }
 
-/// What the handle sees and changes.
-impl Group {
-    pub(super) fn purged(&self) -> Option<&Purged> {
+/// The visible state, which the `RaftLog` handle reads and changes.
+impl GroupLog {
+    pub(super) fn purged(&self) -> Option<&PurgePoint> {
         self.purged.as_ref()
     }
 
-    /// One past the last visible entry.
+    /// Returns the index after the last visible entry.
     pub(super) fn end(&self) -> u64 {
         self.tail_first + self.tail.len() as u64
     }
 
-    /// The first visible entry; the end if there is none.
+    /// Returns the index of the first visible entry, or [`Self::end`] if there is none.
     pub(super) fn first(&self) -> u64 {
         self.first.min(self.end())
     }
 
-    pub(super) fn row(&self, row: Row) -> Option<Bytes> {
+    pub(super) fn row(&self, row: MetadataRow) -> Option<Bytes> {
         self.lazy_rows.get(&row).or_else(|| self.rows.get(&row)).cloned()
     }
 
-    pub(super) fn put_lazy_row(&mut self, row: Row, value: Bytes) {
+    pub(super) fn put_lazy_row(&mut self, row: MetadataRow, value: Bytes) {
         self.lazy_rows.insert(row, value);
     }
 
-    pub(super) fn durable(&self) -> watch::Receiver<Durable> {
+    pub(super) fn durable(&self) -> watch::Receiver<DurableState> {
         self.durable.subscribe()
     }
 
-    /// Makes entries from `index` on visible. They must follow the last one; a log that never held or purged anything
-    /// begins wherever it is told to.
-    pub(super) fn push(&mut self, group: u32, index: u64, entries: &[Bytes]) -> Result<(), IndexGap> {
-        let untouched = self.purged.is_none() && self.located.is_empty() && self.tail.is_empty();
-        if untouched && self.cuts_in_flight == 0 {
+    /// Makes `entries` visible, starting at `index`. They must follow the last entry, except that an empty log that was
+    /// never purged can start at any index.
+    pub(super) fn push(&mut self, group: u32, index: u64, entries: &[Bytes]) -> Result<(), IndexGapError> {
+        let is_new = self.purged.is_none() && self.locations.is_empty() && self.tail.is_empty();
+        if is_new && self.pending_truncations == 0 {
             self.first = index;
             self.tail_first = index;
         }
         if index != self.end() {
-            return Err(IndexGap { group, expected: self.end(), found: index });
+            return Err(IndexGapError { group, expected: self.end(), found: index });
         }
         self.tail_bytes += entries.iter().map(Bytes::len).sum::<usize>();
         self.tail.extend(entries.iter().cloned());
         Ok(())
     }
 
-    /// Hides entries from `end` on. [`Group::truncate`] follows when that is durable.
-    pub(super) fn cut(&mut self, end: u64) {
-        self.cuts_in_flight += 1;
+    /// Hides the entries from `end` on. The log thread calls [`GroupLog::truncate`] once the truncation is durable.
+    pub(super) fn begin_truncation(&mut self, end: u64) {
+        self.pending_truncations += 1;
         while self.tail_first + self.tail.len() as u64 > end {
             let Some(entry) = self.tail.pop_back() else { break };
             self.tail_bytes -= entry.len();
@@ -136,16 +140,16 @@ impl Group {
         }
     }
 
-    /// A visible entry, if it is still in memory.
+    /// Returns a visible entry if it is still in memory.
     pub(super) fn in_memory(&self, index: u64) -> Option<Bytes> {
         let at = usize::try_from(index.checked_sub(self.tail_first)?).ok()?;
         self.tail.get(at).cloned()
     }
 
-    /// Where a durable entry lies.
-    pub(super) fn location(&self, index: u64) -> Option<Location> {
+    /// Returns the location of a durable entry.
+    pub(super) fn location(&self, index: u64) -> Option<EntryLocation> {
         let at = usize::try_from(index.checked_sub(self.first)?).ok()?;
-        self.located.get(at).copied()
+        self.locations.get(at).copied()
     }
 
     fn purged_end(&self) -> u64 {
@@ -153,90 +157,91 @@ impl Group {
     }
 }
 
-/// What the log thread and the replay change: the durable part.
-impl Group {
-    /// One past the last durable entry.
+/// The durable state, which the log thread and the replay at start-up change.
+impl GroupLog {
+    /// Returns the index after the last durable entry.
     pub(super) fn durable_end(&self) -> u64 {
-        self.first + self.located.len() as u64
+        self.first + self.locations.len() as u64
     }
 
     pub(super) fn durable_first(&self) -> u64 {
         self.first
     }
 
-    pub(super) fn rows(&self) -> &BTreeMap<Row, Bytes> {
+    pub(super) fn rows(&self) -> &BTreeMap<MetadataRow, Bytes> {
         &self.rows
     }
 
-    /// The segment of the oldest live entry.
+    /// Returns the segment of the oldest live entry.
     pub(super) fn oldest_segment(&self) -> Option<u64> {
-        self.located.front().map(|location| location.segment)
+        self.locations.front().map(|location| location.segment)
     }
 
-    /// The live entries in a segment: the index of the first, and their locations.
-    pub(super) fn entries_in(&self, segment: u64) -> (u64, impl Iterator<Item = &Location>) {
-        let start = self.located.partition_point(|location| location.segment < segment);
-        let end = self.located.partition_point(|location| location.segment <= segment);
-        (self.first + start as u64, self.located.range(start..end))
+    /// Returns the index of the first live entry in `segment`, and the locations of all live entries in it.
+    pub(super) fn entries_in(&self, segment: u64) -> (u64, impl Iterator<Item = &EntryLocation>) {
+        let start = self.locations.partition_point(|location| location.segment < segment);
+        let end = self.locations.partition_point(|location| location.segment <= segment);
+        (self.first + start as u64, self.locations.range(start..end))
     }
 
     /// Sets the location of a live entry, unless a newer segment has already given it one.
-    pub(super) fn fill(&mut self, index: u64, location: Location) {
+    pub(super) fn resolve_location(&mut self, index: u64, location: EntryLocation) {
         let position = index.checked_sub(self.first).and_then(|position| usize::try_from(position).ok());
-        if let Some(known) = position.and_then(|position| self.located.get_mut(position))
-            && *known == Location::ELSEWHERE
+        if let Some(known) = position.and_then(|position| self.locations.get_mut(position))
+            && *known == EntryLocation::UNRESOLVED
         {
             *known = location;
         }
     }
 
-    /// The first live entry that no kept segment holds.
+    /// Returns the first live entry that was not found in any segment.
     pub(super) fn first_missing(&self) -> Option<u64> {
-        let at = self.located.iter().position(|location| *location == Location::ELSEWHERE)?;
+        let at = self.locations.iter().position(|location| *location == EntryLocation::UNRESOLVED)?;
         Some(self.first + at as u64)
     }
 
-    /// Notes that the entry is durable. `false` if it does not follow the one before.
-    pub(super) fn locate(&mut self, index: u64, location: Location) -> bool {
-        if self.located.is_empty() && self.purged.is_none() {
+    /// Records the location of a newly durable entry. Returns `false` if `index` does not follow the last durable
+    /// entry.
+    pub(super) fn push_location(&mut self, index: u64, location: EntryLocation) -> bool {
+        if self.locations.is_empty() && self.purged.is_none() {
             self.first = index;
         }
         let follows = index == self.durable_end();
         if follows {
-            self.located.push_back(location);
+            self.locations.push_back(location);
         }
         follows
     }
 
-    /// Sets the live range that the first replayed segment begins with.
-    pub(super) fn begin_at(&mut self, first: u64, end: u64) {
+    /// Sets the range of live entries at the start of the first replayed segment. Their locations are unresolved.
+    pub(super) fn set_initial_range(&mut self, first: u64, end: u64) {
         self.first = first;
-        self.located = (first..end).map(|_| Location::ELSEWHERE).collect();
+        self.locations = (first..end).map(|_| EntryLocation::UNRESOLVED).collect();
     }
 
     /// Forgets durable entries from `end` on.
     pub(super) fn truncate(&mut self, end: u64) {
         let keep = usize::try_from(end.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        self.located.truncate(keep);
-        if self.located.is_empty() {
+        self.locations.truncate(keep);
+        if self.locations.is_empty() {
             self.first = self.first.min(end.max(self.purged_end()));
         }
     }
 
-    /// Notes that a [`Group::cut`] is durable.
-    pub(super) fn cut_is_durable(&mut self) {
-        self.cuts_in_flight = self.cuts_in_flight.saturating_sub(1);
+    /// Records that a truncation from [`GroupLog::begin_truncation`] is durable.
+    pub(super) fn finish_truncation(&mut self) {
+        self.pending_truncations = self.pending_truncations.saturating_sub(1);
     }
 
-    /// Forgets entries through `purged.through`, also those that the group never held.
-    pub(super) fn purge(&mut self, purged: Purged) {
+    /// Removes the entries up to and including `purged.through`, which may be beyond the end of the log.
+    pub(super) fn purge(&mut self, purged: PurgePoint) {
         let first = purged.through + 1;
         if first <= self.purged_end() {
             return;
         }
-        let gone = usize::try_from(first.saturating_sub(self.first)).unwrap_or(usize::MAX);
-        self.located.drain(..gone.min(self.located.len()));
-        self.first = if self.located.is_empty() { first } else { self.first.max(first) };
+        let purged_count = usize::try_from(first.saturating_sub(self.first)).unwrap_or(usize::MAX);
+        self.locations.drain(..purged_count.min(self.locations.len()));
+        self.first = if self.locations.is_empty() { first } else { self.first.max(first) };
         while self.tail_first < first {
             let Some(entry) = self.tail.pop_front() else { break };
             self.tail_bytes -= entry.len();
@@ -246,39 +251,39 @@ impl Group {
         self.purged = Some(purged);
     }
 
-    pub(super) fn put_row(&mut self, row: Row, value: Bytes) {
+    pub(super) fn put_row(&mut self, row: MetadataRow, value: Bytes) {
         self.rows.insert(row, value);
     }
 
-    /// Hands over the rows that waited for a batch of the group.
-    pub(super) fn take_lazy_rows(&mut self) -> BTreeMap<Row, Bytes> {
+    /// Turns the lazy rows into ordinary rows, and returns them for writing.
+    pub(super) fn take_lazy_rows(&mut self) -> BTreeMap<MetadataRow, Bytes> {
         let lazy = std::mem::take(&mut self.lazy_rows);
         self.rows.extend(lazy.iter().map(|(row, value)| (*row, value.clone())));
         lazy
     }
 
-    /// Lets the oldest durable entries leave memory until at most `bytes_max` remain.
+    /// Evicts the oldest durable entries from memory until at most `bytes_max` remain.
     pub(super) fn shrink_tail(&mut self, bytes_max: usize) {
-        while self.tail_bytes > bytes_max && self.cuts_in_flight == 0 && self.tail_first < self.durable_end() {
+        while self.tail_bytes > bytes_max && self.pending_truncations == 0 && self.tail_first < self.durable_end() {
             let Some(entry) = self.tail.pop_front() else { break };
             self.tail_bytes -= entry.len();
             self.tail_first += 1;
         }
     }
 
-    /// Ends a replay: what is durable is what is visible.
-    pub(super) fn show_durable(&mut self) {
+    /// Makes exactly the durable entries visible, after the replay at start-up.
+    pub(super) fn finish_replay(&mut self) {
         self.tail_first = self.durable_end();
         self.publish();
     }
 
-    /// Tells those who wait how far the log is durable.
+    /// Notifies watchers of the durable end.
     pub(super) fn publish(&self) {
-        self.durable.send_replace(Durable::Below(self.durable_end()));
+        self.durable.send_replace(DurableState::Below(self.durable_end()));
     }
 
-    /// Tells those who wait that the log has stopped.
+    /// Notifies watchers that the log has stopped.
     pub(super) fn publish_stop(&self) {
-        self.durable.send_replace(Durable::Stopped);
+        self.durable.send_replace(DurableState::Stopped);
     }
 }

@@ -1,31 +1,32 @@
-//! A disk in memory that can lose its power: for tests of everything that promises to survive it.
+//! An in-memory disk that simulates power loss, for durability tests.
 //!
-//! It is as unkind as a disk may be. Of what was not synced, any 512-byte sector may or may not have reached the platter,
-//! in any order; of created, renamed and removed names that were not synced, any prefix. The power can be cut before any
-//! chosen operation, and everything after that fails, so a test can crash at each step.
+//! It behaves as badly as a real disk may. Any subset of the unsynced 512-byte sectors can survive, and any prefix of
+//! the unsynced file creations, renames and removals. A test can cut the power before any operation, after which all
+//! changes fail, and so crash at each step in turn.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 
-use super::disk::{LogDisk, LogFile};
+use super::disk::{LogDisk, LogDiskFile};
 
-/// What a disk writes as a whole or not at all, in bytes.
-const SECTOR: usize = 512;
+/// The unit that a disk writes atomically.
+const SECTOR_BYTES: usize = 512;
 
-/// The disk. Clones are the same disk.
+/// A simulated disk. Clones share its state.
 #[derive(Debug, Clone, Default)]
 pub struct PowerLossDisk {
-    platter: Arc<Mutex<Platter>>,
+    state: Arc<Mutex<DiskState>>,
     resumed: Arc<Condvar>,
 }
 
+/// The current and the durable state of the disk, and its injected faults. Names map to keys of `files`.
 #[derive(Debug, Clone, Default)]
-struct Platter {
+struct DiskState {
     names: BTreeMap<String, u64>,
     durable_names: BTreeMap<String, u64>,
-    unsynced_names: Vec<NameChange>,
-    files: BTreeMap<u64, Content>,
+    unsynced_names: Vec<DirectoryChange>,
+    files: BTreeMap<u64, FileContent>,
     next_file: u64,
     operations: u64,
     power_ends_after: Option<u64>,
@@ -34,21 +35,22 @@ struct Platter {
 }
 
 #[derive(Debug, Clone)]
-enum NameChange {
-    Point { name: String, file: u64 },
+enum DirectoryChange {
+    Create { name: String, file: u64 },
     Rename { from: String, to: String },
     Remove { name: String },
 }
 
+/// A file as readers see it, its synced bytes, and the writes that lead from those to the current ones.
 #[derive(Debug, Clone, Default)]
-struct Content {
-    now: Vec<u8>,
+struct FileContent {
+    current: Vec<u8>,
     durable: Vec<u8>,
-    unsynced: Vec<Unsynced>,
+    unsynced: Vec<UnsyncedWrite>,
 }
 
 #[derive(Debug, Clone)]
-struct Unsynced {
+struct UnsyncedWrite {
     offset: usize,
     bytes: Vec<u8>,
 }
@@ -58,97 +60,101 @@ struct OpenFile {
     file: u64,
 }
 
-/// What happens to the disk.
+/// Fault injection and inspection.
 impl PowerLossDisk {
-    /// Cuts the power after `operations` more operations that change something; the one it hits may be done in part.
+    /// Cuts the power after `operations` more mutating operations. The interrupted operation may take partial effect.
     pub fn cut_power_after(&self, operations: u64) {
-        let mut platter = self.platter();
-        platter.power_ends_after = Some(platter.operations + operations);
+        let mut state = self.state();
+        state.power_ends_after = Some(state.operations + operations);
     }
 
     /// Makes every later sync fail, as a dying disk does.
     pub fn fail_syncs(&self) {
-        self.platter().sync_fails = true;
+        self.state().sync_fails = true;
     }
 
     /// Makes syncs of files wait until [`PowerLossDisk::resume_syncs`].
     pub fn pause_syncs(&self) {
-        self.platter().syncs_paused = true;
+        self.state().syncs_paused = true;
     }
 
-    /// Lets syncs go on.
+    /// Unblocks paused syncs.
     pub fn resume_syncs(&self) {
-        self.platter().syncs_paused = false;
+        self.state().syncs_paused = false;
         self.resumed.notify_all();
     }
 
-    /// How many operations changed something so far.
+    /// Returns the number of mutating operations so far.
     pub fn operations(&self) -> u64 {
-        self.platter().operations
+        self.state().operations
     }
 
-    /// The disk as it may be found when the power is back. Each seed finds another one.
+    /// Returns a copy of the disk as it may be after a power loss. `seed` selects the unsynced data that survives.
     #[must_use]
     pub fn after_power_loss(&self, seed: u64) -> Self {
-        let platter = self.platter();
-        let mut dice = Dice(seed);
-        let survived = dice.below(platter.unsynced_names.len() as u64 + 1);
-        let mut names = platter.durable_names.clone();
-        for change in platter.unsynced_names.iter().take(usize::try_from(survived).unwrap_or(usize::MAX)) {
+        let state = self.state();
+        let mut rng = SeededRng(seed);
+        let survived = rng.below(state.unsynced_names.len() as u64 + 1);
+        let mut names = state.durable_names.clone();
+        for change in state.unsynced_names.iter().take(usize::try_from(survived).unwrap_or(usize::MAX)) {
             change.apply(&mut names);
         }
-        let files = platter.files.iter().map(|(id, content)| (*id, content.after_power_loss(&mut dice))).collect();
-        Self::found(Platter { durable_names: names.clone(), names, files, ..Platter::default() }, platter.next_file)
+        let files = state.files.iter().map(|(id, content)| (*id, content.after_power_loss(&mut rng))).collect();
+        Self::from_state(
+            DiskState { durable_names: names.clone(), names, files, ..DiskState::default() },
+            state.next_file,
+        )
     }
 
-    /// The disk as a process finds it that replaces one that was killed: nothing is lost, and nothing more is durable.
+    /// Returns a copy of the disk as the next process sees it after a kill: unsynced data is still readable, but still
+    /// not durable.
     #[must_use]
     pub fn after_kill(&self) -> Self {
-        let platter = self.platter().clone();
-        let next_file = platter.next_file;
-        Self::found(Platter { operations: 0, power_ends_after: None, sync_fails: false, ..platter }, next_file)
+        let state = self.state().clone();
+        let next_file = state.next_file;
+        Self::from_state(DiskState { operations: 0, power_ends_after: None, sync_fails: false, ..state }, next_file)
     }
 
     /// Flips one bit of a file, durably.
-    pub fn flip(&self, name: &str, offset: usize) {
-        let mut platter = self.platter();
-        let file = platter.names[name];
-        let content = platter.files.entry(file).or_default();
-        content.now[offset] ^= 0x10;
+    pub fn flip_bit(&self, name: &str, offset: usize) {
+        let mut state = self.state();
+        let file = state.names[name];
+        let content = state.files.entry(file).or_default();
+        content.current[offset] ^= 0x10;
         content.durable[offset] ^= 0x10;
     }
 
     /// Makes everything durable.
     pub fn sync_all(&self) {
-        let mut platter = self.platter();
-        platter.durable_names = platter.names.clone();
-        platter.unsynced_names.clear();
-        for content in platter.files.values_mut() {
+        let mut state = self.state();
+        state.durable_names = state.names.clone();
+        state.unsynced_names.clear();
+        for content in state.files.values_mut() {
             content.sync();
         }
     }
 
-    /// Cuts a file off, durably.
-    pub fn shorten(&self, name: &str, length: usize) {
-        let mut platter = self.platter();
-        let file = platter.names[name];
-        let content = platter.files.entry(file).or_default();
-        content.now.truncate(length);
+    /// Truncates a file, durably.
+    pub fn truncate_file(&self, name: &str, length: usize) {
+        let mut state = self.state();
+        let file = state.names[name];
+        let content = state.files.entry(file).or_default();
+        content.current.truncate(length);
         content.durable.truncate(length);
     }
 
-    /// What a file holds now.
+    /// Returns the current bytes of a file.
     pub fn content(&self, name: &str) -> Vec<u8> {
-        let platter = self.platter();
-        platter.files[&platter.names[name]].now.clone()
+        let state = self.state();
+        state.files[&state.names[name]].current.clone()
     }
 
-    fn found(platter: Platter, next_file: u64) -> Self {
-        Self { platter: Arc::new(Mutex::new(Platter { next_file, ..platter })), ..Self::default() }
+    fn from_state(state: DiskState, next_file: u64) -> Self {
+        Self { state: Arc::new(Mutex::new(DiskState { next_file, ..state })), ..Self::default() }
     }
 
-    fn platter(&self) -> MutexGuard<'_, Platter> {
-        self.platter.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, DiskState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -158,87 +164,88 @@ impl LogDisk for PowerLossDisk {
     }
 
     fn names(&self) -> io::Result<Vec<String>> {
-        Ok(self.platter().names.keys().cloned().collect())
+        Ok(self.state().names.keys().cloned().collect())
     }
 
-    fn open(&self, name: &str) -> io::Result<Arc<dyn LogFile>> {
-        let file = self.platter().names.get(name).copied();
+    fn open(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>> {
+        let file = self.state().names.get(name).copied();
         let file = file.ok_or_else(|| io::Error::new(io::ErrorKind::NotFound, name.to_owned()))?;
         Ok(Arc::new(OpenFile { disk: self.clone(), file }))
     }
 
-    fn create(&self, name: &str) -> io::Result<Arc<dyn LogFile>> {
-        let mut platter = self.platter();
-        let file = platter.next_file;
-        platter.next_file += 1;
-        platter.files.insert(file, Content::default());
-        platter.rename_step(NameChange::Point { name: name.to_owned(), file })?;
+    fn create(&self, name: &str) -> io::Result<Arc<dyn LogDiskFile>> {
+        let mut state = self.state();
+        let file = state.next_file;
+        state.next_file += 1;
+        state.files.insert(file, FileContent::default());
+        state.change_directory(DirectoryChange::Create { name: name.to_owned(), file })?;
         Ok(Arc::new(OpenFile { disk: self.clone(), file }))
     }
 
     fn rename(&self, from: &str, to: &str) -> io::Result<()> {
-        self.platter().rename_step(NameChange::Rename { from: from.to_owned(), to: to.to_owned() })
+        self.state().change_directory(DirectoryChange::Rename { from: from.to_owned(), to: to.to_owned() })
     }
 
     fn remove(&self, name: &str) -> io::Result<()> {
-        self.platter().rename_step(NameChange::Remove { name: name.to_owned() })
+        self.state().change_directory(DirectoryChange::Remove { name: name.to_owned() })
     }
 
-    fn sync_names(&self) -> io::Result<()> {
-        let mut platter = self.platter();
-        platter.step()?;
-        platter.check_sync()?;
-        platter.durable_names = platter.names.clone();
-        platter.unsynced_names.clear();
+    fn sync_directory(&self) -> io::Result<()> {
+        let mut state = self.state();
+        state.count_operation()?;
+        state.check_sync()?;
+        state.durable_names = state.names.clone();
+        state.unsynced_names.clear();
         Ok(())
     }
 }
 
-impl LogFile for OpenFile {
+impl LogDiskFile for OpenFile {
     fn size(&self) -> io::Result<u64> {
-        Ok(self.disk.platter().file(self.file).now.len() as u64)
+        Ok(self.disk.state().file(self.file).current.len() as u64)
     }
 
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
-        let mut platter = self.disk.platter();
+        let mut state = self.disk.state();
         let start = usize::try_from(offset).map_err(io::Error::other)?;
-        let bytes = platter.file(self.file).now.get(start..start + buffer.len());
+        let bytes = state.file(self.file).current.get(start..start + buffer.len());
         buffer.copy_from_slice(bytes.ok_or(io::ErrorKind::UnexpectedEof)?);
         Ok(())
     }
 
     fn write_at(&self, bytes: &[u8], offset: u64) -> io::Result<()> {
-        let mut platter = self.disk.platter();
-        let has_power = platter.step();
+        let mut state = self.disk.state();
+        let has_power = state.count_operation();
         let offset = usize::try_from(offset).map_err(io::Error::other)?;
-        platter.file(self.file).write(offset, bytes.to_vec());
+        state.file(self.file).write(offset, bytes.to_vec());
         has_power
     }
 
     fn allocate(&self, size: u64) -> io::Result<()> {
-        let mut platter = self.disk.platter();
-        platter.step()?;
+        let mut state = self.disk.state();
+        state.count_operation()?;
         let size = usize::try_from(size).map_err(io::Error::other)?;
-        let content = platter.file(self.file);
-        let grown = size.saturating_sub(content.now.len());
-        let offset = content.now.len();
+        let content = state.file(self.file);
+        let grown = size.saturating_sub(content.current.len());
+        let offset = content.current.len();
         content.write(offset, vec![0; grown]);
         Ok(())
     }
 
     fn sync(&self) -> io::Result<()> {
-        let platter = self.disk.platter();
-        let resumed = self.disk.resumed.wait_while(platter, |platter| platter.syncs_paused);
-        let mut platter = resumed.unwrap_or_else(PoisonError::into_inner);
-        platter.step()?;
-        platter.check_sync()?;
-        platter.file(self.file).sync();
+        let state = self.disk.state();
+        let resumed = self.disk.resumed.wait_while(state, |state| state.syncs_paused);
+        let mut state = resumed.unwrap_or_else(PoisonError::into_inner);
+        state.count_operation()?;
+        state.check_sync()?;
+        state.file(self.file).sync();
         Ok(())
     }
 }
 
-impl Platter {
-    fn step(&mut self) -> io::Result<()> {
+impl DiskState {
+    /// Counts a mutating operation, and fails if the power is off.
+    fn count_operation(&mut self) -> io::Result<()> {
         self.operations += 1;
         match self.power_ends_after {
             Some(end) if self.operations > end => Err(io::Error::other("the power is off")),
@@ -250,22 +257,22 @@ impl Platter {
         if self.sync_fails { Err(io::Error::other("the disk does not sync")) } else { Ok(()) }
     }
 
-    fn rename_step(&mut self, change: NameChange) -> io::Result<()> {
-        self.step()?;
+    fn change_directory(&mut self, change: DirectoryChange) -> io::Result<()> {
+        self.count_operation()?;
         change.apply(&mut self.names);
         self.unsynced_names.push(change);
         Ok(())
     }
 
-    fn file(&mut self, file: u64) -> &mut Content {
+    fn file(&mut self, file: u64) -> &mut FileContent {
         self.files.entry(file).or_default()
     }
 }
 
-impl NameChange {
+impl DirectoryChange {
     fn apply(&self, names: &mut BTreeMap<String, u64>) {
         match self {
-            Self::Point { name, file } => {
+            Self::Create { name, file } => {
                 names.insert(name.clone(), *file);
             }
             Self::Rename { from, to } => {
@@ -280,10 +287,10 @@ impl NameChange {
     }
 }
 
-impl Content {
+impl FileContent {
     fn write(&mut self, offset: usize, bytes: Vec<u8>) {
-        put(&mut self.now, offset, &bytes);
-        self.unsynced.push(Unsynced { offset, bytes });
+        put(&mut self.current, offset, &bytes);
+        self.unsynced.push(UnsyncedWrite { offset, bytes });
     }
 
     fn sync(&mut self) {
@@ -292,20 +299,20 @@ impl Content {
         }
     }
 
-    fn after_power_loss(&self, dice: &mut Dice) -> Self {
+    fn after_power_loss(&self, rng: &mut SeededRng) -> Self {
         let mut bytes = self.durable.clone();
         for unsynced in &self.unsynced {
             let mut at = 0;
             while at < unsynced.bytes.len() {
-                let place = unsynced.offset + at;
-                let length = (SECTOR - place % SECTOR).min(unsynced.bytes.len() - at);
-                if dice.below(2) == 0 {
-                    put(&mut bytes, place, &unsynced.bytes[at..at + length]);
+                let position = unsynced.offset + at;
+                let length = (SECTOR_BYTES - position % SECTOR_BYTES).min(unsynced.bytes.len() - at);
+                if rng.below(2) == 0 {
+                    put(&mut bytes, position, &unsynced.bytes[at..at + length]);
                 }
                 at += length;
             }
         }
-        Self { now: bytes.clone(), durable: bytes, unsynced: Vec::new() }
+        Self { current: bytes.clone(), durable: bytes, unsynced: Vec::new() }
     }
 }
 
@@ -317,11 +324,11 @@ fn put(content: &mut Vec<u8>, offset: usize, bytes: &[u8]) {
     content[offset..end].copy_from_slice(bytes);
 }
 
-/// Splitmix64: small, and the same on every machine.
+/// The splitmix64 generator, which is small and gives the same numbers on every machine.
 #[derive(Debug)]
-pub(super) struct Dice(pub u64);
+pub(super) struct SeededRng(pub u64);
 
-impl Dice {
+impl SeededRng {
     pub(super) fn below(&mut self, bound: u64) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);

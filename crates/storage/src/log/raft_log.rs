@@ -1,7 +1,7 @@
-//! The handle of the log: what consensus asks of it.
+//! [`RaftLog`], the handle through which the consensus layer reads and writes the log.
 //!
-//! Nothing here waits for the disk on an async worker: changes go to the log thread, entries that are no longer in memory
-//! are read on tokio's blocking threads.
+//! No async method blocks on the disk. Changes are queued for the log thread, and entries that are not cached are read
+//! on tokio's blocking threads.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -10,241 +10,266 @@ use std::thread::JoinHandle;
 use bytes::Bytes;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 
-use super::command::{Change, Checkpointed, Command, Done, Write};
-use super::config::{CHECKPOINT_BYTES, LogConfig, QUEUE_KIB_MAX, QUEUE_WRITES_MAX};
-use super::disk::{LogDisk, LogFile};
+use super::command::{CheckpointOutcome, LogChange, LogWrite, WriteCallback, WriterCommand};
+use super::config::{CHECKPOINT_BYTES, QUEUE_KIB_MAX, QUEUE_WRITES_MAX, RaftLogConfig};
+use super::disk::{LogDisk, LogDiskFile};
 use super::durable::DurableWatch;
-use super::error::{AppendError, LogFailed, OpenLogError, ReadError};
+use super::error::{AppendError, LogFailedError, OpenLogError, ReadLogError};
 use super::frame::FRAME_HEADER_LEN;
-use super::group::{Group, Location, Purged};
-use super::read::{Found, read_found};
-use super::record::Row;
+use super::group::{EntryLocation, GroupLog, PurgePoint};
+use super::read::{EntrySource, read_entries};
+use super::record::MetadataRow;
 use super::replay::replay;
-use super::state::{Shared, State};
-use super::synced::Position;
-use super::writer::Writer;
+use super::state::{LogState, SharedLog};
+use super::synced::LogPosition;
+use super::writer::LogWriter;
 
-/// The Raft log of all groups of a node. Clones share it; when the last one is dropped, the log thread ends what it has
-/// begun and is joined.
+/// The Raft log of all groups of a node. Clones share it. Dropping the last clone waits until the log thread has
+/// finished its queue.
 #[derive(Clone)]
 pub struct RaftLog {
     inner: Arc<Inner>,
 }
 
+/// The state that all clones share. `commands` and `thread` are `None` only during `drop`.
 struct Inner {
-    shared: Arc<Shared>,
+    shared: Arc<SharedLog>,
     segment_bytes: u64,
-    room: Arc<Semaphore>,
-    commands: Option<mpsc::Sender<Command>>,
+    queue_permits: Arc<Semaphore>,
+    commands: Option<mpsc::Sender<WriterCommand>>,
     thread: Option<JoinHandle<()>>,
 }
 
-/// What a group's log holds: entries `first..end`, and the mark of what was purged before them.
+/// The extent of a group's log: the entries `first..end`, and the purge point before them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Span {
-    /// The first entry; `end` if there is none.
+pub struct LogSpan {
+    /// The index of the first entry, or `end` if there is none.
     pub first: u64,
-    /// One past the last entry.
+    /// The index after the last entry.
     pub end: u64,
     /// The last entry that was purged.
-    pub purged: Option<Purged>,
+    pub purged: Option<PurgePoint>,
 }
 
-/// One entry as consensus encoded it.
+/// One entry of a group's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogEntry {
-    /// Its index.
+pub struct RawLogEntry {
+    /// The Raft log index.
     pub index: u64,
-    /// Its bytes.
+    /// The entry as the consensus layer encoded it.
     pub bytes: Bytes,
 }
 
 impl RaftLog {
     /// Reads the log of `disk` and starts the log thread. Blocks while it reads.
-    pub fn open(config: LogConfig, disk: Arc<dyn LogDisk>) -> Result<Self, OpenLogError> {
+    pub fn open(config: RaftLogConfig, disk: Arc<dyn LogDisk>) -> Result<Self, OpenLogError> {
         let replayed = replay(disk.as_ref())?;
-        let folder = disk.describe();
-        let failed = |source| OpenLogError::Disk { folder: folder.clone(), source };
+        let directory = disk.describe();
+        let failed = |source| OpenLogError::Disk { directory: directory.clone(), source };
         let end = replayed.end;
-        let leftovers = replayed.leftovers;
-        let shared = Arc::new(Shared::new(State { groups: replayed.groups, segments: replayed.segments }, 0));
+        let leftovers = replayed.stale_files;
+        let shared = Arc::new(SharedLog::new(LogState { groups: replayed.groups, segments: replayed.segments }, 0));
         if let Some(end) = end {
-            let noted = replayed.noted.filter(|noted| noted.segment == end.segment);
-            make_durable(&shared, noted.map_or(0, |noted| noted.offset), end).map_err(failed)?;
+            let synced = replayed.synced.filter(|synced| synced.segment == end.segment);
+            make_durable(&shared, synced.map_or(0, |synced| synced.offset), end).map_err(failed)?;
         }
         for name in leftovers {
             disk.remove(&name).map_err(failed)?;
         }
-        disk.sync_names().map_err(failed)?;
+        disk.sync_directory().map_err(failed)?;
         let segment_bytes = config.segment_bytes;
-        let writer = Writer::new(config, disk, shared.clone(), end, replayed.unindexed).map_err(failed)?;
+        let writer = LogWriter::new(config, disk, shared.clone(), end, replayed.first_unindexed).map_err(failed)?;
         let (commands, queue) = mpsc::channel(QUEUE_WRITES_MAX);
         let thread = std::thread::Builder::new().name("raft-log".to_owned()).spawn(move || writer.run(queue));
         let thread = Some(thread.map_err(failed)?);
-        let room = Arc::new(Semaphore::new(QUEUE_KIB_MAX as usize));
-        Ok(Self { inner: Arc::new(Inner { shared, segment_bytes, room, commands: Some(commands), thread }) })
+        let queue_permits = Arc::new(Semaphore::new(QUEUE_KIB_MAX as usize));
+        Ok(Self { inner: Arc::new(Inner { shared, segment_bytes, queue_permits, commands: Some(commands), thread }) })
     }
 
-    /// What the log takes on the disk, roughly.
+    /// Returns the approximate size of the log on disk.
     pub fn bytes(&self) -> u64 {
         self.inner.shared.lock().segments.len() as u64 * self.inner.segment_bytes
     }
 
-    /// Roughly how many bytes all groups have written, starting with this group's first live entry at or after `index`. 0 if it has none.
+    /// Returns roughly how many bytes all groups have written since the first remaining entry of `group` at or after
+    /// `index`, or 0 if there is no such entry.
     pub fn bytes_since(&self, group: u32, index: u64) -> u64 {
         let state = self.inner.shared.lock();
-        let position = |location: Location| location.segment * self.inner.segment_bytes + u64::from(location.offset);
+        let position =
+            |location: EntryLocation| location.segment * self.inner.segment_bytes + u64::from(location.offset);
         let newest = state.groups.values().filter_map(|group| group.location(group.durable_end().checked_sub(1)?));
         let end = newest.map(|location| position(location) + u64::from(location.length)).max().unwrap_or(0);
         let start = state.groups.get(&group).and_then(|group| group.location(index.max(group.first())));
         start.map_or(0, |start| end.saturating_sub(position(start)))
     }
 
-    /// The groups that the log knows.
+    /// Returns the ids of all groups in the log.
     pub fn groups(&self) -> Vec<u32> {
         self.inner.shared.lock().groups.keys().copied().collect()
     }
 
-    /// What the group's log holds, durable or not yet.
-    pub fn span(&self, group: u32) -> Span {
+    /// Returns the extent of the group's log, including entries that are not yet durable.
+    pub fn span(&self, group: u32) -> LogSpan {
         let state = self.inner.shared.lock();
         let (first, end, purged) =
             state.groups.get(&group).map_or((0, 0, None), |g| (g.first(), g.end(), g.purged().cloned()));
-        Span { first, end, purged }
+        LogSpan { first, end, purged }
     }
 
-    /// A row of the group.
-    pub fn row(&self, group: u32, row: Row) -> Option<Bytes> {
+    /// Returns a metadata row of the group, such as its vote.
+    pub fn row(&self, group: u32, row: MetadataRow) -> Option<Bytes> {
         self.inner.shared.lock().groups.get(&group)?.row(row)
     }
 
-    /// Entries of `range` that the log holds, up to about `bytes_max` but at least one. They may begin later than the
-    /// range if its start was purged, and have no holes.
-    pub async fn entries(&self, group: u32, range: Range<u64>, bytes_max: usize) -> Result<Vec<LogEntry>, ReadError> {
-        self.inner.shared.check()?;
-        let found = self.inner.shared.lock().find(group, range, bytes_max);
-        if found.iter().all(|(_, found)| matches!(found, Found::InMemory(_))) {
-            return read_found(group, found);
+    /// Reads consecutive entries of `range`, up to about `bytes_max` but at least one if any exists. The result starts
+    /// later than `range` if its first entries were purged.
+    pub async fn entries(
+        &self,
+        group: u32,
+        range: Range<u64>,
+        bytes_max: usize,
+    ) -> Result<Vec<RawLogEntry>, ReadLogError> {
+        self.inner.shared.check_running()?;
+        let sources = self.inner.shared.lock().locate_entries(group, range, bytes_max);
+        if sources.iter().all(|(_, sources)| matches!(sources, EntrySource::InMemory(_))) {
+            return read_entries(group, sources);
         }
-        let read = tokio::task::spawn_blocking(move || read_found(group, found)).await;
-        read.unwrap_or_else(|e| Err(ReadError::Failed(LogFailed { reason: e.to_string().into() })))
+        let read = tokio::task::spawn_blocking(move || read_entries(group, sources)).await;
+        read.unwrap_or_else(|e| Err(ReadLogError::Failed(LogFailedError { reason: e.to_string().into() })))
     }
 
     /// Appends entries from index `first` on. They are readable when this returns, durable when `done` is called.
-    pub async fn append(&self, group: u32, first: u64, entries: Vec<Bytes>, done: Done) -> Result<(), AppendError> {
+    pub async fn append(
+        &self,
+        group: u32,
+        first: u64,
+        entries: Vec<Bytes>,
+        done: WriteCallback,
+    ) -> Result<(), AppendError> {
         let bytes: usize = entries.iter().map(Bytes::len).sum();
-        let room = self.room(bytes).await?;
-        let slot = self.slot().await?;
+        let queue_permit = self.acquire_queue_permit(bytes).await?;
+        let slot = self.reserve_slot().await?;
         let mut state = self.inner.shared.lock();
         state.groups.entry(group).or_default().push(group, first, &entries)?;
         // Sent under the lock, so that the log thread sees changes of a group in the order in which they were made.
-        slot.send(Command::Write(Write { group, change: Change::Append { first, entries }, done, room: Some(room) }));
+        slot.send(WriterCommand::Write(LogWrite {
+            group,
+            change: LogChange::Append { first, entries },
+            done,
+            queue_permit: Some(queue_permit),
+        }));
         Ok(())
     }
 
     /// Removes the entries from `end` on; returns when that is durable.
-    pub async fn truncate(&self, group: u32, end: u64) -> Result<(), LogFailed> {
-        self.change(group, Change::Truncate { end }, |group| group.cut(end)).await
+    pub async fn truncate(&self, group: u32, end: u64) -> Result<(), LogFailedError> {
+        self.submit_change(group, LogChange::Truncate { end }, |group| group.begin_truncation(end)).await
     }
 
-    /// Removes the entries through `purged.through` and remembers the mark; returns when that is durable. The log may be
-    /// purged beyond its end, as after a snapshot from a leader; it then goes on behind that index.
-    pub async fn purge(&self, group: u32, purged: Purged) -> Result<(), LogFailed> {
-        self.change(group, Change::Purge(purged), |_| {}).await
+    /// Removes the entries up to and including `purged.through`, stores the purge point, and waits until that is
+    /// durable. The point may be beyond the end of the log, as after a snapshot from a leader. The log then continues
+    /// after that index.
+    pub async fn purge(&self, group: u32, purged: PurgePoint) -> Result<(), LogFailedError> {
+        self.submit_change(group, LogChange::Purge(purged), |_| {}).await
     }
 
-    /// Writes a row; returns when it is durable.
-    pub async fn put_row(&self, group: u32, row: Row, value: Bytes) -> Result<(), LogFailed> {
-        self.change(group, Change::PutRow { row, value }, |_| {}).await
+    /// Writes a metadata row, and waits until it is durable.
+    pub async fn put_row(&self, group: u32, row: MetadataRow, value: Bytes) -> Result<(), LogFailedError> {
+        self.submit_change(group, LogChange::PutRow { row, value }, |_| {}).await
     }
 
-    /// Sets a row that may be lost in a crash: it is written with the group's next entries, at no cost of its own.
-    pub fn put_row_lazily(&self, group: u32, row: Row, value: Bytes) {
+    /// Sets a metadata row that a crash may lose. It is written with the group's next append, and so needs no sync of
+    /// its own.
+    pub fn put_row_lazily(&self, group: u32, row: MetadataRow, value: Bytes) {
         self.inner.shared.lock().groups.entry(group).or_default().put_lazy_row(row, value);
     }
 
-    /// Forgets everything of a group; returns when that is durable.
-    pub async fn drop_group(&self, group: u32) -> Result<(), LogFailed> {
-        self.change(group, Change::Drop, |_| {}).await
+    /// Deletes a group's entries and metadata, and waits until that is durable.
+    pub async fn drop_group(&self, group: u32) -> Result<(), LogFailedError> {
+        self.submit_change(group, LogChange::Drop, |_| {}).await
     }
 
-    /// Follows how far the group's log is durable.
+    /// Returns a watch on how far the group's log is durable.
     pub fn durable(&self, group: u32) -> DurableWatch {
         let mut state = self.inner.shared.lock();
         let group = state.groups.entry(group).or_default();
-        if self.inner.shared.check().is_err() {
+        if self.inner.shared.check_running().is_err() {
             group.publish_stop();
         }
         DurableWatch::new(group.durable(), self.inner.shared.failed())
     }
 
-    /// Becomes `Some` when the log has stopped. Every group of the node ends with it.
-    pub fn failed(&self) -> watch::Receiver<Option<LogFailed>> {
+    /// Returns a watch that becomes `Some` when the log fails, which stops every group of the node.
+    pub fn failed(&self) -> watch::Receiver<Option<LogFailedError>> {
         self.inner.shared.failed()
     }
 
-    /// Whether so much was written since the last [`RaftLog::checkpoint`] that one is due
-    /// ([`CHECKPOINT_BYTES`]). The caller also makes one every
-    /// [`CHECKPOINT_INTERVAL_SECONDS`](super::config::CHECKPOINT_INTERVAL_SECONDS).
+    /// Returns whether [`CHECKPOINT_BYTES`] were written since the last [`RaftLog::checkpoint`]. The caller also
+    /// checkpoints every [`CHECKPOINT_INTERVAL_SECONDS`](super::config::CHECKPOINT_INTERVAL_SECONDS).
     pub fn checkpoint_is_due(&self) -> bool {
         self.inner.shared.bytes_since_checkpoint() >= CHECKPOINT_BYTES
     }
 
-    /// Notes how far the log is durable and lets go of the segments that nobody needs. Call it after the groups' records
-    /// were persisted and their logs purged.
-    pub async fn checkpoint(&self) -> Result<Checkpointed, LogFailed> {
+    /// Records how far the log is durable, and removes the segment files that no group needs. Call this after
+    /// persisting the groups' records and purging their logs.
+    pub async fn checkpoint(&self) -> Result<CheckpointOutcome, LogFailedError> {
         self.checkpoint_with(false).await
     }
 
-    /// Starts a segment in a new file, and returns its number. Once that is the [oldest segment](Self::oldest_segment), no file has
-    /// anything that was appended before this call.
-    pub async fn start_new_file(&self) -> Result<u64, LogFailed> {
+    /// Starts a segment in a new file, and returns its number. Once that is the [oldest segment](Self::oldest_segment),
+    /// no file has anything that was appended before this call.
+    pub async fn start_new_file(&self) -> Result<u64, LogFailedError> {
         self.checkpoint_with(true).await?;
         Ok(self.inner.shared.lock().segments.last_key_value().map_or(0, |(number, _)| *number))
     }
 
-    /// The number of the oldest segment.
+    /// Returns the number of the oldest segment.
     pub fn oldest_segment(&self) -> u64 {
         self.inner.shared.lock().segments.first_key_value().map_or(0, |(number, _)| *number)
     }
 
-    async fn checkpoint_with(&self, starts_new_file: bool) -> Result<Checkpointed, LogFailed> {
-        let (answer, answered) = oneshot::channel();
-        self.slot().await?.send(Command::Checkpoint { starts_new_file, answer });
-        answered.await.unwrap_or_else(|_| Err(self.inner.stopped()))
+    async fn checkpoint_with(&self, starts_new_file: bool) -> Result<CheckpointOutcome, LogFailedError> {
+        let (reply, response) = oneshot::channel();
+        self.reserve_slot().await?.send(WriterCommand::Checkpoint { starts_new_file, reply });
+        response.await.unwrap_or_else(|_| Err(self.inner.stop_reason()))
     }
 
-    /// Makes a change visible by `visibly`, queues it, and waits until it is durable.
-    async fn change(&self, group: u32, change: Change, visibly: impl FnOnce(&mut Group)) -> Result<(), LogFailed> {
-        let (answer, answered) = oneshot::channel();
-        let done: Done = Box::new(move |result| {
-            let _ = answer.send(result);
+    /// Applies a change in memory with `make_visible`, queues it, and waits until it is durable.
+    async fn submit_change(
+        &self,
+        group: u32,
+        change: LogChange,
+        make_visible: impl FnOnce(&mut GroupLog),
+    ) -> Result<(), LogFailedError> {
+        let (reply, response) = oneshot::channel();
+        let done: WriteCallback = Box::new(move |result| {
+            let _ = reply.send(result);
         });
-        let slot = self.slot().await?;
+        let slot = self.reserve_slot().await?;
         {
             let mut state = self.inner.shared.lock();
-            visibly(state.groups.entry(group).or_default());
-            slot.send(Command::Write(Write { group, change, done, room: None }));
+            make_visible(state.groups.entry(group).or_default());
+            slot.send(WriterCommand::Write(LogWrite { group, change, done, queue_permit: None }));
         }
-        answered.await.unwrap_or_else(|_| Err(self.inner.stopped()))
+        response.await.unwrap_or_else(|_| Err(self.inner.stop_reason()))
     }
 
-    async fn room(&self, bytes: usize) -> Result<OwnedSemaphorePermit, LogFailed> {
+    async fn acquire_queue_permit(&self, bytes: usize) -> Result<OwnedSemaphorePermit, LogFailedError> {
         let kib = u32::try_from(bytes.div_ceil(1024)).unwrap_or(QUEUE_KIB_MAX).clamp(1, QUEUE_KIB_MAX);
-        self.inner.room.clone().acquire_many_owned(kib).await.map_err(|_| self.inner.stopped())
+        self.inner.queue_permits.clone().acquire_many_owned(kib).await.map_err(|_| self.inner.stop_reason())
     }
 
-    async fn slot(&self) -> Result<mpsc::Permit<'_, Command>, LogFailed> {
-        self.inner.shared.check()?;
-        let commands = self.inner.commands.as_ref().ok_or_else(|| self.inner.stopped())?;
-        commands.reserve().await.map_err(|_| self.inner.stopped())
+    async fn reserve_slot(&self) -> Result<mpsc::Permit<'_, WriterCommand>, LogFailedError> {
+        self.inner.shared.check_running()?;
+        let commands = self.inner.commands.as_ref().ok_or_else(|| self.inner.stop_reason())?;
+        commands.reserve().await.map_err(|_| self.inner.stop_reason())
     }
 }
 
 impl Inner {
-    fn stopped(&self) -> LogFailed {
-        let unknown = || LogFailed { reason: "its writer thread has exited".into() };
-        self.shared.check().err().unwrap_or_else(unknown)
+    fn stop_reason(&self) -> LogFailedError {
+        let unknown = || LogFailedError { reason: "its writer thread has exited".into() };
+        self.shared.check_running().err().unwrap_or_else(unknown)
     }
 }
 
@@ -259,13 +284,15 @@ impl Drop for Inner {
     }
 }
 
-/// Makes what was replayed the one truth about the disk before anyone relies on it.
+/// Makes the replayed state durable before the node relies on it.
 ///
-/// Writes the last segment from `from` on again and syncs it: a process that was killed may have left it in the page cache
-/// only, and after a failed sync the kernel no longer knows that it is not on the disk. And wipes the header of a torn
-/// frame behind the end: the next frame, torn in its turn, could otherwise complete it, if they share bytes.
-fn make_durable(shared: &Shared, from: u64, end: Position) -> std::io::Result<()> {
-    let file: Arc<dyn LogFile> = shared.lock().segments[&end.segment].clone();
+/// Rewrites and syncs the last segment from offset `from`. A killed process may have left those bytes only in the page
+/// cache, and after a failed sync the kernel no longer marks them as dirty.
+///
+/// Also zeroes the header of any torn frame after `end`. Otherwise a later frame that has some of the same bytes, and
+/// is torn too, could complete it.
+fn make_durable(shared: &SharedLog, from: u64, end: LogPosition) -> std::io::Result<()> {
+    let file: Arc<dyn LogDiskFile> = shared.lock().segments[&end.segment].clone();
     let length = usize::try_from(end.offset - from).map_err(std::io::Error::other)?;
     let mut bytes = vec![0; length];
     file.read_at(&mut bytes, from)?;

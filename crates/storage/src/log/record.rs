@@ -1,37 +1,38 @@
-//! What a frame holds: records, one after the other, each `kind u8 | group u32 | number u64 | length u32 | checksum u32 |
-//! bytes`, little endian.
+//! The records that make up a frame (one batch) of the Raft log. Each is `kind u8 | group u32 | number u64 | length u32
+//! | checksum u32 | bytes`, little endian.
 //!
 //! | kind | number | bytes |
 //! |---|---|---|
-//! | `Opened` | end offset of the segment before | none; first record of each segment |
-//! | `Span` | first live index of the group | one past its last index, `u64`; only behind `Opened` |
-//! | `Entry` | index | what consensus encoded |
-//! | `Truncate` | first index that is gone | none |
-//! | `Purge` | last index that is gone | the mark that consensus keeps of it |
-//! | `Row` | [`Row`] | the row's value |
-//! | `Drop` | 0 | none; the group is gone |
+//! | `Opened` | end offset of the previous segment | none; first record of each segment |
+//! | `Span` | index of the group's first entry | index after its last entry, `u64`; only in the frame of `Opened` |
+//! | `Entry` | index | the encoded entry |
+//! | `Truncate` | first removed index | none |
+//! | `Purge` | last removed index | the consensus layer's id of that entry |
+//! | row | [`MetadataRow`] | the row's value |
+//! | `Drop` | 0 | none; deletes the group |
 //!
-//! The checksum covers the record's own header and bytes, so that an entry read back alone is checked.
+//! Each record has its own checksum over its header and bytes, so that a single entry can be verified without its
+//! frame.
 
-/// Bytes before a record's own.
+/// The length of the header that precedes a record's bytes.
 pub(super) const RECORD_HEADER_LEN: usize = 21;
 
-/// A small value that a group keeps beside its entries.
+/// The key of a small value that a Raft group stores beside its entries.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
-pub enum Row {
+pub enum MetadataRow {
     /// The vote that the replica last granted.
     Vote = 1,
-    /// The last log id known to be committed; may be behind.
+    /// The last log id known to be committed. It may lag.
     Committed = 2,
-    /// What the replica's records hold durably, noted by a checkpoint.
+    /// How far the replica's record store was durable at the last checkpoint.
     Checkpoint = 3,
 }
 
-/// What a record says.
+/// The type of a record. See the table in the module documentation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 #[repr(u8)]
-pub(super) enum Kind {
+pub(super) enum LogRecordKind {
     Opened = 1,
     Span = 2,
     Entry = 3,
@@ -43,14 +44,14 @@ pub(super) enum Kind {
 
 /// One record, borrowing its bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Record<'a> {
-    pub kind: Kind,
+pub(super) struct LogRecord<'a> {
+    pub kind: LogRecordKind,
     pub group: u32,
     pub number: u64,
     pub bytes: &'a [u8],
 }
 
-impl Row {
+impl MetadataRow {
     pub(super) fn from_number(number: u64) -> Option<Self> {
         [Self::Vote, Self::Committed, Self::Checkpoint].into_iter().find(|row| row.number() == number)
     }
@@ -60,7 +61,7 @@ impl Row {
     }
 }
 
-impl Record<'_> {
+impl LogRecord<'_> {
     /// Appends the record to a frame and returns its length.
     pub(super) fn encode(&self, out: &mut Vec<u8>) -> u32 {
         let length = u32::try_from(self.bytes.len()).expect("the batch bound is far below 4 GiB");
@@ -76,25 +77,25 @@ impl Record<'_> {
     }
 }
 
-impl<'a> Record<'a> {
-    /// Takes the first record off `bytes`; `None` if they do not begin with a whole one.
+impl<'a> LogRecord<'a> {
+    /// Decodes the first record and advances `bytes` past it. Returns `None` if the record is truncated or corrupt.
     pub(super) fn decode(bytes: &mut &'a [u8]) -> Option<Self> {
         let (header, rest) = bytes.split_at_checked(RECORD_HEADER_LEN)?;
-        let kind = Kind::from_byte(header[0])?;
+        let kind = LogRecordKind::from_byte(header[0])?;
         let group = u32::from_le_bytes(header[1..5].try_into().ok()?);
         let number = u64::from_le_bytes(header[5..13].try_into().ok()?);
         let length = u32::from_le_bytes(header[13..17].try_into().ok()?);
         let expected = u32::from_le_bytes(header[17..21].try_into().ok()?);
-        let (own, rest) = rest.split_at_checked(length as usize)?;
-        if checksum(&header[..17], own) != expected {
+        let (payload, rest) = rest.split_at_checked(length as usize)?;
+        if checksum(&header[..17], payload) != expected {
             return None;
         }
         *bytes = rest;
-        Some(Self { kind, group, number, bytes: own })
+        Some(Self { kind, group, number, bytes: payload })
     }
 }
 
-impl Kind {
+impl LogRecordKind {
     fn from_byte(byte: u8) -> Option<Self> {
         [Self::Opened, Self::Span, Self::Entry, Self::Truncate, Self::Purge, Self::Row, Self::Drop]
             .into_iter()

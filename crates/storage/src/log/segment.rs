@@ -1,47 +1,53 @@
-//! A segment: one file of the log. Segments are numbered from 1 without gaps; only the last one is written to.
+//! The name and header of a segment, which is one file of the Raft log. Segments are numbered from 1 without gaps, and
+//! only the last is written to.
 //!
-//! `BatonLog | format version u32 | 0 u32 | frames`. The first frame is the *table*: where the segment before it ends, and
-//! each group's live range, purge mark and rows. So the log can be read from any segment on, the segments before the
-//! oldest live entry can go, and an idle group pins nothing but its entries.
+//! Layout: `BatonLog | format version u32 | 0 u32 | frames`. The first frame is the *table*. It records where the
+//! previous segment ends, and each group's range of entries, purge point and metadata rows. A replay can therefore
+//! start at any segment, segments before the oldest unpurged entry can be deleted, and an idle group pins only the
+//! segments with its entries.
 
 use super::frame;
-use super::group::Group;
-use super::record::{Kind, Record};
+use super::group::GroupLog;
+use super::record::{LogRecord, LogRecordKind};
 
-/// Bytes before the first frame.
+/// The length of the header that precedes the first frame.
 pub(super) const FILE_HEADER_LEN: usize = 16;
-/// The format that this version writes and reads.
+/// The format version that this release writes and reads.
 pub(super) const FORMAT_VERSION: u32 = 1;
 
 const MAGIC: [u8; 8] = *b"BatonLog";
 const SUFFIX: &str = ".log";
 const SPARE_PREFIX: &str = "spare-";
 
-/// The file name of a segment.
+/// Returns the file name of a segment.
 pub(super) fn name(segment: u64) -> String {
     format!("{segment:016}{SUFFIX}")
 }
 
-/// The name of a file kept to become a segment again.
+/// Returns the name of a spare: an obsolete segment file that is kept for reuse.
 pub(super) fn spare_name(segment: u64) -> String {
     format!("{SPARE_PREFIX}{segment:016}")
 }
 
-/// Whether a name is that of a spare file.
+/// Returns whether `name` is that of a spare file.
 pub(super) fn is_spare(name: &str) -> bool {
     name.starts_with(SPARE_PREFIX)
 }
 
-/// The segment that a file name means.
+/// Parses the segment number from a file name.
 pub(super) fn number(name: &str) -> Option<u64> {
     name.strip_suffix(SUFFIX).filter(|digits| digits.len() == 16)?.parse().ok().filter(|number| *number > 0)
 }
 
-/// The bytes that a new segment begins with: the file header and the table.
-pub(super) fn opening<'a>(segment: u64, previous_end: u64, groups: impl Iterator<Item = (u32, &'a Group)>) -> Vec<u8> {
+/// Encodes the start of a new segment: the file header and the table.
+pub(super) fn encode_preamble<'a>(
+    segment: u64,
+    previous_end: u64,
+    groups: impl Iterator<Item = (u32, &'a GroupLog)>,
+) -> Vec<u8> {
     let mut table = Vec::new();
     frame::begin(&mut table);
-    Record { kind: Kind::Opened, group: 0, number: previous_end, bytes: &[] }.encode(&mut table);
+    LogRecord { kind: LogRecordKind::Opened, group: 0, number: previous_end, bytes: &[] }.encode(&mut table);
     for (id, group) in groups {
         encode_group(id, group, &mut table);
     }
@@ -54,7 +60,7 @@ pub(super) fn opening<'a>(segment: u64, previous_end: u64, groups: impl Iterator
     bytes
 }
 
-/// What is wrong with the first bytes of a segment, if anything.
+/// Returns a description of the problem if a segment's magic bytes or format version are wrong.
 pub(super) fn header_problem(bytes: &[u8]) -> Option<String> {
     let (magic, rest) = bytes.split_at_checked(MAGIC.len())?;
     if magic != MAGIC {
@@ -67,13 +73,13 @@ pub(super) fn header_problem(bytes: &[u8]) -> Option<String> {
         .then(|| format!("its format version is {version}, but this build reads version {FORMAT_VERSION}"))
 }
 
-fn encode_group(id: u32, group: &Group, table: &mut Vec<u8>) {
+fn encode_group(id: u32, group: &GroupLog, table: &mut Vec<u8>) {
     if let Some(purged) = group.purged() {
-        Record { kind: Kind::Purge, group: id, number: purged.through, bytes: &purged.mark }.encode(table);
+        LogRecord { kind: LogRecordKind::Purge, group: id, number: purged.through, bytes: &purged.mark }.encode(table);
     }
     let end = group.durable_end().to_le_bytes();
-    Record { kind: Kind::Span, group: id, number: group.durable_first(), bytes: &end }.encode(table);
+    LogRecord { kind: LogRecordKind::Span, group: id, number: group.durable_first(), bytes: &end }.encode(table);
     for (row, value) in group.rows() {
-        Record { kind: Kind::Row, group: id, number: row.number(), bytes: value }.encode(table);
+        LogRecord { kind: LogRecordKind::Row, group: id, number: row.number(), bytes: value }.encode(table);
     }
 }

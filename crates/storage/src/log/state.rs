@@ -1,5 +1,4 @@
-//! What the handle and the log thread share: the groups and the open segments, behind one lock that is held for memory
-//! work only.
+//! The state that `RaftLog` handles share with the thread that writes the log. Its lock is never held during I/O.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -7,23 +6,25 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::watch;
 
-use super::disk::LogFile;
-use super::error::LogFailed;
-use super::group::Group;
+use super::disk::LogDiskFile;
+use super::error::LogFailedError;
+use super::group::GroupLog;
 
-pub(super) struct Shared {
-    state: Mutex<State>,
-    failed: watch::Sender<Option<LogFailed>>,
+/// The locked state of the log, and its failure status.
+pub(super) struct SharedLog {
+    state: Mutex<LogState>,
+    failed: watch::Sender<Option<LogFailedError>>,
     bytes_since_checkpoint: AtomicU64,
 }
 
-pub(super) struct State {
-    pub groups: BTreeMap<u32, Group>,
-    pub segments: BTreeMap<u64, Arc<dyn LogFile>>,
+/// The Raft groups by id, and the open segment files by number.
+pub(super) struct LogState {
+    pub groups: BTreeMap<u32, GroupLog>,
+    pub segments: BTreeMap<u64, Arc<dyn LogDiskFile>>,
 }
 
-impl Shared {
-    pub(super) fn new(state: State, bytes_since_checkpoint: u64) -> Self {
+impl SharedLog {
+    pub(super) fn new(state: LogState, bytes_since_checkpoint: u64) -> Self {
         Self {
             state: Mutex::new(state),
             failed: watch::Sender::new(None),
@@ -31,21 +32,21 @@ impl Shared {
         }
     }
 
-    pub(super) fn lock(&self) -> MutexGuard<'_, State> {
-        // No change is left half made by a panic: whoever panics with the lock held stops the log.
+    pub(super) fn lock(&self) -> MutexGuard<'_, LogState> {
+        // Poisoning can be ignored: a panic under this lock stops the log, so a partial change is never used.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn failed(&self) -> watch::Receiver<Option<LogFailed>> {
+    pub(super) fn failed(&self) -> watch::Receiver<Option<LogFailedError>> {
         self.failed.subscribe()
     }
 
-    pub(super) fn check(&self) -> Result<(), LogFailed> {
+    pub(super) fn check_running(&self) -> Result<(), LogFailedError> {
         self.failed.borrow().clone().map_or(Ok(()), Err)
     }
 
-    /// Stops the log for everyone who waits for it. The first reason stays.
-    pub(super) fn fail(&self, failure: &LogFailed) {
+    /// Marks the log as failed and wakes all waiters. Only the first failure is kept.
+    pub(super) fn fail(&self, failure: &LogFailedError) {
         self.failed.send_if_modified(|current| {
             let first = current.is_none();
             current.get_or_insert_with(|| failure.clone());
@@ -64,7 +65,7 @@ impl Shared {
         self.bytes_since_checkpoint.fetch_add(bytes, Ordering::Relaxed);
     }
 
-    pub(super) fn count_checkpoint(&self) {
+    pub(super) fn reset_bytes_since_checkpoint(&self) {
         self.bytes_since_checkpoint.store(0, Ordering::Relaxed);
     }
 }

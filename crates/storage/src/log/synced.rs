@@ -1,43 +1,43 @@
-//! How far the log was durable at the last checkpoint or orderly end, in a file of its own: `version u8 | segment u64 | offset u64 |
-//! checksum u32`, little endian.
+//! The sync marker, a file that records how far the Raft log was durable at the last checkpoint or graceful shutdown.
+//! Layout: `version u8 | segment u64 | offset u64 | checksum u32`, little endian.
 //!
-//! The log alone cannot tell a torn tail from a durable one that was cut off. With this note the part that a checkpoint
-//! rests on is never taken for a torn tail, nor is anything of a log that was closed.
+//! The log alone cannot distinguish a write that a crash tore from durable data that was damaged later. With the
+//! marker, damage before the last checkpoint, or anywhere in a cleanly closed log, is never mistaken for a torn write.
 
 use std::io;
 
 use super::disk::LogDisk;
 
 const NAME: &str = "synced";
-const NEW_NAME: &str = "synced.new";
+const TEMPORARY_NAME: &str = "synced.new";
 const VERSION: u8 = 1;
 const LEN: usize = 21;
 
-/// A place in the log.
+/// A byte position in the log's numbered segment files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Position {
+pub(super) struct LogPosition {
     pub segment: u64,
     /// One past the last durable byte.
     pub offset: u64,
 }
 
-/// Replaces the note and returns when the new one is durable.
-pub(super) fn write(disk: &dyn LogDisk, position: Position) -> io::Result<()> {
+/// Replaces the marker atomically and durably.
+pub(super) fn write(disk: &dyn LogDisk, position: LogPosition) -> io::Result<()> {
     let mut bytes = vec![VERSION];
     bytes.extend_from_slice(&position.segment.to_le_bytes());
     bytes.extend_from_slice(&position.offset.to_le_bytes());
     let checksum = crc32fast::hash(&bytes);
     bytes.extend_from_slice(&checksum.to_le_bytes());
-    let file = disk.create(NEW_NAME)?;
+    let file = disk.create(TEMPORARY_NAME)?;
     file.write_at(&bytes, 0)?;
     file.sync()?;
-    disk.rename(NEW_NAME, NAME)?;
-    disk.sync_names()
+    disk.rename(TEMPORARY_NAME, NAME)?;
+    disk.sync_directory()
 }
 
-/// Reads the note; `None` before the first checkpoint. A note that is damaged is an error: it was renamed into place
-/// after it was durable.
-pub(super) fn read(disk: &dyn LogDisk, names: &[String]) -> io::Result<Option<Position>> {
+/// Reads the marker, or returns `None` if it is not among the directory's file `names`. A corrupt marker is an error,
+/// because it was synced before it was renamed into place.
+pub(super) fn read(disk: &dyn LogDisk, names: &[String]) -> io::Result<Option<LogPosition>> {
     if !names.iter().any(|name| name == NAME) {
         return Ok(None);
     }
@@ -49,5 +49,5 @@ pub(super) fn read(disk: &dyn LogDisk, names: &[String]) -> io::Result<Option<Po
         return Err(io::Error::new(io::ErrorKind::InvalidData, reason));
     }
     let number = |at: usize| content[at..at + 8].iter().rev().fold(0, |sum, byte| sum << 8 | u64::from(*byte));
-    Ok(Some(Position { segment: number(1), offset: number(9) }))
+    Ok(Some(LogPosition { segment: number(1), offset: number(9) }))
 }

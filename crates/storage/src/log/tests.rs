@@ -1,4 +1,5 @@
-//! The log's promises, on a disk that loses its power, is damaged, or fails.
+//! Shared helpers for the tests of the Raft log. The tests run on an in-memory disk that can lose power, corrupt data
+//! or fail.
 
 mod checkpoint;
 mod damage;
@@ -12,33 +13,33 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::config::LogConfig;
+use super::config::RaftLogConfig;
 use super::power_loss::PowerLossDisk;
-use super::{Done, RaftLog};
+use super::{RaftLog, WriteCallback};
 
 /// Small segments and no cache: a few entries fill a segment, and every read comes from the disk.
-const SMALL: LogConfig = LogConfig { segment_bytes: 2048, cached_bytes_per_group: 0 };
+const SMALL_CONFIG: RaftLogConfig = RaftLogConfig { segment_bytes: 2048, cached_bytes_per_group: 0 };
 
 fn open(disk: &PowerLossDisk) -> RaftLog {
-    RaftLog::open(SMALL, Arc::new(disk.clone())).unwrap()
+    RaftLog::open(SMALL_CONFIG, Arc::new(disk.clone())).unwrap()
 }
 
-/// Appends and waits until it is durable.
-async fn append(log: &RaftLog, group: u32, first: u64, texts: &[&str]) {
-    let (answer, answered) = tokio::sync::oneshot::channel();
-    let entries = texts.iter().map(|text| Bytes::copy_from_slice(text.as_bytes())).collect();
-    let done: Done = Box::new(move |result| answer.send(result).unwrap());
+/// Appends entries from index `first` on, and waits until they are durable.
+async fn append(log: &RaftLog, group: u32, first: u64, payloads: &[&str]) {
+    let (reply, response) = tokio::sync::oneshot::channel();
+    let entries = payloads.iter().map(|text| Bytes::copy_from_slice(text.as_bytes())).collect();
+    let done: WriteCallback = Box::new(move |result| reply.send(result).unwrap());
     log.append(group, first, entries, done).await.unwrap();
-    answered.await.unwrap().unwrap();
+    response.await.unwrap().unwrap();
 }
 
-/// All entries of a group as text.
-async fn texts(log: &RaftLog, group: u32) -> Vec<(u64, String)> {
+/// Returns the index and content of every entry of a group.
+async fn read_strings(log: &RaftLog, group: u32) -> Vec<(u64, String)> {
     let read = log.entries(group, 0..u64::MAX, usize::MAX).await.unwrap();
     read.into_iter().map(|entry| (entry.index, String::from_utf8(entry.bytes.to_vec()).unwrap())).collect()
 }
 
-/// The segment files of a disk, oldest first.
+/// Returns the names of the segment files, oldest first.
 fn segment_names(disk: &PowerLossDisk) -> Vec<String> {
     use super::disk::LogDisk as _;
 

@@ -1,11 +1,13 @@
-//! Which customers of a shard have an address.
+//! A shard's index from email addresses and phone numbers to customers.
 //!
-//! Keys: kind 0x34, a byte for the trait, the address, 0x00 and the customer; the value is 1, 2 for a stored event, or 3
-//! for a former email address. Kind 0x3a alone; value, layout version 1:
-//! how far those are indexed who were there before the index.
+//! Key: kind 0x34, a byte for the address type, the address, 0x00 and the customer. The value is 1 for a current
+//! address, 2 for an address in the customer's backlog (stored events that are not yet applied), or 3 for a former
+//! email address. The single row of kind 0x3a, layout version 1, tracks the backfill of customers who predate the
+//! index.
 //!
-//! Whoever has an address has its row, once the index is complete. The reverse need not hold: a customer may have changed it while being
-//! indexed. So a row counts only if the profile agrees, or if it is for an event that is still stored.
+//! Once the backfill is complete, every address has a row. A row can be stale, however, because a customer may change
+//! their address during the backfill. A row therefore counts only if the profile confirms it, or if it came from a
+//! backlog that still exists.
 
 use baton_customer::AddressChange;
 use baton_model::address::{AddressKind, LookupAddress};
@@ -15,128 +17,124 @@ use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::cluster::{one, write};
+use super::cluster::{read_singleton, write};
 use super::key::{self, Kind};
 use super::layout::layout_enum;
 use super::scan::CustomerIds;
 use super::state::read_section;
-use super::{ReadError, backlog, profile};
+use super::{ReadRowError, backlog, profile};
 
 /// The value of a row whose address is in a stored event, and not yet in the profile.
-const OF_STORED_EVENT: &[u8] = &[2];
+const IN_BACKLOG: &[u8] = &[2];
 
-const OF_CURRENT: &[u8] = &[1];
-const OF_FORMER: &[u8] = &[3];
+const CURRENT: &[u8] = &[1];
+const FORMER: &[u8] = &[3];
 
-/// How far the customers of a shard are in its index. From when there is such a row, every decision keeps the index.
+/// The progress of the backfill. Once this row exists, every decision maintains the index.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Indexed {
-    /// Those up to this one.
+pub enum AddressIndexProgress {
+    /// The customers up to and including this id are indexed. `None` means none yet.
     UpTo(Option<CustomerId>),
-    /// All.
-    Everybody,
+    /// All customers are indexed.
+    Complete,
 }
 
-layout_enum!(Indexed { 1 => UpTo(last), 2 => Everybody });
+layout_enum!(AddressIndexProgress { 1 => UpTo(last), 2 => Complete });
 
-/// How far they are; `None` if the shard has no index.
-pub fn indexed(records: &dyn Records) -> Result<Option<Indexed>, ReadError> {
-    one(records, Kind::Indexed, "index")
+/// Reads the backfill progress, or `None` if the shard has no index.
+pub fn address_index_progress(records: &dyn Records) -> Result<Option<AddressIndexProgress>, ReadRowError> {
+    read_singleton(records, Kind::AddressIndexProgress, "index")
 }
 
-/// Notes how far they are; with `None`, that the index is to be made anew.
-pub fn indexed_write(indexed: Option<&Indexed>) -> RowWrite {
-    let key: Bytes = key::prefix(Kind::Indexed).into();
-    indexed.map_or_else(|| RowWrite { key: key.clone(), value: None }, |indexed| write(key.clone(), indexed))
+/// Returns the write that stores the backfill progress. `None` deletes it, so that the index is rebuilt.
+pub fn address_index_progress_write(progress: Option<&AddressIndexProgress>) -> RowWrite {
+    let key: Bytes = key::prefix(Kind::AddressIndexProgress).into();
+    progress.map_or_else(|| RowWrite { key: key.clone(), value: None }, |progress| write(key.clone(), progress))
 }
 
-/// The rows of what a decision changed.
+/// Returns the index writes for a customer's changed addresses.
 pub fn address_writes(customer: &CustomerId, changes: &[AddressChange]) -> impl Iterator<Item = RowWrite> {
     changes.iter().map(|change| {
-        row(
-            &change.address,
-            customer,
-            change.is_current.then_some(OF_CURRENT).or(change.is_former.then_some(OF_FORMER)),
-        )
+        row(&change.address, customer, change.is_current.then_some(CURRENT).or(change.is_former.then_some(FORMER)))
     })
 }
 
-/// The row of an address that is in a stored event of the customer.
+/// Returns the index write for an address in the customer's backlog.
 pub fn stored_address_write(customer: &CustomerId, address: &LookupAddress) -> RowWrite {
-    row(address, customer, Some(OF_STORED_EVENT))
+    row(address, customer, Some(IN_BACKLOG))
 }
 
-/// The rows of at most `max` customers behind `after`, and how far the index is with them.
-pub fn index_some(
+/// Returns the index writes for up to `max` customers after `after`, and the resulting progress.
+pub fn index_addresses(
     records: &dyn Records,
     mut after: Option<CustomerId>,
     max: usize,
-) -> Result<(Vec<RowWrite>, Indexed), ReadError> {
+) -> Result<(Vec<RowWrite>, AddressIndexProgress), ReadRowError> {
     let mut ids = CustomerIds::new(records, after.as_ref());
     let mut rows = Vec::new();
     for _ in 0..max {
-        let Some(customer) = ids.next().transpose()? else { return Ok((rows, Indexed::Everybody)) };
+        let Some(customer) = ids.next().transpose()? else { return Ok((rows, AddressIndexProgress::Complete)) };
         match profile_of(records, &customer) {
             Ok(profile) => rows.extend(address_writes(&customer, &AddressChange::all(&profile))),
-            // One who cannot be read keeps nobody else from being found.
-            Err(ReadError::Row { .. }) => {}
+            // Skip a corrupt customer, so that the others are still indexed.
+            Err(ReadRowError::Row { .. }) => {}
             Err(error) => return Err(error),
         }
         after = Some(customer);
     }
-    Ok((rows, Indexed::UpTo(after)))
+    Ok((rows, AddressIndexProgress::UpTo(after)))
 }
 
-/// At most `max` of the customers who have an address, in the order of their ids.
-pub fn customers_with(
+/// Returns up to `max` customers who have `address`, ordered by id.
+pub fn customers_with_address(
     records: &dyn Records,
     address: &LookupAddress,
     max: usize,
     include_former: bool,
-) -> Result<Vec<CustomerId>, ReadError> {
-    let prefix = holders_of(address);
+) -> Result<Vec<CustomerId>, ReadRowError> {
+    let prefix = address_prefix(address);
     let prefix_len = prefix.len();
-    let mut found = Vec::new();
+    let mut customers = Vec::new();
     let mut rows = records.range(KeyRange::prefix(prefix));
-    while found.len() < max
+    while customers.len() < max
         && let Some(row) = rows.next().transpose()?
     {
         let customer = key::read_member(&row.key, prefix_len)?;
-        if row.value == OF_FORMER {
+        if row.value == FORMER {
             if include_former && profile_of(records, &customer)?.former_emails().any(|former| former == *address) {
-                found.push(customer);
+                customers.push(customer);
             }
             continue;
         }
-        let is_stored = row.value == OF_STORED_EVENT && !backlog(records, &customer)?.is_empty();
+        let is_stored = row.value == IN_BACKLOG && !backlog(records, &customer)?.is_empty();
         if is_stored
             || LookupAddress::from_traits(address.kind(), &profile_of(records, &customer)?.traits).as_ref()
                 == Some(address)
         {
-            found.push(customer);
+            customers.push(customer);
         }
     }
-    Ok(found)
+    Ok(customers)
 }
 
-/// The row of the index with that key, if the customer's profile has the address.
-pub(super) fn confirmed_by_profile(records: &dyn Records, key: &[u8]) -> Result<Option<RowWrite>, ReadError> {
-    let customer = holder(key)?;
+/// Returns the write that recreates the index row `key`, if the customer's profile has that address.
+pub(super) fn confirmed_by_profile(records: &dyn Records, key: &[u8]) -> Result<Option<RowWrite>, ReadRowError> {
+    let customer = customer_in_key(key)?;
     let all = AddressChange::all(&profile_of(records, &customer)?);
     Ok(address_writes(&customer, &all).find(|row| row.key == key))
 }
 
-/// The customer in the key of a row.
-pub(super) fn holder(key: &[u8]) -> Result<CustomerId, ReadError> {
+/// Parses the customer id from the key of an index row.
+pub(super) fn customer_in_key(key: &[u8]) -> Result<CustomerId, ReadRowError> {
     Ok(key::read_member(key, key.iter().rposition(|byte| *byte == 0).map_or(0, |end| end + 1))?)
 }
 
-/// The profile of a customer; an empty one if there is none.
-pub fn profile_of(records: &dyn Records, customer: &CustomerId) -> Result<Profile, ReadError> {
+/// Reads a customer's profile, which is empty if none is stored.
+pub fn profile_of(records: &dyn Records, customer: &CustomerId) -> Result<Profile, ReadRowError> {
     Ok(read_section(records, customer, profile::SECTION, profile::read)?.unwrap_or_default())
 }
 
-fn holders_of(address: &LookupAddress) -> Vec<u8> {
+fn address_prefix(address: &LookupAddress) -> Vec<u8> {
     let mut key = key::prefix(Kind::Address);
     key.push(match address.kind() {
         AddressKind::Email => 1,
@@ -147,7 +145,7 @@ fn holders_of(address: &LookupAddress) -> Vec<u8> {
 }
 
 fn row(address: &LookupAddress, customer: &CustomerId, value: Option<&'static [u8]>) -> RowWrite {
-    let mut key = holders_of(address);
+    let mut key = address_prefix(address);
     key.extend_from_slice(customer.as_str().as_bytes());
     RowWrite { key: key.into(), value: value.map(Bytes::from_static) }
 }

@@ -1,67 +1,69 @@
-//! How far the customers of a shard have looked at newly published documents, when all of them are to.
+//! Tracks *adoption*: the scan in which a shard has all its customers evaluate a newly published version of the
+//! documents (journeys, segments and so on).
 //!
-//! Key: kind 0x39 alone. Value, layout version 1.
+//! Key: kind 0x39 alone. Value: layout version 1.
 
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 
-use super::ReadError;
-use super::cluster::{one, write};
+use super::ReadRowError;
+use super::cluster::{read_singleton, write};
 use super::key::{self, Kind};
 use super::layout::layout_struct;
 use super::scan::CustomerIds;
 
-/// How far.
+/// The progress of a shard's adoption scan.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Adoption {
-    /// Everybody has looked at this version, or at a newer one.
+pub struct AdoptionProgress {
+    /// All customers have adopted this version or a newer one.
     pub everybody: DefinitionsVersion,
-    /// So have, at that version, those up to this customer.
+    /// The version that the current scan adopts, and the last customer that it has reached.
     pub reached: Option<(DefinitionsVersion, CustomerId)>,
 }
 
-layout_struct!(Adoption { everybody, reached });
+layout_struct!(AdoptionProgress { everybody, reached });
 
-/// How far they are.
-pub fn adoption(records: &dyn Records) -> Result<Adoption, ReadError> {
-    Ok(one(records, Kind::Adoption, "adoption")?.unwrap_or_default())
+/// Reads the shard's adoption progress.
+pub fn adoption(records: &dyn Records) -> Result<AdoptionProgress, ReadRowError> {
+    Ok(read_singleton(records, Kind::Adoption, "adoption")?.unwrap_or_default())
 }
 
-/// Notes how far they are.
-pub fn adoption_write(adoption: &Adoption) -> RowWrite {
+/// Returns the write that stores the adoption progress.
+pub fn adoption_write(adoption: &AdoptionProgress) -> RowWrite {
     write(key::prefix(Kind::Adoption).into(), adoption)
 }
 
-/// Some of the customers whose last decision was made under earlier documents.
+/// One page of the customers whose last decision used an older version of the documents.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Behind {
-    /// Who.
+pub struct OutdatedCustomers {
+    /// The outdated customers, ordered by id.
     pub customers: Vec<CustomerId>,
-    /// The last one that was looked at, whoever that is; `None` if there is nobody else.
+    /// The last customer that was examined, outdated or not. `None` if the scan is complete.
     pub last: Option<CustomerId>,
 }
 
-/// Looks at `max` customers behind `after` for those who are behind a version. The row that says so may be older than they are.
-pub fn behind(
+/// Examines up to `max` customers after `after`, and returns those whose stored version is older than `version`. The
+/// stored version can lag, so some may already be up to date.
+pub fn outdated_customers(
     records: &dyn Records,
     version: DefinitionsVersion,
     after: Option<&CustomerId>,
     max: usize,
-) -> Result<Behind, ReadError> {
+) -> Result<OutdatedCustomers, ReadRowError> {
     let mut ids = CustomerIds::new(records, after);
-    let mut found = Behind { customers: Vec::new(), last: after.cloned() };
+    let mut page = OutdatedCustomers { customers: Vec::new(), last: after.cloned() };
     for _ in 0..max {
-        let Some(customer) = ids.next().transpose()? else { return Ok(Behind { last: None, ..found }) };
-        // One whose head cannot be read is asked like any other, and says so.
-        let known = ids.stored_head()?.map_or(DefinitionsVersion(0), |head| head.version);
-        if known < version {
-            found.customers.push(customer.clone());
+        let Some(customer) = ids.next().transpose()? else { return Ok(OutdatedCustomers { last: None, ..page }) };
+        // A customer whose head section is unreadable counts as outdated, so that loading them reports the error.
+        let adopted = ids.stored_head()?.map_or(DefinitionsVersion(0), |head| head.version);
+        if adopted < version {
+            page.customers.push(customer.clone());
         }
-        found.last = Some(customer);
+        page.last = Some(customer);
     }
-    Ok(found)
+    Ok(page)
 }
 
 #[cfg(test)]
@@ -74,16 +76,16 @@ mod tests {
 
     #[test]
     fn every_customer_is_found_once_however_many_rows_they_have() {
-        let folder = tempfile::tempdir().unwrap();
-        let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
         let rows = RecordStore::open(&store, &KeyspaceName::new("rows").unwrap()).unwrap();
         let ids: Vec<_> = (1..=2 * ROWS_PER_SEEK).map(|length| CustomerId::new(&"c".repeat(length)).unwrap()).collect();
         for (count, id) in (1..).zip(&ids) {
             let input = |number| RowWrite { key: key::input(id, number), value: Some("input".into()) };
             rows.write(&(1..=count).map(input).collect::<Vec<_>>()).unwrap();
         }
-        let first = behind(&*rows, DefinitionsVersion(1), None, 5).unwrap();
-        let rest = behind(&*rows, DefinitionsVersion(1), first.last.as_ref(), 100).unwrap();
+        let first = outdated_customers(&*rows, DefinitionsVersion(1), None, 5).unwrap();
+        let rest = outdated_customers(&*rows, DefinitionsVersion(1), first.last.as_ref(), 100).unwrap();
         assert_eq!(([first.customers, rest.customers].concat(), rest.last), (ids, None));
     }
 }

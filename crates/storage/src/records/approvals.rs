@@ -1,19 +1,19 @@
-//! The enrolments that wait for a person.
+//! The index of enrolments (runs through a journey) that wait for a person's approval.
 //!
-//! Keys: kind 0x31, the customer, 0x00 and the enrolment (u128), big endian. Values say nothing.
+//! Key: kind 0x31, the customer, 0x00 and the enrolment (u128, big endian). The value is unused.
 
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 
-use super::{ReadError, key};
+use super::{ReadRowError, key};
 
-/// The customers and enrolments that wait, in order: at most `max` behind the one of `after`.
+/// Returns up to `max` waiting enrolments after `after`, in key order.
 pub fn approvals(
     records: &dyn Records,
     after: Option<&(CustomerId, EnrolmentId)>,
     max: usize,
-) -> Result<Vec<(CustomerId, EnrolmentId)>, ReadError> {
+) -> Result<Vec<(CustomerId, EnrolmentId)>, ReadRowError> {
     let all = KeyRange::prefix(key::prefix(key::Kind::Approval));
     let range = match after {
         Some((customer, enrolment)) => all.after(key::approval(customer, *enrolment)),

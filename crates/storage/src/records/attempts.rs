@@ -1,4 +1,5 @@
-//! The attempts at a customer's sends. There are no rows for them alone: the inputs tell how each ended.
+//! Reads the delivery attempts of a customer's messages (sends). Attempts have no rows of their own, and are derived
+//! from the outcomes in the customer's input history.
 
 use std::collections::BTreeMap;
 
@@ -10,61 +11,61 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use jiff::Timestamp;
 
-use super::{ReadError, history, key};
+use super::{ReadRowError, history, key};
 
-/// The attempts at some sends of a customer, oldest first, as far as the inputs are kept.
+/// Returns the attempts of each of `sends`, oldest first, as far as the history is retained.
 pub fn attempts<'a>(
     records: &dyn Records,
     customer: &CustomerId,
     sends: impl IntoIterator<Item = &'a OutboundMessage>,
-) -> Result<BTreeMap<SendId, Vec<AttemptSummary>>, ReadError> {
+) -> Result<BTreeMap<SendId, Vec<AttemptSummary>>, ReadRowError> {
     let mut since = Timestamp::MAX;
-    let mut told = BTreeMap::<SendId, Vec<AttemptSummary>>::new();
+    let mut by_send = BTreeMap::<SendId, Vec<AttemptSummary>>::new();
     for send in sends {
         since = since.min(send.decided_at);
-        told.insert(send.id, Vec::new());
+        by_send.insert(send.id, Vec::new());
     }
     let range = KeyRange::between(key::input(customer, 0), key::input(customer, u64::MAX));
     let mut rows = records.range(range).rev();
-    // No attempt is older than its send.
-    while !told.is_empty()
+    // Scan backwards until the oldest send was created, because no attempt precedes its send.
+    while !by_send.is_empty()
         && let Some(row) = rows.next().transpose()?
     {
-        let input = history::look_for_attempt(&row.value);
-        let (at, attempt) = input.map_err(|cause| ReadError::row("input", &row.key, cause))?;
+        let input = history::read_attempt(&row.value);
+        let (at, attempt) = input.map_err(|cause| ReadRowError::row("input", &row.key, cause))?;
         if at < since {
             break;
         }
-        if let Some((send, outcome, asked)) = attempt
+        if let Some((send, outcome, reply)) = attempt
             && !matches!(outcome, AttemptOutcome::Prepared(_))
-            && let Some(attempts) = told.get_mut(&send)
+            && let Some(attempts) = by_send.get_mut(&send)
         {
-            note(attempts, at, &outcome, asked);
+            push_older_attempt(attempts, at, &outcome, reply);
         }
     }
-    for attempts in told.values_mut() {
+    for attempts in by_send.values_mut() {
         attempts.reverse();
     }
-    Ok(told)
+    Ok(by_send)
 }
 
-/// Adds an attempt to younger ones.
-fn note(younger: &mut Vec<AttemptSummary>, at: Timestamp, outcome: &AttemptOutcome, asked: Asked) {
-    let answer = outcome.said(&asked);
-    let older = AttemptSummary { at, provider: asked.provider, outcome: outcome.name(), response: answer, count: 1 };
-    // A provider without a rest can turn messages away once a minute, for days.
-    if let Some(next) = younger.last_mut()
+/// Appends an attempt to `newer`, which is ordered newest first and has a size limit.
+fn push_older_attempt(newer: &mut Vec<AttemptSummary>, at: Timestamp, outcome: &AttemptOutcome, reply: Asked) {
+    let answer = outcome.said(&reply);
+    let older = AttemptSummary { at, provider: reply.provider, outcome: outcome.name(), response: answer, count: 1 };
+    // Collapse identical attempts that never reached a provider. They can repeat once a minute for days.
+    if let Some(next) = newer.last_mut()
         && older.outcome == AttemptSummary::NOT_ASKED
-        && is_alike(next, &older)
+        && has_same_result(next, &older)
     {
         next.count += 1;
-    } else if younger.len() < AttemptSummary::REPORTED_MAX {
-        younger.push(older);
+    } else if newer.len() < AttemptSummary::REPORTED_MAX {
+        newer.push(older);
     }
 }
 
-fn is_alike(one: &AttemptSummary, other: &AttemptSummary) -> bool {
-    (&one.provider, one.outcome, &one.response) == (&other.provider, other.outcome, &other.response)
+fn has_same_result(first: &AttemptSummary, second: &AttemptSummary) -> bool {
+    (&first.provider, first.outcome, &first.response) == (&second.provider, second.outcome, &second.response)
 }
 
 #[cfg(test)]

@@ -1,26 +1,27 @@
-//! The customers of a shard who have a dead letter or are parked.
+//! The index of a shard's customers who need an operator's attention: they have a dead letter (a failed decision), or
+//! are parked (suspended after repeated failures).
 //!
-//! Keys: kind 0x37 and the customer; values say nothing. Once the shard has [counted everybody](super::Counting), each of them has a row. A row
-//! may outlast its reason, so whoever reads one looks at the customer.
+//! Key: kind 0x37 and the customer. The value is unused. The index is complete once the shard has [counted all
+//! customers](super::GaugeCoverage). A row can be stale, so readers must check the customer.
 
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::ReadError;
+use super::ReadRowError;
 use super::key::{self, Kind};
 
-/// Notes that a customer is one of them, or no more.
+/// Returns the write that adds a customer to the index, or removes them if `is_needed` is `false`.
 pub fn attention_write(customer: &CustomerId, is_needed: bool) -> RowWrite {
     RowWrite { key: key_of(customer), value: is_needed.then_some(Bytes::from_static(&[1])) }
 }
 
-/// Their ids that follow `after`, in order.
+/// Returns the indexed ids after `after`, in order.
 pub(super) fn ids(
     records: &dyn Records,
     after: Option<&CustomerId>,
-) -> impl Iterator<Item = Result<CustomerId, ReadError>> + use<> {
+) -> impl Iterator<Item = Result<CustomerId, ReadRowError>> + use<> {
     let prefix = key::prefix(Kind::Attention);
     let prefix_len = prefix.len();
     let all = KeyRange::prefix(prefix);

@@ -1,6 +1,8 @@
-//! Events that wait for their parked customers.
+//! A customer's backlog: the events that are stored but not yet applied, because the customer is parked (their
+//! decisions are suspended).
 //!
-//! Keys: kind 0x22, the customer, 0x00 and a number (u64), big endian; those of a customer have no gaps. Values, layout version 1.
+//! Key: kind 0x22, the customer, 0x00 and a sequence number (u64, big endian). A customer's numbers have no gaps.
+//! Value: layout version 1.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -12,21 +14,21 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::ReadError;
-use super::cluster::{each, write};
-use super::key::{self, Kind, MalformedKey};
+use super::ReadRowError;
+use super::cluster::{read_range, write};
+use super::key::{self, Kind, MalformedKeyError};
 use super::layout::layout_struct;
 
-/// An event that waits.
+/// An event in a customer's backlog.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Deferred {
-    /// When it came.
+pub struct BacklogEvent {
+    /// When the event arrived.
     pub received_at: Timestamp,
-    /// As it came.
+    /// The event as it was received.
     pub event: Event,
 }
 
-layout_struct!(Deferred { received_at, event });
+layout_struct!(BacklogEvent { received_at, event });
 layout_struct!(Event {
     message_id,
     former_message_id,
@@ -41,53 +43,57 @@ layout_struct!(Event {
     traits,
 });
 
-/// The row of an event that waits; with `None`, that it does no longer.
-pub fn deferred_write(customer: &CustomerId, number: u64, deferred: Option<&Deferred>) -> RowWrite {
-    let key = numbered(customer, number);
-    deferred.map_or_else(|| RowWrite { key: key.clone(), value: None }, |deferred| write(key.clone(), deferred))
+/// Returns the write that stores a backlog event, or deletes it if `event` is `None`.
+pub fn backlog_event_write(customer: &CustomerId, number: u64, event: Option<&BacklogEvent>) -> RowWrite {
+    let key = event_key(customer, number);
+    event.map_or_else(|| RowWrite { key: key.clone(), value: None }, |event| write(key.clone(), event))
 }
 
-/// The events of those numbers that wait for a customer, oldest first.
-pub fn deferred(records: &dyn Records, customer: &CustomerId, numbers: Range<u64>) -> Result<Vec<Deferred>, ReadError> {
-    let range = KeyRange::between(numbered(customer, numbers.start), numbered(customer, numbers.end));
-    each(records, range, "deferred event").collect()
+/// Reads the customer's backlog events in the range `numbers`, oldest first.
+pub fn backlog_events(
+    records: &dyn Records,
+    customer: &CustomerId,
+    numbers: Range<u64>,
+) -> Result<Vec<BacklogEvent>, ReadRowError> {
+    let range = KeyRange::between(event_key(customer, numbers.start), event_key(customer, numbers.end));
+    read_range(records, range, "deferred event").collect()
 }
 
-/// The numbers of the events that wait for a customer.
-pub fn backlog(records: &dyn Records, customer: &CustomerId) -> Result<Range<u64>, ReadError> {
-    let mut rows = records.range(KeyRange::prefix(key::customer_prefix(Kind::Deferred, customer)));
+/// Returns the range of sequence numbers in the customer's backlog.
+pub fn backlog(records: &dyn Records, customer: &CustomerId) -> Result<Range<u64>, ReadRowError> {
+    let mut rows = records.range(KeyRange::prefix(key::customer_prefix(Kind::Backlog, customer)));
     let Some(first) = rows.next().transpose()? else { return Ok(0..0) };
     let last = rows.next_back().transpose()?.map_or_else(|| first.key.clone(), |last| last.key);
     Ok(read_key(&first.key)?.1..read_key(&last)?.1 + 1)
 }
 
-/// Whether an id has a customer, or events that wait for one.
-pub fn is_known(records: &dyn Records, customer: &CustomerId) -> Result<bool, ReadError> {
+/// Returns whether the id has a stored customer or a backlog.
+pub fn is_known_customer(records: &dyn Records, customer: &CustomerId) -> Result<bool, ReadRowError> {
     Ok(super::has_customer(records, customer)? || !backlog(records, customer)?.is_empty())
 }
 
-/// The numbers of the waiting events of every customer who has some.
-pub fn backlogs(records: &dyn Records) -> Result<BTreeMap<CustomerId, Range<u64>>, ReadError> {
-    let mut rest = KeyRange::prefix(key::prefix(Kind::Deferred));
-    let mut found = BTreeMap::new();
+/// Returns the range of sequence numbers of every non-empty backlog.
+pub fn backlogs(records: &dyn Records) -> Result<BTreeMap<CustomerId, Range<u64>>, ReadRowError> {
+    let mut rest = KeyRange::prefix(key::prefix(Kind::Backlog));
+    let mut by_customer = BTreeMap::new();
     while let Some(first) = records.range(rest.clone()).next().transpose()? {
         let (customer, _) = read_key(&first.key)?;
-        rest = rest.after(numbered(&customer, u64::MAX));
-        found.insert(customer.clone(), backlog(records, &customer)?);
+        rest = rest.after(event_key(&customer, u64::MAX));
+        by_customer.insert(customer.clone(), backlog(records, &customer)?);
     }
-    Ok(found)
+    Ok(by_customer)
 }
 
-fn numbered(customer: &CustomerId, number: u64) -> Bytes {
-    let mut key = key::customer_prefix(Kind::Deferred, customer);
+fn event_key(customer: &CustomerId, number: u64) -> Bytes {
+    let mut key = key::customer_prefix(Kind::Backlog, customer);
     key.extend_from_slice(&number.to_be_bytes());
     key.into()
 }
 
-fn read_key(key: &[u8]) -> Result<(CustomerId, u64), MalformedKey> {
+fn read_key(key: &[u8]) -> Result<(CustomerId, u64), MalformedKeyError> {
     let read = || {
-        let (customer, end) = key::take_customer(key, key::prefix(Kind::Deferred).len())?;
+        let (customer, end) = key::take_customer(key, key::prefix(Kind::Backlog).len())?;
         Some((customer, u64::from_be_bytes(key.get(end..)?.try_into().ok()?)))
     };
-    read().ok_or_else(|| MalformedKey::new("deferred event", key))
+    read().ok_or_else(|| MalformedKeyError::new("deferred event", key))
 }

@@ -1,17 +1,17 @@
-//! Which rows a backup holds, and of which backup a shard was restored.
+//! The key ranges that a backup contains, and the marker of a restored shard.
 //!
-//! Key: kind 0x38 alone, one in a shard that was restored. Value, layout version 1: the id of the backup.
+//! Key of the marker: kind 0x38 alone. Value, layout version 1: the id of the backup.
 
 use std::ops::Bound;
 
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 
-use super::cluster::{one, write};
-use super::kinds::{Backup, Kind};
-use super::{ReadError, key};
+use super::cluster::{read_singleton, write};
+use super::kinds::{BackupInclusion, Kind};
+use super::{ReadRowError, key};
 
-/// Everything that a shard knows of its customers.
+/// Returns the key range of all customer data in a shard.
 pub fn shard_rows() -> KeyRange {
     KeyRange {
         start: Bound::Included(key::prefix(Kind::Customer).into()),
@@ -19,30 +19,30 @@ pub fn shard_rows() -> KeyRange {
     }
 }
 
-/// How far the partitions of a shard are read. A backup has them as they were before it read any customer.
+/// Returns the key range of a shard's offsets in broker partitions. A backup reads these before it reads any customer.
 pub fn offset_rows() -> KeyRange {
     KeyRange::prefix(key::prefix(Kind::Progress))
 }
 
-/// The rows of the system group that a backup has. The kill switches are the very last.
-pub fn shared_rows() -> Vec<KeyRange> {
-    let kinds = Kind::backed_up_in(Backup::SystemFirst)
-        .chain(Kind::backed_up_in(Backup::System))
-        .chain(Kind::backed_up_in(Backup::SystemLast).rev());
+/// Returns the backed-up key ranges of the system group, in backup order. The kill switches come last.
+pub fn system_group_rows() -> Vec<KeyRange> {
+    let kinds = Kind::backed_up_in(BackupInclusion::SystemFirst)
+        .chain(Kind::backed_up_in(BackupInclusion::System))
+        .chain(Kind::backed_up_in(BackupInclusion::SystemLast).rev());
     kinds.map(|kind| KeyRange::prefix(key::prefix(kind))).collect()
 }
 
-/// Notes in a shard of which backup its rows are.
+/// Returns the write that marks a shard as restored from `backup`.
 pub fn restored_write(backup: &str) -> RowWrite {
     write(key::prefix(Kind::Restored).into(), &backup.to_owned())
 }
 
-/// The backup of which the shard's rows are, if it was restored.
-pub fn restored(records: &dyn Records) -> Result<Option<String>, ReadError> {
-    one(records, Kind::Restored, "restored")
+/// Reads the id of the backup from which the shard was restored, if any.
+pub fn restored_backup_id(records: &dyn Records) -> Result<Option<String>, ReadRowError> {
+    read_singleton(records, Kind::Restored, "restored")
 }
 
-/// Whether the shard knows of any customer.
-pub fn has_customers(records: &dyn Records) -> Result<bool, ReadError> {
+/// Returns whether the shard has any customer data.
+pub fn has_customers(records: &dyn Records) -> Result<bool, ReadRowError> {
     Ok(records.range(shard_rows()).next().transpose()?.is_some())
 }

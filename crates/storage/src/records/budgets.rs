@@ -1,6 +1,7 @@
-//! What nodes have drawn from the budgets of journeys, in the system group.
+//! The amounts that nodes have drawn from the spending budgets of journeys, in the system group.
 //!
-//! Key: kind 0x5c and the journey. The value lists its periods in the order of their first use, each with the amount in millionths.
+//! Key: kind 0x5c and the journey. The value lists the budget periods in the order of their first use, each with its
+//! amount in millionths.
 
 use baton_model::budget::BudgetAccount;
 use baton_model::money::Money;
@@ -8,23 +9,28 @@ use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::ReadError;
+use super::ReadRowError;
 use super::key::{self, Kind};
-use super::layout::{read_row, row};
+use super::layout::{decode_row, encode_row};
 
 const VERSION: u8 = 1;
 
-/// The most periods of a journey; the oldest leaves first. Only under a test clock do shards spend from several at once.
+/// The most periods that are kept per journey. The oldest is dropped first. Shards spend from several periods at once
+/// only under a test clock.
 const PERIODS_MAX: usize = 400;
 
-/// What has been drawn from an account.
-pub fn drawn(records: &dyn Records, account: &BudgetAccount) -> Result<Money, ReadError> {
+/// Reads the amount drawn from `account`, which is one journey's budget for one period.
+pub fn drawn_amount(records: &dyn Records, account: &BudgetAccount) -> Result<Money, ReadRowError> {
     let periods = periods(records, &key_of(account))?;
     Ok(Money(periods.into_iter().find(|(period, _)| *period == account.period).map_or(0, |(_, drawn)| drawn)))
 }
 
-/// The row that sets it.
-pub fn drawn_write(records: &dyn Records, account: &BudgetAccount, Money(drawn): Money) -> Result<RowWrite, ReadError> {
+/// Returns the write that sets the amount drawn from `account`.
+pub fn drawn_write(
+    records: &dyn Records,
+    account: &BudgetAccount,
+    Money(drawn): Money,
+) -> Result<RowWrite, ReadRowError> {
     let key = key_of(account);
     let mut periods = periods(records, &key)?;
     match periods.iter_mut().find(|(period, _)| *period == account.period) {
@@ -32,11 +38,11 @@ pub fn drawn_write(records: &dyn Records, account: &BudgetAccount, Money(drawn):
         None => periods.push((account.period.clone(), drawn)),
     }
     periods.drain(..periods.len().saturating_sub(PERIODS_MAX));
-    Ok(RowWrite { key, value: Some(row(VERSION, &periods)) })
+    Ok(RowWrite { key, value: Some(encode_row(VERSION, &periods)) })
 }
 
-fn periods(records: &dyn Records, key: &[u8]) -> Result<Vec<(String, u64)>, ReadError> {
-    let read = |value: Bytes| read_row(VERSION, &value).map_err(|cause| ReadError::row("budget", key, cause));
+fn periods(records: &dyn Records, key: &[u8]) -> Result<Vec<(String, u64)>, ReadRowError> {
+    let read = |value: Bytes| decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("budget", key, cause));
     records.get(key)?.map_or(Ok(Vec::new()), read)
 }
 

@@ -1,44 +1,48 @@
-//! The restore of a cluster, and whether a shard has caught up after it.
+//! The record of a cluster's restore, and the marker that a shard has *caught up*: it has applied the events that it
+//! stored after the restore.
 //!
-//! Keys: kind 0x58 alone, in the system group; kind 0x3f alone, in a shard. Values, layout version 1.
+//! Keys: kind 0x58 alone, in the system group; kind 0x3f alone, in a shard. Values: layout version 1.
 
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
-use super::ReadError;
-use super::cluster::{VERSION, one, write};
+use super::ReadRowError;
+use super::cluster::{VERSION, read_singleton, write};
 use super::key::{self, Kind};
-use super::layout::{layout_struct, read_row};
+use super::layout::{decode_row, layout_struct};
 
 layout_struct!(RestoreState { lineage, catch_up });
 layout_struct!(CatchUpPhase { backup_at, since, finish });
 layout_struct!(CatchUpFinish { at, drop_before });
 
-/// The row of the restore.
+/// Returns the write that stores the restore record.
 pub fn restoration_write(restoration: &RestoreState) -> RowWrite {
     write(key::prefix(Kind::Restoration).into(), restoration)
 }
 
-/// The restore, if the cluster was restored from format 8 on.
-pub fn restoration(records: &dyn Records) -> Result<Option<RestoreState>, ReadError> {
-    one(records, Kind::Restoration, "restoration")
+/// Reads the restore record. It exists if the cluster was restored at data format 8 or later.
+pub fn restoration(records: &dyn Records) -> Result<Option<RestoreState>, ReadRowError> {
+    read_singleton(records, Kind::Restoration, "restoration")
 }
 
-/// Takes the restore of the backed-up cluster out of the rows of a backup.
-pub fn take_restoration(rows: &mut Vec<RowWrite>) -> Result<Option<RestoreState>, ReadError> {
+/// Removes the backed-up cluster's own restore record from the `rows` of a backup, and returns it.
+pub fn take_restoration(rows: &mut Vec<RowWrite>) -> Result<Option<RestoreState>, ReadRowError> {
     let key = key::prefix(Kind::Restoration);
     let taken = rows.extract_if(.., |row| row.key == key).filter_map(|row| row.value).last();
-    taken.map(|value| read_row(VERSION, &value)).transpose().map_err(|cause| ReadError::row("restoration", &key, cause))
+    taken
+        .map(|value| decode_row(VERSION, &value))
+        .transpose()
+        .map_err(|cause| ReadRowError::row("restoration", &key, cause))
 }
 
-/// Records when the shard had applied its stored events.
+/// Returns the write that records when the shard caught up.
 pub fn caught_up_write(at: Timestamp) -> RowWrite {
     write(key::prefix(Kind::CaughtUp).into(), &at)
 }
 
-/// When it last had.
-pub fn caught_up_at(records: &dyn Records) -> Result<Option<Timestamp>, ReadError> {
-    one(records, Kind::CaughtUp, "catch-up")
+/// Reads when the shard last caught up.
+pub fn caught_up_at(records: &dyn Records) -> Result<Option<Timestamp>, ReadRowError> {
+    read_singleton(records, Kind::CaughtUp, "catch-up")
 }

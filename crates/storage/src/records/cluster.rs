@@ -1,7 +1,8 @@
-//! What the cluster is, in the system group: itself, its nodes, and where each shard's replicas are.
+//! The cluster's identity, its nodes and the placement of each shard's replicas. These rows are in the system group,
+//! the Raft group that every node replicates. The file also has the generic helpers for rows of layout version 1.
 //!
-//! Keys: kind 0x41 alone for the cluster; kind 0x42 and the node (u64); kind 0x43 and the shard (u32), big endian. One row for
-//! each node that ever joined and for each shard. Values, layout version 1.
+//! Keys, big endian: kind 0x41 alone for the cluster; kind 0x42 and the node (u64); kind 0x43 and the shard (u32).
+//! Values: layout version 1.
 
 use baton_model::ids::{ClusterId, NodeId, ReplicaId, ShardId};
 use baton_ports::record_store::{KeyRange, Records};
@@ -9,42 +10,42 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::layout::{Layout, layout_struct, layout_words};
-use super::{ReadError, key, layout};
+use super::layout::{Layout, layout_newtypes, layout_struct};
+use super::{ReadRowError, key, layout};
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
 
-layout_words!(ClusterId, NodeId, ReplicaId, ShardId);
+layout_newtypes!(ClusterId, NodeId, ReplicaId, ShardId);
 
-/// The cluster, and what is equal on every node.
+/// The cluster's identity, and the settings that must be equal on all nodes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ClusterRecord {
-    /// Its id; part of every send id.
+    /// The cluster's id, from which the ids of outgoing messages are derived.
     pub cluster: ClusterId,
-    /// How many shards it was initialised with.
+    /// The number of shards at initialisation.
     pub shard_count: u32,
-    /// How many nodes must be there before the shards are made.
+    /// The number of nodes that must join before the shards are created.
     pub nodes_wanted: u32,
     /// SHA-256 of the token that lets a node join, in hexadecimal digits.
     pub token_hash: String,
-    /// The number that the next node gets.
+    /// The id for the next node.
     pub next_node: u64,
-    /// The id that the next replica gets. Given out once each, and never again.
+    /// The id for the next replica. Ids are never reused.
     pub next_replica: u64,
-    /// The zone of customers about whom nothing better is known.
+    /// The time zone for customers whose own zone is unknown.
     pub fallback_zone: String,
-    /// Hours after which an event updates what is known and triggers nothing.
+    /// An event older than this still updates the customer, but triggers nothing.
     pub trigger_max_age_hours: u32,
-    /// Days for which a message id alone makes an event a repeat.
+    /// The period in which an event with a known message id counts as a duplicate.
     pub dedup_days: u32,
     /// Days for which events are kept.
     pub history_days: u32,
     /// Days for which decision records are kept.
     pub records_days: u32,
-    /// Development only: where customer time stands. It is stepped, and never goes back.
+    /// Development only: the current time of the simulated clock. It advances in steps, and never goes back.
     pub test_clock: Option<Timestamp>,
-    /// What nodes write for each other.
+    /// The data format that nodes write, which all of them can read.
     pub format: u32,
 }
 
@@ -67,11 +68,11 @@ layout_struct!(ClusterRecord {
 /// A node of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NodeRecord {
-    /// Its number.
+    /// The node's id.
     pub node: NodeId,
     /// The id of its replica of the system group.
     pub system_replica: ReplicaId,
-    /// What it made up when it joined: a repetition has the same, a wiped disk another one.
+    /// A random value that the node chose to join. A retried join has the same nonce, while a wiped disk has a new one.
     pub nonce: String,
     /// Where its peers reach it, as `host:port`.
     pub peer_address: String,
@@ -79,7 +80,7 @@ pub struct NodeRecord {
     pub grpc_address: String,
     /// Its failure domain.
     pub zone: String,
-    /// How much it takes beside others.
+    /// The node's capacity relative to other nodes.
     pub capacity: u32,
     /// When it joined, by the system group's time.
     pub joined_at: Timestamp,
@@ -90,93 +91,97 @@ layout_struct!(NodeRecord { node, system_replica, nonce, peer_address, grpc_addr
 /// Where the replicas of a shard are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShardRecord {
-    /// Which.
+    /// The shard's id.
     pub shard: ShardId,
-    /// Its replicas. The first is the one that is to lead while it can.
+    /// The shard's replicas. The first is the preferred leader.
     pub replicas: Vec<PlacedReplica>,
 }
 
 layout_struct!(ShardRecord { shard, replicas });
 
-/// A replica and its place.
+/// A replica and the node that hosts it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct PlacedReplica {
-    /// Its id.
+    /// The replica's id.
     pub replica: ReplicaId,
-    /// The node it is on.
+    /// The hosting node.
     pub node: NodeId,
 }
 
 layout_struct!(PlacedReplica { replica, node });
 
-/// The row of the cluster.
+/// Returns the write that stores the cluster record.
 pub fn cluster_write(cluster: &ClusterRecord) -> RowWrite {
     write(key::prefix(key::Kind::Cluster).into(), cluster)
 }
 
-/// The row of a node.
+/// Returns the write that stores a node record.
 pub fn node_write(node: &NodeRecord) -> RowWrite {
     write(key::node(node.node), node)
 }
 
-/// Deletes the row of a node.
-pub fn node_forget(node: NodeId) -> RowWrite {
+/// Returns the write that deletes a node record.
+pub fn node_deletion(node: NodeId) -> RowWrite {
     RowWrite { key: key::node(node), value: None }
 }
 
-/// The row of a shard.
+/// Returns the write that stores a shard record.
 pub fn shard_write(shard: &ShardRecord) -> RowWrite {
     write(key::shard(shard.shard), shard)
 }
 
-/// The cluster, once it was founded.
-pub fn cluster(records: &dyn Records) -> Result<Option<ClusterRecord>, ReadError> {
-    one(records, key::Kind::Cluster, "cluster")
+/// Reads the cluster record, or `None` before the cluster is initialised.
+pub fn cluster(records: &dyn Records) -> Result<Option<ClusterRecord>, ReadRowError> {
+    read_singleton(records, key::Kind::Cluster, "cluster")
 }
 
-/// Every node, in the order of their numbers.
-pub fn nodes(records: &dyn Records) -> Result<Vec<NodeRecord>, ReadError> {
-    list(records, key::Kind::Node, "node")
+/// Reads all nodes, ordered by id.
+pub fn nodes(records: &dyn Records) -> Result<Vec<NodeRecord>, ReadRowError> {
+    read_all(records, key::Kind::Node, "node")
 }
 
-/// Every shard, in order.
-pub fn shards(records: &dyn Records) -> Result<Vec<ShardRecord>, ReadError> {
-    list(records, key::Kind::Shard, "shard")
+/// Reads all shards, ordered by id.
+pub fn shards(records: &dyn Records) -> Result<Vec<ShardRecord>, ReadRowError> {
+    read_all(records, key::Kind::Shard, "shard")
 }
 
 pub(super) fn write<T: Layout>(key: Bytes, value: &T) -> RowWrite {
-    RowWrite { key, value: Some(layout::row(VERSION, value)) }
+    RowWrite { key, value: Some(layout::encode_row(VERSION, value)) }
 }
 
-/// The row of which there is one at most.
-pub(super) fn one<T: Layout>(
+/// Reads the only row of `kind`. `name` labels the row in errors.
+pub(super) fn read_singleton<T: Layout>(
     records: &dyn Records,
     kind: key::Kind,
     name: &'static str,
-) -> Result<Option<T>, ReadError> {
+) -> Result<Option<T>, ReadRowError> {
     get(records, &key::prefix(kind), name)
 }
 
-/// The value of one row.
-pub(super) fn get<T: Layout>(records: &dyn Records, key: &[u8], name: &'static str) -> Result<Option<T>, ReadError> {
+/// Reads and decodes one row. `name` labels the row in errors.
+pub(super) fn get<T: Layout>(records: &dyn Records, key: &[u8], name: &'static str) -> Result<Option<T>, ReadRowError> {
     records
         .get(key)?
-        .map(|value| layout::read_row(VERSION, &value).map_err(|cause| ReadError::row(name, key, cause)))
+        .map(|value| layout::decode_row(VERSION, &value).map_err(|cause| ReadRowError::row(name, key, cause)))
         .transpose()
 }
 
-pub(super) fn list<T: Layout>(records: &dyn Records, kind: key::Kind, name: &'static str) -> Result<Vec<T>, ReadError> {
-    each(records, KeyRange::prefix(key::prefix(kind)), name).collect()
+pub(super) fn read_all<T: Layout>(
+    records: &dyn Records,
+    kind: key::Kind,
+    name: &'static str,
+) -> Result<Vec<T>, ReadRowError> {
+    read_range(records, KeyRange::prefix(key::prefix(kind)), name).collect()
 }
 
-/// The values of a range, read as the iterator is pulled.
-pub(super) fn each<T: Layout>(
+/// Reads and decodes the values in `range` lazily. `name` labels the rows in errors.
+pub(super) fn read_range<T: Layout>(
     records: &dyn Records,
     range: KeyRange,
     name: &'static str,
-) -> impl DoubleEndedIterator<Item = Result<T, ReadError>> {
+) -> impl DoubleEndedIterator<Item = Result<T, ReadRowError>> {
     records.range(range).map(move |row| {
         let row = row?;
-        layout::read_row(VERSION, &row.value).map_err(|cause| ReadError::row(name, &row.key, cause))
+        layout::decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row(name, &row.key, cause))
     })
 }

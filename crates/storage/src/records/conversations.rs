@@ -13,8 +13,8 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::key::{self, Kind};
-use super::layout::{layout_enum, layout_struct, read_row, row};
-use crate::records::ReadError;
+use super::layout::{decode_row, encode_row, layout_enum, layout_struct};
+use crate::records::ReadRowError;
 
 const VERSION: u8 = 1;
 
@@ -25,12 +25,13 @@ layout_struct!(MessageSummary { at, channel_type, excerpt, labels });
 layout_struct!(Excerpt { text });
 layout_struct!(ConversationQueueEntry { state, since, owner, team });
 
-/// The conversations in one state, in the order of the queue, and after that rank and customer.
+/// Returns the conversations in `state`, in queue order. `after` is the rank and customer at which the previous page
+/// ended.
 pub fn queue(
     records: &dyn Records,
     state: ConversationState,
     after: Option<&(u64, CustomerId)>,
-) -> impl Iterator<Item = Result<(CustomerId, ConversationQueueEntry), ReadError>> + use<> {
+) -> impl Iterator<Item = Result<(CustomerId, ConversationQueueEntry), ReadRowError>> + use<> {
     let prefix = [&key::prefix(Kind::Conversation)[..], &[state as u8]].concat();
     let customer_at = prefix.len() + size_of::<u64>();
     let range = match after.map(|(rank, customer)| key_of(*rank, customer)) {
@@ -41,11 +42,12 @@ pub fn queue(
     range.map(|range| records.range(range)).into_iter().flatten().map(move |found| {
         let found = found?;
         let entry =
-            read_row(VERSION, &found.value).map_err(|cause| ReadError::row("conversation", &found.key, cause))?;
+            decode_row(VERSION, &found.value).map_err(|cause| ReadRowError::row("conversation", &found.key, cause))?;
         Ok((key::read_member(&found.key, customer_at)?, entry))
     })
 }
 
+/// Returns the writes that add, move or remove a customer's queue entry.
 pub(super) fn writes(
     customer: &CustomerId,
     ConversationRowChange { before, after }: &ConversationRowChange,
@@ -56,7 +58,9 @@ pub(super) fn writes(
         .filter(|rank| after.as_ref().is_none_or(|entry| entry.rank() != *rank));
     let removal = moved.map(|rank| RowWrite { key: key_of(rank, customer), value: None });
     removal.into_iter().chain(
-        after.as_ref().map(|entry| RowWrite { key: key_of(entry.rank(), customer), value: Some(row(VERSION, entry)) }),
+        after
+            .as_ref()
+            .map(|entry| RowWrite { key: key_of(entry.rank(), customer), value: Some(encode_row(VERSION, entry)) }),
     )
 }
 

@@ -1,6 +1,8 @@
-//! The rows that one decision writes, all in one batch: the [state] if it has changed, and inputs, records, timers, sends and memberships.
+//! Turns one decision of a customer into a batch of row writes: the [state] if it has changed, inputs (the history),
+//! decision records, timers, outgoing messages and segment memberships.
 //!
-//! Most events change nothing but the counters of the head, which follow from the newest input. That input is then the only row.
+//! The state consists of sections. Most events change only the counters in the *head* section, which can be derived
+//! from the newest input. That input is then the only row written.
 
 use baton_customer::{CommandResponse, Customer, Decision, SectionSet, StateRows, TimerChange};
 use baton_governance::OutboxChange;
@@ -9,15 +11,16 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::key::{self};
-use super::layout::row;
+use super::layout::encode_row;
 use super::{
-    attention_write, decision, enrolments, erasures, failures, head, history, identity, ledger, legacy, marks, merges,
-    outbox, profile, rules, seen, segments, state, timers,
+    attention_write, decision, dedup_ids, enrolments, erasures, failures, head, history, identity, ledger, legacy,
+    marks, merges, outbox, profile, rules, segments, state, timers,
 };
 
-/// The rows that a decision writes, for nodes that read that format. `customer` is the customer after it.
+/// Returns the writes for `decision` in the data format `format`. `customer` is the state after the decision.
 ///
-/// The customer's next rows build on these, so the caller must apply them or drop the customer. A decision that is to be repeated has none.
+/// The customer's later writes build on these, so the caller must either apply them or drop the customer from memory. A
+/// decision that must be repeated has no writes.
 pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: DataFormat) -> Vec<RowWrite> {
     let mut writes = Vec::new();
     if matches!(decision.response, CommandResponse::EventsNeeded | CommandResponse::Unfinished) {
@@ -27,18 +30,23 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: Dat
     let id = customer.id();
     writes.extend(decision.history_removed.clone().map(|number| delete(key::input(id, number))));
     writes.extend(decision.records_removed.clone().map(|number| delete(key::decision(id, number))));
-    writes.extend(decision.dedup_entries_removed.iter().map(|number| delete(key::seen(id, number.0))));
-    writes
-        .extend(decision.dedup_entries.iter().map(|kept| put(key::seen(id, kept.number.0), row(seen::VERSION, kept))));
+    writes.extend(decision.dedup_entries_removed.iter().map(|number| delete(key::dedup_id(id, number.0))));
+    writes.extend(
+        decision
+            .dedup_entries
+            .iter()
+            .map(|retained| put(key::dedup_id(id, retained.number.0), encode_row(dedup_ids::VERSION, retained))),
+    );
     if format >= DataFormat::RENDER_INPUTS {
         writes.extend(decision.sends_expired.iter().map(|send| super::render_inputs_write(id, *send, None)));
     }
     for input in &decision.history {
-        writes.push(put(key::input(id, input.number.0), row(history::VERSION, input)));
+        writes.push(put(key::input(id, input.number.0), encode_row(history::VERSION, input)));
     }
     if let CommandResponse::Erased(tombstone) = &decision.response {
         if !decision.history_removed.is_empty() {
-            // Without these and the first input there is no customer, so readers ignore the rest until the shard has removed it.
+            // Without the state and the first input, the customer does not exist for readers. They ignore the other
+            // rows until the shard has removed them.
             writes.extend(legacy::section_removal(id).chain([key::base(id), key::delta(id)].map(delete)));
             writes.push(attention_write(id, false));
         }
@@ -74,9 +82,9 @@ pub fn decision_writes(customer: &mut Customer, decision: &Decision, format: Dat
 }
 
 fn write_state(customer: &mut Customer, decision: &Decision, format: DataFormat, writes: &mut Vec<RowWrite>) {
-    let is_head_implied = newest_input_tells_head(customer, decision);
+    let is_head_implied = newest_input_implies_head(customer, decision);
     let is_unchanged = match customer.state_rows {
-        // An earlier leader may have known a newer format than this one does.
+        // Keep using base rows whatever `format` is: an earlier leader may have known a newer format than this one.
         StateRows::Base { .. } => {
             decision.sections.is_empty() || (decision.sections == SectionSet::HEAD && is_head_implied)
         }
@@ -91,8 +99,8 @@ fn write_state(customer: &mut Customer, decision: &Decision, format: DataFormat,
     }
 }
 
-/// Whether whoever reads the head as it was before the decision, and then the newest input, knows the head.
-fn newest_input_tells_head(customer: &Customer, decision: &Decision) -> bool {
+/// Returns whether a reader can derive the new head from the previous head and the newest input.
+fn newest_input_implies_head(customer: &Customer, decision: &Decision) -> bool {
     let adds_inputs_only =
         decision.history_removed.is_empty() && decision.records_removed.is_empty() && decision.records.is_empty();
     let head = *customer.sections().head;
@@ -100,31 +108,31 @@ fn newest_input_tells_head(customer: &Customer, decision: &Decision) -> bool {
         && decision
             .history
             .last()
-            .is_some_and(|newest| head::after(head, newest.number, newest.at, newest.version) == head)
+            .is_some_and(|newest| head::after_input(head, newest.number, newest.at, newest.version) == head)
 }
 
-/// Gives `take` the rows of some sections, for nodes that read that format.
-pub(super) fn each_section(
+/// Encodes the `selected` sections in the data format `format`, and passes the number and bytes of each to `emit`.
+pub(super) fn encode_sections(
     customer: &Customer,
-    which: SectionSet,
+    selected: SectionSet,
     format: DataFormat,
-    mut take: impl FnMut(u8, Bytes),
+    mut emit: impl FnMut(u8, Bytes),
 ) {
     let sections = customer.sections();
     let mut put_section = |section, number, value: &dyn Fn() -> Bytes| {
-        if which.contains(section) {
-            take(number, value());
+        if selected.contains(section) {
+            emit(number, value());
         }
     };
-    put_section(SectionSet::HEAD, head::SECTION, &|| row(head::VERSION, sections.head));
+    put_section(SectionSet::HEAD, head::SECTION, &|| encode_row(head::VERSION, sections.head));
     put_section(SectionSet::PROFILE, profile::SECTION, &|| profile::write(sections.profile, format));
     put_section(SectionSet::SEGMENTS, segments::SECTION, &|| segments::write(sections.segments, format));
     put_section(SectionSet::ENROLMENTS, enrolments::SECTION, &|| enrolments::write(sections.enrolments, format));
     put_section(SectionSet::LEDGER, ledger::SECTION, &|| ledger::write(sections.ledger, format));
-    put_section(SectionSet::MARKS, marks::SECTION, &|| row(marks::VERSION, sections.marks));
-    put_section(SectionSet::TIMERS, timers::SECTION, &|| row(timers::VERSION, sections.timers));
-    put_section(SectionSet::FAILURES, failures::SECTION, &|| row(failures::VERSION, sections.failures));
-    put_section(SectionSet::IDENTITY, identity::SECTION, &|| row(identity::VERSION, sections.identity));
+    put_section(SectionSet::MARKS, marks::SECTION, &|| encode_row(marks::VERSION, sections.marks));
+    put_section(SectionSet::TIMERS, timers::SECTION, &|| encode_row(timers::VERSION, sections.timers));
+    put_section(SectionSet::FAILURES, failures::SECTION, &|| encode_row(failures::VERSION, sections.failures));
+    put_section(SectionSet::IDENTITY, identity::SECTION, &|| encode_row(identity::VERSION, sections.identity));
     put_section(SectionSet::RULES, rules::SECTION, &|| rules::write(&customer.rule_state()));
     put_section(SectionSet::RULES_POSITION, rules::POSITION_SECTION, &|| rules::write_position(&customer.rule_state()));
 }

@@ -1,7 +1,8 @@
-//! A customer in the warm standby: the rows from which they become active, read once, and from then on taken as they are applied.
+//! A customer's rows in the warm standby, the cache with which a follower can take over a shard without reading the
+//! disk. The rows are read once, and then updated as writes are applied.
 //!
-//! They stay bytes until the customer becomes active: most rows are replaced before that. Of events only what each decision must know is
-//! kept.
+//! They stay encoded until the customer is needed, because most are replaced before that. For events, only the index
+//! entries that every decision needs are kept.
 
 use std::collections::BTreeMap;
 
@@ -11,48 +12,50 @@ use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
-use super::customer::each_section;
-use super::history::{self, LookedOver};
+use super::customer::encode_sections;
+use super::history::{self, InputSummary};
 use super::key::CustomerPart;
-use super::layout::{MalformedDataError, row};
-use super::loading::{Reading, load_customer_at_rest};
+use super::layout::{MalformedDataError, encode_row};
+use super::loading::{CustomerLoader, load_customer_lazily};
 use super::{
-    ReadError, seen, {key, rules},
+    ReadRowError, dedup_ids, {key, rules},
 };
 
-/// What a row takes beside its value.
-const ROW_BYTES: usize = size_of::<(CustomerPart, Box<[u8]>)>() + 8;
+/// The memory that a cached row uses in addition to its value.
+const ROW_OVERHEAD_BYTES: usize = size_of::<(CustomerPart, Box<[u8]>)>() + 8;
 
-/// The rows of one customer.
+/// The cached rows of one customer.
 #[derive(Debug, Clone, Default)]
 pub struct CustomerRows {
-    /// The state and message ids.
+    /// The state rows, and the message ids that are kept for deduplication.
     rows: BTreeMap<CustomerPart, Box<[u8]>>,
-    /// The events that are kept.
+    /// The index of the retained events.
     events: EventsOnDisk,
 
     /// The newest input, without its event.
-    newest: Option<Box<LookedOver>>,
+    newest: Option<Box<InputSummary>>,
     bytes: usize,
 }
 
 impl CustomerRows {
-    /// Reads them; none if nothing is known of the customer.
+    /// Reads a customer's rows from the store. The result is empty for an unknown customer.
     ///
     /// # Errors
     ///
-    /// If they cannot be read.
-    pub fn read(records: &dyn Records, id: &CustomerId) -> Result<Self, ReadError> {
-        Ok(load_customer_at_rest(records, id)?.as_ref().map(Self::of).unwrap_or_default())
+    /// Fails if the rows cannot be read.
+    pub fn read(records: &dyn Records, id: &CustomerId) -> Result<Self, ReadRowError> {
+        Ok(load_customer_lazily(records, id)?.as_ref().map(Self::from_customer).unwrap_or_default())
     }
 
-    /// Those of a customer of whom all that was decided is in the record store: what [`CustomerRows::read`] would find there.
-    pub fn of(customer: &Customer) -> Self {
+    /// Builds the rows that [`CustomerRows::read`] would return. All decisions of `customer` must already be in the
+    /// record store.
+    pub fn from_customer(customer: &Customer) -> Self {
         let mut rows = Self::default();
         let sections = match &customer.state_rows {
             StateRows::None => return rows,
             StateRows::Legacy => SectionSet::ALL,
-            // Later deltas refer to these exact bytes. The state of rules in memory is newer, and can save a read of the history.
+            // Later deltas are compressed against these exact base bytes. The rule state is taken from memory, because
+            // it is newer and can save a read of the history.
             StateRows::Base { base, delta } => {
                 rows.put_row(CustomerPart::Base, base);
                 if let Some(delta) = delta {
@@ -60,52 +63,52 @@ impl CustomerRows {
                 }
                 let CustomerHead { next_input, at, version, .. } = *customer.sections().head;
                 rows.newest =
-                    Some(Box::new(LookedOver { number: InputNumber(next_input.0 - 1), at, version, event: None }));
+                    Some(Box::new(InputSummary { number: InputNumber(next_input.0 - 1), at, version, event: None }));
                 SectionSet::RULES
             }
         };
-        each_section(customer, sections, DataFormat::NEWEST, |section, value| {
+        encode_sections(customer, sections, DataFormat::NEWEST, |section, value| {
             rows.put_row(CustomerPart::Section(section), &value);
         });
-        for kept in customer.dedup_entries() {
-            rows.put_row(CustomerPart::Seen(kept.number.0), &row(seen::VERSION, kept));
+        for retained in customer.dedup_entries() {
+            rows.put_row(CustomerPart::DedupId(retained.number.0), &encode_row(dedup_ids::VERSION, retained));
         }
         rows.events.extend(customer.event_entries(0..u64::MAX));
         rows
     }
 
-    /// Takes a row as it is from now on; without a value it is gone.
+    /// Applies a write to one row. A `value` of `None` deletes the row.
     ///
     /// # Errors
     ///
-    /// If the value is malformed. Then these rows are not to be used any more.
+    /// Fails if the value is malformed. The caller must then discard these rows.
     pub fn write(&mut self, part: CustomerPart, value: Option<&[u8]>) -> Result<(), MalformedDataError> {
         match (part, value) {
-            (CustomerPart::Input(_), Some(value)) => self.take_input(history::look_over(value)?),
+            (CustomerPart::Input(_), Some(value)) => self.add_input(history::summarise_input(value)?),
             (CustomerPart::Input(number), None) => {
-                // The oldest are removed first.
+                // Inputs are always deleted oldest first.
                 self.events.remove_before(InputNumber(number + 1));
                 self.newest.take_if(|newest| newest.number.0 == number);
             }
-            // A page only repeats inputs that were taken before.
+            // An index page only summarises inputs that were already added.
             (CustomerPart::IndexPage(_) | CustomerPart::EventPage(_), _) => {}
             (CustomerPart::Base | CustomerPart::Delta, Some(value)) => {
-                self.forget_row(CustomerPart::Section(rules::SECTION));
+                self.remove_row(CustomerPart::Section(rules::SECTION));
                 self.put_row(part, value);
             }
             (part, Some(value)) => self.put_row(part, value),
-            (part, None) => self.forget_row(part),
+            (part, None) => self.remove_row(part),
         }
         Ok(())
     }
 
-    /// Takes an input, unless it comes again.
-    fn take_input(&mut self, mut input: LookedOver) {
+    /// Adds an input, unless it was already added.
+    fn add_input(&mut self, mut input: InputSummary) {
         if self.newest.as_ref().is_some_and(|newest| newest.number >= input.number) {
             return;
         }
         if let Some(event) = input.event.take() {
-            self.take_event(&event);
+            self.add_event(&event);
         }
         match &mut self.newest {
             Some(newest) => **newest = input,
@@ -113,47 +116,47 @@ impl CustomerRows {
         }
     }
 
-    /// Takes an event, unless it is there.
-    fn take_event(&mut self, event: &EventEntry) {
+    /// Adds an event to the index, unless it was already added.
+    fn add_event(&mut self, event: &EventEntry) {
         if self.events.is_empty() || self.events.newest() < event.number {
             self.events.push(event);
         }
     }
 
     fn put_row(&mut self, part: CustomerPart, value: &[u8]) {
-        self.forget_row(part);
-        self.bytes += value.len() + ROW_BYTES;
+        self.remove_row(part);
+        self.bytes += value.len() + ROW_OVERHEAD_BYTES;
         self.rows.insert(part, value.into());
     }
 
-    fn forget_row(&mut self, part: CustomerPart) {
+    fn remove_row(&mut self, part: CustomerPart) {
         if let Some(row) = self.rows.remove(&part) {
-            self.bytes -= row.len() + ROW_BYTES;
+            self.bytes -= row.len() + ROW_OVERHEAD_BYTES;
         }
     }
 
-    /// What they take in memory, roughly.
+    /// Returns the approximate memory usage.
     pub fn bytes(&self) -> usize {
-        size_of::<(Self, LookedOver)>() + self.bytes + self.events.memory()
+        size_of::<(Self, InputSummary)>() + self.bytes + self.events.memory()
     }
 
-    /// The customer of whom they tell, with all events only on disk.
+    /// Decodes the rows into a customer, whose events all remain on disk.
     ///
     /// # Errors
     ///
-    /// If a row is malformed.
-    pub fn into_customer(self, id: CustomerId) -> Result<Customer, ReadError> {
-        let mut reading = Reading::default();
+    /// Fails if a row is malformed.
+    pub fn into_customer(self, id: CustomerId) -> Result<Customer, ReadRowError> {
+        let mut loader = CustomerLoader::default();
         if let Some(base) = self.rows.get(&CustomerPart::Base) {
-            reading.take_state(&id, base, self.rows.get(&CustomerPart::Delta).map(AsRef::as_ref))?;
+            loader.add_state(&id, base, self.rows.get(&CustomerPart::Delta).map(AsRef::as_ref))?;
         }
         for (part, value) in &self.rows {
-            reading.take(*part, value).map_err(|cause| ReadError::row("customer", &key::base(&id), cause))?;
+            loader.add_part(*part, value).map_err(|cause| ReadRowError::row("customer", &key::base(&id), cause))?;
         }
-        reading.on_disk = self.events;
+        loader.on_disk = self.events;
         if let Some(newest) = self.newest {
-            reading.take_input(*newest);
+            loader.add_input(*newest);
         }
-        Ok(reading.finish(id))
+        Ok(loader.finish(id))
     }
 }

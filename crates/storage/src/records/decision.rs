@@ -1,7 +1,8 @@
-//! Decision records.
+//! Decision records, which explain on a customer's timeline what Baton decided and why. By default they are kept for 90
+//! days.
 //!
-//! Key: kind 0x11, customer, 0x00, and the number of the row's last record, big endian. Those of the last 90 days. Layout version 1 is one
-//! record. Version 2, from format 9, is all records of a decision.
+//! Key: kind 0x11, the customer, 0x00, and the number of the row's last record, big endian. Layout version 1 holds one
+//! record. Version 2, from data format 9, holds all records of a decision.
 
 use baton_model::decision::{
     CheckRecord, DecisionCause, DecisionOutcome, DecisionRecord, EnrolmentRef, SendStatusChange,
@@ -14,7 +15,7 @@ use baton_ports::record_store::{KeyRange, Records, Row};
 use baton_shard_protocol::entry::RowWrite;
 
 use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct};
-use super::{ReadError, key, layout};
+use super::{ReadRowError, key, layout};
 
 pub(crate) const VERSION: u8 = 1;
 const VERSION_SEVERAL: u8 = 2;
@@ -83,8 +84,9 @@ impl Layout for RuleExplanation {
     }
 }
 
-/// A name and a value. A misfit stands behind the name, as in `customer.traits.amount (a text, not a number)`: nodes of earlier releases
-/// read it as a part of the name, and theirs have none.
+/// Stored as a name and a value. If the operand was missing or had the wrong type, that reason is appended to the name,
+/// as in `customer.traits.amount (a text, not a number)`. Earlier releases read the suffix as part of the name, and
+/// never write one.
 impl Layout for RuleOperand {
     fn put(&self, out: &mut Vec<u8>) {
         let Self { name, value, misfit } = self;
@@ -97,39 +99,39 @@ impl Layout for RuleOperand {
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let (name, value) = <(String, Value)>::take(input)?;
-        let parted = name.strip_suffix(')').and_then(|name| name.rsplit_once(" ("));
-        let parted = parted.and_then(|(name, misfit)| Some((name.to_owned(), OperandMismatch::from_stored(misfit)?)));
-        let (name, misfit) = parted.map_or((name, None), |(name, misfit)| (name, Some(misfit)));
+        let parts = name.strip_suffix(')').and_then(|name| name.rsplit_once(" ("));
+        let parts = parts.and_then(|(name, misfit)| Some((name.to_owned(), OperandMismatch::from_stored(misfit)?)));
+        let (name, misfit) = parts.map_or((name, None), |(name, misfit)| (name, Some(misfit)));
         Ok(Self { name, value, misfit })
     }
 }
 
-/// The decision records of a customer, newest first, read as the iterator is pulled.
+/// Reads a customer's decision records lazily, newest first.
 pub fn decision_records<'a>(
     records: &'a dyn Records,
     customer: &CustomerId,
-) -> impl Iterator<Item = Result<DecisionRecord, ReadError>> + use<'a> {
+) -> impl Iterator<Item = Result<DecisionRecord, ReadRowError>> + use<'a> {
     let range = KeyRange::prefix(key::customer_prefix(key::Kind::Decision, customer));
     records.range(range).rev().flat_map(|row| {
-        let (found, error) = match row.map_err(ReadError::from).and_then(|row| read(&row)) {
-            Ok(found) => (found, None),
+        let (decoded, error) = match row.map_err(ReadRowError::from).and_then(|row| read(&row)) {
+            Ok(decoded) => (decoded, None),
             Err(error) => (Vec::new(), Some(error)),
         };
-        found.into_iter().rev().map(Ok).chain(error.map(Err))
+        decoded.into_iter().rev().map(Ok).chain(error.map(Err))
     })
 }
 
-/// The records of a row, oldest first.
-pub(super) fn read(row: &Row) -> Result<Vec<DecisionRecord>, ReadError> {
-    let found = if row.value.first() == Some(&VERSION) {
-        layout::read_row(VERSION, &row.value).map(|record| vec![record])
+/// Decodes the records of a row, oldest first.
+pub(super) fn read(row: &Row) -> Result<Vec<DecisionRecord>, ReadRowError> {
+    let decoded = if row.value.first() == Some(&VERSION) {
+        layout::decode_row(VERSION, &row.value).map(|record| vec![record])
     } else {
-        layout::read_row(VERSION_SEVERAL, &row.value)
+        layout::decode_row(VERSION_SEVERAL, &row.value)
     };
-    found.map_err(|cause| ReadError::row("decision", &row.key, cause))
+    decoded.map_err(|cause| ReadRowError::row("decision", &row.key, cause))
 }
 
-/// The rows of a decision's records, for nodes that read that format.
+/// Returns the writes that store a decision's records in the data format `format`.
 pub(super) fn writes(
     customer: &CustomerId,
     records: &[DecisionRecord],
@@ -138,8 +140,8 @@ pub(super) fn writes(
     let per_row = if format >= DataFormat::BASE_ROWS { records.len().max(1) } else { 1 };
     records.chunks(per_row).map(|records| {
         let value = match records {
-            [record] => layout::row(VERSION, record),
-            _ => layout::row_by(VERSION_SEVERAL, |out| {
+            [record] => layout::encode_row(VERSION, record),
+            _ => layout::encode_row_with(VERSION_SEVERAL, |out| {
                 (records.len() as u64).put(out);
                 for record in records {
                     record.put(out);

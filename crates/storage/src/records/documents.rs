@@ -1,9 +1,10 @@
-//! Published documents, in the system group.
+//! The revisions of published documents (journeys, segments, templates and so on), in the system group.
 //!
-//! Key: kind 0x40, the document's kind, 0x00, its id, 0x00, and the version that brought it in this form, big endian. One for
-//! each change ever published. Value, layout version 1.
+//! Key: kind 0x40, the document's kind, 0x00, its id, 0x00, and the version that published the revision, big endian.
+//! Every change has its own row. Value: layout version 1.
 //!
-//! A row without text records a deletion. If the customers of a deleted journey exit, there is also a row of the kind [`JOURNEY_EXIT`].
+//! A row with empty text records a deletion. If the customers of a deleted journey exit, there is also a row of the
+//! kind [`JOURNEY_EXIT`].
 
 use std::ops::{Bound, RangeInclusive};
 
@@ -13,52 +14,55 @@ use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::layout::layout_struct;
-use super::{ReadError, key, layout};
+use super::{ReadRowError, key, layout};
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
 
-/// The kind of the rows that end a journey's enrolments of all earlier versions. They have the journey's id and no text.
+/// The kind of the rows that end a journey's enrolments of all earlier versions. They have the journey's id and no
+/// text.
 pub const JOURNEY_EXIT: &str = "JourneyExit";
 
-/// The kind of the rows that say `cancelled` or `resumed`, a space, and the digest of a broadcast's start in hexadecimal.
-/// A row without text ends that state.
+/// The document kind for the state of a broadcast. The text is `cancelled` or `resumed`, a space, and the digest of the
+/// broadcast's start in hexadecimal. Empty text clears the state.
 pub const BROADCAST_STATE: &str = "BroadcastState";
 
-/// The kind of the rows that say `frozen` or `unbuilt` of a segment that waits for a fit. A row without text ends that.
+/// The document kind for the state of a segment that waits for a model to be fitted. The text is `frozen` or `unbuilt`.
+/// Empty text clears the state.
 pub const SEGMENT_STATE: &str = "SegmentState";
 
-/// The kind of the rows with the numbers of a source's entries, separated by spaces. Without text, they are the positions.
+/// The document kind for the numbers of a source's entries, separated by spaces. With empty text, entries are numbered
+/// by position.
 pub const SOURCE_STATE: &str = "SourceState";
 
-/// One published form of one document.
+/// One revision of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PublishedDocument {
-    /// Such as `Journey`.
+    /// The document's kind, such as `Journey`.
     pub kind: String,
-    /// Its id.
+    /// The document's id.
     pub id: String,
-    /// The version that brought it.
+    /// The version that published this revision.
     pub version: DefinitionsVersion,
-    /// When that was published.
+    /// When that version was published.
     pub published_at: Timestamp,
-    /// The schema its text follows.
+    /// The schema version of `text`.
     pub schema: u32,
     /// The file it came from, for errors.
     pub file: String,
     /// The line of that file on which the text starts, from 1.
     pub first_line: u32,
-    /// As its author wrote it; empty if this version deleted the document.
+    /// The source text; empty if this version deleted the document.
     pub text: String,
 }
 
 impl PublishedDocument {
-    /// Whether this row deletes the document.
+    /// Returns whether this row deletes the document.
     pub fn is_deletion(&self) -> bool {
         self.text.is_empty()
     }
 
-    /// Whether this row has the text of a document.
+    /// Returns whether this row is a real document, and not a deletion or a state row.
     pub fn is_document(&self) -> bool {
         !self.is_deletion() && ![BROADCAST_STATE, SEGMENT_STATE, SOURCE_STATE].contains(&self.kind.as_str())
     }
@@ -66,14 +70,14 @@ impl PublishedDocument {
 
 layout_struct!(PublishedDocument { kind, id, version, published_at, schema, file, first_line, text });
 
-/// The row of a published document.
+/// Returns the write that stores a revision.
 pub fn document_write(document: &PublishedDocument) -> RowWrite {
     let key = key::document(&document.kind, &document.id, document.version);
-    RowWrite { key, value: Some(layout::row(VERSION, document)) }
+    RowWrite { key, value: Some(layout::encode_row(VERSION, document)) }
 }
 
-/// The kind and id of every document that was ever published, in order. Reads one row of each, however often it has changed.
-pub fn document_names(records: &dyn Records) -> Result<Vec<(String, String)>, ReadError> {
+/// Returns the kind and id of every document ever published, in order. Reads only one revision of each.
+pub fn document_names(records: &dyn Records) -> Result<Vec<(String, String)>, ReadRowError> {
     let mut names = Vec::new();
     let mut rest = KeyRange::prefix(key::prefix(key::Kind::Document));
     while let Some(row) = records.range(rest.clone()).next() {
@@ -84,29 +88,32 @@ pub fn document_names(records: &dyn Records) -> Result<Vec<(String, String)>, Re
     Ok(names)
 }
 
-/// What `versions` published under a kind and id, newest first.
+/// Reads the revisions of a document within `versions`, newest first.
 pub fn revisions(
     records: &dyn Records,
     kind: &str,
     id: &str,
     versions: RangeInclusive<DefinitionsVersion>,
-) -> impl Iterator<Item = Result<PublishedDocument, ReadError>> + use<> {
+) -> impl Iterator<Item = Result<PublishedDocument, ReadRowError>> + use<> {
     let bound = |version: &DefinitionsVersion| Bound::Included(key::document(kind, id, *version));
     records.range(KeyRange { start: bound(versions.start()), end: bound(versions.end()) }).rev().map(|row| read(&row?))
 }
 
-/// The newest row of a document as of `version`, which may be its deletion.
+/// Reads the newest revision of a document as of `version`, which may be its deletion.
 pub fn revision_at(
     records: &dyn Records,
     kind: &str,
     id: &str,
     version: DefinitionsVersion,
-) -> Result<Option<PublishedDocument>, ReadError> {
+) -> Result<Option<PublishedDocument>, ReadRowError> {
     revisions(records, kind, id, DefinitionsVersion(0)..=version).next().transpose()
 }
 
-/// The documents that exist at `version`, by kind and id.
-pub fn documents_at(records: &dyn Records, version: DefinitionsVersion) -> Result<Vec<PublishedDocument>, ReadError> {
+/// Reads the documents that exist at `version`, ordered by kind and id.
+pub fn documents_at(
+    records: &dyn Records,
+    version: DefinitionsVersion,
+) -> Result<Vec<PublishedDocument>, ReadRowError> {
     let mut documents = Vec::new();
     for (kind, id) in document_names(records)? {
         documents.extend(revision_at(records, &kind, &id, version)?.filter(PublishedDocument::is_document));
@@ -114,6 +121,6 @@ pub fn documents_at(records: &dyn Records, version: DefinitionsVersion) -> Resul
     Ok(documents)
 }
 
-fn read(row: &Row) -> Result<PublishedDocument, ReadError> {
-    layout::read_row(VERSION, &row.value).map_err(|cause| ReadError::row("document", &row.key, cause))
+fn read(row: &Row) -> Result<PublishedDocument, ReadRowError> {
+    layout::decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row("document", &row.key, cause))
 }

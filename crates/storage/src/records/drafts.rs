@@ -6,28 +6,28 @@ use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::ReadError;
-use super::cluster::each;
+use super::ReadRowError;
+use super::cluster::read_range;
 use super::key::{self, Kind};
-use super::layout::{read_row, row};
+use super::layout::{decode_row, encode_row};
 
 const VERSION: u8 = 1;
 
-/// All drafts, sorted by name.
-pub fn all(records: &dyn Records) -> impl Iterator<Item = Result<Vec<u8>, ReadError>> {
-    each(records, KeyRange::prefix(key::prefix(Kind::Draft)), "draft")
+/// Reads all encoded drafts, sorted by name.
+pub fn all(records: &dyn Records) -> impl Iterator<Item = Result<Vec<u8>, ReadRowError>> {
+    read_range(records, KeyRange::prefix(key::prefix(Kind::Draft)), "draft")
 }
 
-/// One draft.
-pub fn read(records: &dyn Records, name: &str) -> Result<Option<Vec<u8>>, ReadError> {
+/// Reads one encoded draft.
+pub fn read(records: &dyn Records, name: &str) -> Result<Option<Vec<u8>>, ReadRowError> {
     let key = key_of(name);
-    let read = |value: Bytes| read_row(VERSION, &value).map_err(|cause| ReadError::row("draft", &key, cause));
+    let read = |value: Bytes| decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("draft", &key, cause));
     records.get(&key)?.map(read).transpose()
 }
 
-/// The row that stores or deletes a draft.
+/// Returns the write that stores a draft, or deletes it if `encoded` is `None`.
 pub fn write(name: &str, encoded: Option<Vec<u8>>) -> RowWrite {
-    RowWrite { key: key_of(name), value: encoded.map(|encoded| row(VERSION, &encoded)) }
+    RowWrite { key: key_of(name), value: encoded.map(|encoded| encode_row(VERSION, &encoded)) }
 }
 
 fn key_of(name: &str) -> Bytes {

@@ -1,9 +1,14 @@
-//! The enrolments section: live runs through journeys, and how many there were.
+//! The enrolments section (number 4) of a customer's state: their active runs through journeys, and the counts of past
+//! runs.
 //!
-//! Section 4. At most one per customer. Layout version 2 adds up to where schedules have let the customer in, and
-//! whether rules have seen everything; version 3 adds experiments. Version 4 has another layout of those, and adds the contexts of open
-//! goals and what statistics remember. Version 5 adds participants, absorbed trials, and the rest of open goals.
-//! Version 6 adds the conversation. The oldest is written that holds what there is to say.
+//! The oldest layout version that can represent the data is written:
+//!
+//! * Version 2 adds how far schedules have enrolled the customer, and whether rules have changes left to process.
+//! * Version 3 adds experiments.
+//! * Version 4 changes the layout of experiments, and adds the contexts of open goals and the customer's state for
+//!   statistics.
+//! * Version 5 adds experiment participants, trials absorbed in merges, and the remaining fields of open goals.
+//! * Version 6 adds the conversation.
 
 use baton_customer::{
     AnalyticsState, Enrolment, Enrolments, ExperimentState, ExposureKey, LastRun, OpenGoal, RunCounts, RunKey,
@@ -17,59 +22,60 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
 
-use super::experiments::Version3;
+use super::experiments::ExperimentsV3;
 use super::layout::{
-    ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row, row_by,
+    ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_enum,
+    layout_struct,
 };
 
-/// The section's number within the customer.
+/// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 4;
-/// The newest layout.
+/// The newest layout version.
 pub(crate) const VERSION: u8 = 6;
 
-/// The section for nodes that read that format.
+/// Encodes the section in a layout that the data format `format` allows.
 pub(crate) fn write(enrolments: &Enrolments, format: DataFormat) -> Bytes {
     if let Some(conversation) = enrolments.conversation.as_deref() {
-        return row_by(VERSION, |out| {
+        return encode_row_with(VERSION, |out| {
             put_version_5(enrolments, out);
             conversation.put(out);
         });
     }
     if format >= DataFormat::REVENUE && needs_version_5(enrolments) {
-        return row_by(5, |out| put_version_5(enrolments, out));
+        return encode_row_with(5, |out| put_version_5(enrolments, out));
     }
     let has_experiments = enrolments.experiments != ExperimentState::default();
     let has_contexts = enrolments.open_goals.iter().any(|goal| goal.context.is_some());
     if format >= DataFormat::TRIALS
         && (has_experiments || has_contexts || enrolments.analytics != AnalyticsState::default())
     {
-        return row(4, enrolments);
+        return encode_row(4, enrolments);
     }
     if has_experiments && format >= DataFormat::STATISTICS {
-        return row_by(3, |out| {
+        return encode_row_with(3, |out| {
             put_version_2(enrolments, out);
-            Version3::from(&enrolments.experiments).put(out);
+            ExperimentsV3::from(&enrolments.experiments).put(out);
         });
     }
-    let says_more = !enrolments.served.is_empty() || enrolments.has_stale_rules;
-    if says_more && format >= DataFormat::SERVED_SCHEDULES {
-        return row_by(2, |out| put_version_2(enrolments, out));
+    let needs_version_2 = !enrolments.served.is_empty() || enrolments.has_stale_rules;
+    if needs_version_2 && format >= DataFormat::SERVED_SCHEDULES {
+        return encode_row_with(2, |out| put_version_2(enrolments, out));
     }
-    row_by(1, |out| put_version_1(enrolments, out))
+    encode_row_with(1, |out| put_version_1(enrolments, out))
 }
 
-/// Reads the section.
+/// Decodes the section from any layout version.
 pub(crate) fn read(row: &[u8]) -> Result<Enrolments, MalformedDataError> {
     match row.first() {
-        Some(1) => read_row_by(1, row, take_version_1),
-        Some(2) => read_row_by(2, row, take_version_2),
-        Some(3) => read_row_by(3, row, |input| {
+        Some(1) => decode_row_with(1, row, take_version_1),
+        Some(2) => decode_row_with(2, row, take_version_2),
+        Some(3) => decode_row_with(3, row, |input| {
             let enrolments = take_version_2(input)?;
-            Ok(Enrolments { experiments: Version3::take(input)?.into(), ..enrolments })
+            Ok(Enrolments { experiments: ExperimentsV3::take(input)?.into(), ..enrolments })
         }),
-        Some(4) => read_row(4, row),
-        Some(5) => read_row_by(5, row, take_version_5),
-        _ => read_row_by(VERSION, row, |input| {
+        Some(4) => decode_row(4, row),
+        Some(5) => decode_row_with(5, row, take_version_5),
+        _ => decode_row_with(VERSION, row, |input| {
             let enrolments = take_version_5(input)?;
             Ok(Enrolments { conversation: Some(Box::new(Layout::take(input)?)), ..enrolments })
         }),
@@ -101,7 +107,7 @@ pub(super) fn take_version_5(input: &mut ByteReader<'_>) -> Result<Enrolments, M
     Ok(enrolments)
 }
 
-/// Version 4.
+/// Layout version 4.
 impl Layout for Enrolments {
     fn put(&self, out: &mut Vec<u8>) {
         put_version_2(self, out);
@@ -176,16 +182,16 @@ impl super::tests::made_up::MadeUp for Enrolments {
     }
 }
 
-/// A date and time on a clock, as the instant at which a clock without zones shows it.
+/// A civil date and time is stored as the timestamp that it denotes in UTC.
 impl Layout for DateTime {
     fn put(&self, out: &mut Vec<u8>) {
-        let shown = TimeZone::UTC.to_timestamp(*self);
-        // At the ends of time, where zones still differ, the last instant does.
-        shown.unwrap_or(if self.year() < 0 { Timestamp::MIN } else { Timestamp::MAX }).put(out);
+        let timestamp = TimeZone::UTC.to_timestamp(*self);
+        // Civil times have a slightly wider range than timestamps, so clamp at both ends.
+        timestamp.unwrap_or(if self.year() < 0 { Timestamp::MIN } else { Timestamp::MAX }).put(out);
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
-        Timestamp::take(input).map(|shown| TimeZone::UTC.to_datetime(shown))
+        Timestamp::take(input).map(|timestamp| TimeZone::UTC.to_datetime(timestamp))
     }
 }
 
@@ -215,7 +221,7 @@ layout_struct!(Enrolment {
 layout_struct!(StepPosition { step, visit, entered_at, base, tries, waiting });
 layout_struct!(StepDeparture { to, edge, base });
 
-/// As a map from a [`RunKey`] to [`LastRun`].
+/// Stored as a map from [`RunKey`] to [`LastRun`].
 impl Layout for RunCounts {
     fn put(&self, out: &mut Vec<u8>) {
         put_u64(self.len() as u64, out);
@@ -245,7 +251,7 @@ layout_struct!(RunKey { journey, key });
 layout_struct!(LastRun { last, last_entry });
 layout_struct!(ExposureKey { experiment, unit });
 
-// The section has the other fields further on.
+// Layout versions 4 and 5 store the omitted fields later in the section.
 layout_struct!(OpenGoal { enrolment, journey, version, key, until } without { context, since, is_reached });
 
 layout_enum!(WaitState {

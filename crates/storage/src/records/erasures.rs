@@ -1,7 +1,8 @@
-//! The tombstones of erased customers, and the erasures that are in progress.
+//! Erasures in progress, and tombstones: the records of erased customers, stored under a keyed hash of their id.
 //!
-//! Keys: kind 0x13, the slot (u16) and the keyed hash of the customer id (u128), big endian, for a tombstone. Kind 0x23, the customer and
-//! 0x00 for an erasure in progress, which is deleted together with the customer's last rows. Both values are a tombstone, layout version 1.
+//! Key of a tombstone: kind 0x13, the customer's hash slot (u16) and the keyed hash (u128), big endian. Key of an
+//! erasure in progress: kind 0x23, the customer and 0x00. That row is deleted together with the customer's last rows.
+//! Both values are a tombstone, layout version 1.
 
 use std::collections::BTreeMap;
 
@@ -13,12 +14,12 @@ use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::cluster::{VERSION, each, write};
+use super::cluster::{VERSION, read_range, write};
 use super::key::{self, Kind};
-use super::kinds::Erasure;
-use super::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row, row};
+use super::kinds::ErasureHandling;
+use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
 use super::scan::{CustomerIds, IdCursor};
-use super::{Deferred, ReadError, receipts, stored_address_write};
+use super::{BacklogEvent, ReadRowError, receipts, stored_address_write};
 
 layout_struct!(Tombstone { id, erased_at, by, reason, allowed, suppressed_at, kept, addresses, tokens, expiry });
 layout_struct!(RetentionExpiry { cutoff, is_first });
@@ -45,69 +46,76 @@ impl super::tests::made_up::MadeUp for Slot {
     }
 }
 
-/// A tombstone as it is stored, and as a backup has it.
+/// Encodes a tombstone for a row or a backup.
 pub fn encode(tombstone: &Tombstone) -> Bytes {
-    row(VERSION, tombstone)
+    encode_row(VERSION, tombstone)
 }
 
-/// Reads what [`encode`] wrote.
+/// Decodes the output of [`encode`].
 pub fn decode(bytes: &[u8]) -> Result<Tombstone, MalformedDataError> {
-    read_row(VERSION, bytes)
+    decode_row(VERSION, bytes)
 }
 
-/// The row of a tombstone.
+/// Returns the write that stores a tombstone.
 pub fn tombstone_write(tombstone: &Tombstone) -> RowWrite {
     write(tombstone_key(tombstone.id), tombstone)
 }
 
-/// The tombstone with that id, if there is one.
-pub fn tombstone(records: &dyn Records, id: ErasureId) -> Result<Option<Tombstone>, ReadError> {
+/// Reads the tombstone with `id`, if there is one.
+pub fn tombstone(records: &dyn Records, id: ErasureId) -> Result<Option<Tombstone>, ReadRowError> {
     let key = tombstone_key(id);
-    records.get(&key)?.map(|value| decode(&value).map_err(|cause| ReadError::row("tombstone", &key, cause))).transpose()
+    records
+        .get(&key)?
+        .map(|value| decode(&value).map_err(|cause| ReadRowError::row("tombstone", &key, cause)))
+        .transpose()
 }
 
-/// The tombstones after that one, in the order of their ids.
+/// Reads the tombstones after `after`, ordered by id.
 pub fn tombstones(
     records: &dyn Records,
     after: Option<ErasureId>,
-) -> impl Iterator<Item = Result<Tombstone, ReadError>> {
+) -> impl Iterator<Item = Result<Tombstone, ReadRowError>> {
     let all = KeyRange::prefix(key::prefix(Kind::Tombstone));
-    each(records, after.map_or_else(|| all.clone(), |after| all.clone().after(tombstone_key(after))), "tombstone")
+    read_range(records, after.map_or_else(|| all.clone(), |after| all.clone().after(tombstone_key(after))), "tombstone")
 }
 
-/// The row that makes the shard erase a customer.
+/// Returns the write that makes the shard erase a customer.
 pub fn pending_write(customer: &CustomerId, tombstone: &Tombstone) -> RowWrite {
     write(pending_key(customer), tombstone)
 }
 
-/// Whether the erasure of a customer is in progress.
-pub fn is_pending(records: &dyn Records, customer: &CustomerId) -> Result<bool, ReadError> {
+/// Returns whether the erasure of a customer is in progress.
+pub fn is_pending(records: &dyn Records, customer: &CustomerId) -> Result<bool, ReadRowError> {
     Ok(records.get(&pending_key(customer))?.is_some())
 }
 
-/// The erasures that are in progress.
-pub fn pending(records: &dyn Records) -> Result<BTreeMap<CustomerId, Tombstone>, ReadError> {
+/// Reads all erasures in progress.
+pub fn pending(records: &dyn Records) -> Result<BTreeMap<CustomerId, Tombstone>, ReadRowError> {
     let rows = records.range(KeyRange::prefix(key::prefix(Kind::PendingErasure))).map(|row| {
         let row = row?;
-        let tombstone = decode(&row.value).map_err(|cause| ReadError::row("pending erasure", &row.key, cause))?;
+        let tombstone = decode(&row.value).map_err(|cause| ReadRowError::row("pending erasure", &row.key, cause))?;
         Ok((key::customer_of(&row.key)?.0, tombstone))
     });
     rows.collect()
 }
 
-/// Deletes about `max` of the rows that the decision of an erasure leaves. Also returns whether those are the last ones, in which case the
-/// writes end the erasure and queue it for a scrub.
-pub fn removal(records: &dyn Records, customer: &CustomerId, max: usize) -> Result<(Vec<RowWrite>, bool), ReadError> {
+/// Returns the deletions of about `max` of the rows that remain after the erasure's decision, and whether they are the
+/// last. The last batch also ends the erasure and queues it for a scrub, which removes the bytes from disk.
+pub fn next_deletions(
+    records: &dyn Records,
+    customer: &CustomerId,
+    max: usize,
+) -> Result<(Vec<RowWrite>, bool), ReadRowError> {
     let delete = |key: Bytes| RowWrite { key, value: None };
     let mut writes = Vec::new();
-    for kind in Kind::erased_by(Erasure::Range) {
+    for kind in Kind::erased_by(ErasureHandling::Range) {
         for row in records.range(KeyRange::prefix(key::customer_prefix(kind, customer))) {
             if writes.len() >= max {
                 return Ok((writes, false));
             }
             let row = row?;
-            if kind == Kind::Deferred
-                && let Ok(Deferred { event, .. }) = read_row(VERSION, &row.value)
+            if kind == Kind::Backlog
+                && let Ok(BacklogEvent { event, .. }) = decode_row(VERSION, &row.value)
             {
                 writes.extend(addresses(&event).map(|address| delete(stored_address_write(customer, &address).key)));
             }
@@ -116,35 +124,38 @@ pub fn removal(records: &dyn Records, customer: &CustomerId, max: usize) -> Resu
     }
     let key = pending_key(customer);
     if let Some(value) = records.get(&key)? {
-        let requested = decode(&value).map_err(|cause| ReadError::row("pending erasure", &key, cause))?;
+        let requested = decode(&value).map_err(|cause| ReadRowError::row("pending erasure", &key, cause))?;
         writes.push(receipts::waiting_write(&tombstone(records, requested.id)?.unwrap_or(requested)));
     }
     writes.push(delete(key));
     Ok((writes, true))
 }
 
-/// Deletes the rows that an erasure normally finds through the customer's sections. This scans those of the whole shard.
-pub fn derived_rows(records: &dyn Records, customer: &CustomerId) -> Result<Vec<RowWrite>, ReadError> {
+/// Returns the deletions of the customer's timer and index rows, found by scanning those of the whole shard. An erasure
+/// normally derives them from the customer's state instead.
+pub fn derived_row_deletions(records: &dyn Records, customer: &CustomerId) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut writes = Vec::new();
-    for row in Kind::erased_by(Erasure::Decision).flat_map(|kind| records.range(KeyRange::prefix(key::prefix(kind)))) {
+    for row in
+        Kind::erased_by(ErasureHandling::Decision).flat_map(|kind| records.range(KeyRange::prefix(key::prefix(kind))))
+    {
         let row = row?;
         writes.extend(super::resharding::belongs_to(&row, customer).then_some(RowWrite { key: row.key, value: None }));
     }
     Ok(writes)
 }
 
-/// Ends an expiry that the customer has declined.
+/// Returns the write that cancels an erasure for inactivity, after the customer's decision has declined it.
 pub fn declined_write(customer: &CustomerId) -> RowWrite {
     RowWrite { key: pending_key(customer), value: None }
 }
 
-/// The first `max` ids after that one which have a customer or stored events, in order.
+/// Returns the first `max` ids after `after` that have a customer or stored events, in order.
 pub fn customer_ids(
     records: &dyn Records,
     after: Option<&CustomerId>,
     max: usize,
-) -> Result<Vec<CustomerId>, ReadError> {
-    let waiting = IdCursor::new(records, Kind::Deferred, after).take(max);
+) -> Result<Vec<CustomerId>, ReadRowError> {
+    let waiting = IdCursor::new(records, Kind::Backlog, after).take(max);
     let mut all: Vec<_> = CustomerIds::new(records, after).take(max).chain(waiting).collect::<Result<_, _>>()?;
     all.sort_unstable();
     all.dedup();

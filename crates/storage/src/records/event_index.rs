@@ -1,7 +1,8 @@
-//! The index of a customer's events: what every decision must know of those before the checkpoint, without their contents.
+//! The index of a customer's events. It has the metadata that every decision needs, so that a load can skip the inputs
+//! (history rows) before an input number called the *checkpoint*.
 //!
-//! Key: kind 0x10, the customer, 0x00, 0x7e and the number of the page, big endian. The value is [a page](event_pages). The newest entries
-//! are a section of the state, so that a page is not rewritten at every checkpoint.
+//! Key: kind 0x10, the customer, 0x00, 0x7e and the page number, big endian. The value is [a page](event_pages). The
+//! newest entries are instead a section of the customer's state, so that a page is not rewritten at every checkpoint.
 
 use std::ops::Range;
 
@@ -16,16 +17,17 @@ use bytes::Bytes;
 use super::customer::delete;
 use super::customer::put;
 use super::key::{self};
-use super::state::State;
-use super::{ReadError, event_pages, state};
+use super::state::EncodedState;
+use super::{ReadRowError, event_pages, state};
 
-/// The inputs that a page covers.
+/// The number of inputs that a page covers.
 const PAGE_INPUTS: u64 = 256;
 
 /// The newest page grows by this many inputs at a time.
 const STEP_INPUTS: u64 = 32;
 
-/// Writes the pages for a checkpoint that moves from `moved.start` to `moved.end`. Returns the newest entries if they have changed.
+/// Writes the pages for a checkpoint that moves from `moved.start` to `moved.end`. Returns the newest entries if they
+/// have changed.
 pub(super) fn write(
     customer: &Customer,
     decision: &Decision,
@@ -45,7 +47,8 @@ pub(super) fn write(
     let grown = pages(paged_below(moved.start).max(first)..end);
     writes.extend(grown.clone().map(page_row));
 
-    // The entries of expired events leave with each pass of retention, and do not wait for the rest of their page.
+    // Each retention pass changes the marks section. Remove the entries of expired events then, without waiting for
+    // their whole page to expire.
     let may_have_expired =
         decision.sections.contains(SectionSet::MARKS) && first > CustomerHead::default().first_input.0;
     let oldest = first / PAGE_INPUTS;
@@ -55,26 +58,27 @@ pub(super) fn write(
     (may_have_expired || !moved.is_empty()).then(|| entries(end..moved.end))
 }
 
-/// Reads the entries from input `first` on. `None` if a page is missing.
+/// Reads the entries from input `first` on. Returns `None` if a page is missing.
 pub(super) fn read(
     records: &dyn Records,
     id: &CustomerId,
-    state: &State<'_>,
+    state: &EncodedState<'_>,
     first: InputNumber,
-) -> Result<Option<EventsOnDisk>, ReadError> {
+) -> Result<Option<EventsOnDisk>, ReadRowError> {
     let mut events = EventsOnDisk::default();
     for page in pages(first.0..paged_below(state.header.checkpoint)) {
         let key = key::index_page(id, page);
         let Some(row) = records.get(&key)? else { return Ok(None) };
-        event_pages::read(&row, &mut events).map_err(|cause| ReadError::row("event index", &key, cause))?;
+        event_pages::read(&row, &mut events).map_err(|cause| ReadRowError::row("event index", &key, cause))?;
     }
-    let malformed = |cause| ReadError::row("customer", &key::base(id), cause);
+    let malformed = |cause| ReadRowError::row("customer", &key::base(id), cause);
     if let Some(recent) = state.section(state::RECENT_EVENTS).map_err(malformed)? {
         event_pages::read(&recent, &mut events).map_err(malformed)?;
     }
     Ok(Some(events))
 }
 
+/// Returns the input number below which entries are in pages, and not in the state.
 fn paged_below(checkpoint: u64) -> u64 {
     checkpoint - checkpoint % STEP_INPUTS
 }

@@ -1,5 +1,5 @@
-//! Counted names of events, properties and traits. A node adds its counts to any shard that it leads, so only the sum of all shards has a
-//! meaning.
+//! Counted names of events, properties and traits. A node adds its counts to any shard that it leads, so only the sum
+//! of all shards has a meaning.
 //!
 //! Key: kind 0x60 alone. Backups do not hold it.
 
@@ -9,17 +9,17 @@ use baton_shard_protocol::entry::RowWrite;
 
 use super::key::{self, Kind};
 use super::layout::layout_struct;
-use super::{ReadError, cluster};
+use super::{ReadRowError, cluster};
 
 layout_struct!(NameUsage { count, last_at, types });
 layout_struct!(EventNames { usage, started_at, dropped_at });
 
-/// The counts in a shard.
-pub fn read(records: &dyn Records) -> Result<EventNames, ReadError> {
-    Ok(cluster::one(records, Kind::EventNames, "event names")?.unwrap_or_default())
+/// Reads the shard's counts.
+pub fn read(records: &dyn Records) -> Result<EventNames, ReadRowError> {
+    Ok(cluster::read_singleton(records, Kind::EventNames, "event names")?.unwrap_or_default())
 }
 
-/// The row that replaces them.
+/// Returns the write that replaces the shard's counts.
 pub fn write(names: &EventNames) -> RowWrite {
     cluster::write(key::prefix(Kind::EventNames).into(), names)
 }

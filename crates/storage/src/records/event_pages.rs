@@ -1,6 +1,8 @@
-//! The encoding of a page of the [event index](super::event_index).
+//! The encoding of a page of a customer's [event index](super::event_index), which has the metadata of events without
+//! their contents.
 //!
-//! Layout version 1 lists the events. Version 2, from format 8, has them as they lie in memory, and loads several times faster.
+//! Layout version 1 is a list of entries. Version 2, from data format 8, is the in-memory representation, and loads
+//! several times faster.
 
 use baton_customer::{EventContent, EventEntry, EventsOnDisk};
 use baton_model::format::DataFormat;
@@ -8,44 +10,45 @@ use baton_model::history::InputNumber;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::layout::{MalformedDataError, layout_struct, read_row, read_row_by, row, row_by};
+use super::layout::{MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_struct};
 
 const FIRST_VERSION: u8 = 1;
 const VERSION: u8 = 2;
 
-/// The page of these events, for nodes that read that format.
+/// Encodes a page of `events` in a layout that the data format `format` allows.
 pub(crate) fn write(events: impl Iterator<Item = EventEntry>, format: DataFormat) -> Bytes {
     let mut events = events.peekable();
     // An empty page is shorter in version 1.
     if format < DataFormat::RULE_STATE || events.peek().is_none() {
-        return row(FIRST_VERSION, &EventPage { events: events.map(KnownEvent::from).collect() });
+        return encode_row(FIRST_VERSION, &EventPage { events: events.map(EventPageEntry::from).collect() });
     }
     let mut page = EventsOnDisk::default();
     page.extend(events);
-    row_by(VERSION, |out| page.encode(out))
+    encode_row_with(VERSION, |out| page.encode(out))
 }
 
-/// Adds the events of a page to older ones.
+/// Decodes a page and appends its events to `older`.
 pub(crate) fn read(bytes: &[u8], older: &mut EventsOnDisk) -> Result<(), MalformedDataError> {
     if bytes.first() != Some(&FIRST_VERSION) {
-        return read_row_by(VERSION, bytes, |input| older.append(input));
+        return decode_row_with(VERSION, bytes, |input| older.append(input));
     }
-    let EventPage { events } = read_row(FIRST_VERSION, bytes)?;
+    let EventPage { events } = decode_row(FIRST_VERSION, bytes)?;
     for event in events {
         older.push(&event.into());
     }
     Ok(())
 }
 
-/// The events among the inputs of a page, in version 1.
+/// A page in layout version 1.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct EventPage {
-    pub(crate) events: Vec<KnownEvent>,
+    pub(crate) events: Vec<EventPageEntry>,
 }
 
-/// One event; the fields are those of [`EventEntry`].
+/// The stored fields of an [`EventEntry`]. `message` is the hash of the message id, and `fields_weight` the size of the
+/// properties and context. If `counts` is `false`, rules ignore the event, and it only serves deduplication.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct KnownEvent {
+pub(crate) struct EventPageEntry {
     pub(crate) number: InputNumber,
     message: u64,
     received_at: Timestamp,
@@ -54,9 +57,9 @@ pub(crate) struct KnownEvent {
 }
 
 layout_struct!(EventPage { events });
-layout_struct!(KnownEvent { number, message, received_at, fields_weight, counts });
+layout_struct!(EventPageEntry { number, message, received_at, fields_weight, counts });
 
-impl From<EventEntry> for KnownEvent {
+impl From<EventEntry> for EventPageEntry {
     fn from(event: EventEntry) -> Self {
         let EventEntry {
             number,
@@ -70,9 +73,9 @@ impl From<EventEntry> for KnownEvent {
     }
 }
 
-impl From<KnownEvent> for EventEntry {
-    fn from(event: KnownEvent) -> Self {
-        let KnownEvent { number, message, received_at, fields_weight, counts } = event;
+impl From<EventPageEntry> for EventEntry {
+    fn from(event: EventPageEntry) -> Self {
+        let EventPageEntry { number, message, received_at, fields_weight, counts } = event;
         let fields_weight = usize::try_from(fields_weight).unwrap_or(usize::MAX);
         Self {
             number,

@@ -1,4 +1,5 @@
-//! The layouts of where a customer is in experiments, and of what statistics remember: parts of the enrolments section.
+//! The layouts of a customer's hold-out and A/B test assignments, and of their state for statistics. Both are stored in
+//! the enrolments section. A *trial* tracks whether the customer converts in one experiment.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use jiff::Timestamp;
 
 use super::layout::{layout_enum, layout_struct};
 
-// The section has the other fields at its end.
+// The omitted fields are stored at the end of the section.
 layout_struct!(ExperimentState { holdouts, assignments, policies } without { absorbed, participants });
 layout_struct!(Participant {
     journey,
@@ -41,20 +42,23 @@ layout_enum!(ConversionWatch { 1 => Goal { until, key, context }, 2 => Enrolment
 layout_struct!(AnalyticsState { cohorts, stopwatches, clicks });
 layout_struct!(Stopwatch { started_at, is_completed });
 
-/// Experiments in version 3 of the section. It has no seeds, values or segments, and its A/B tests watch only the enrolment.
+/// Experiments in layout version 3 of the section. That version has no seeds, values or segments, and its A/B tests
+/// count conversions only during the enrolment.
 #[derive(Debug)]
-pub(super) struct Version3 {
-    trials: BTreeMap<JourneyId, OldTrial>,
-    assignments: Vec<OldAssignment>,
+pub(super) struct ExperimentsV3 {
+    trials: BTreeMap<JourneyId, TrialV3>,
+    assignments: Vec<AssignmentV3>,
 }
 
+/// A customer's side in a journey's hold-out, in layout version 3.
 #[derive(Debug)]
-struct OldTrial {
+struct TrialV3 {
     version: DefinitionsVersion,
     held_out: bool,
     goal: TrialGoal,
 }
 
+/// Whether a trial's goal is still awaited, was reached or was missed.
 #[derive(Debug)]
 enum TrialGoal {
     Watched { until: Option<Timestamp>, key: Option<CorrelationKey>, context: Option<EncodedFields> },
@@ -62,8 +66,9 @@ enum TrialGoal {
     Missed,
 }
 
+/// An A/B test assignment in layout version 3. It has a trial only if `is_first`, and `reached` means converted.
 #[derive(Debug)]
-struct OldAssignment {
+struct AssignmentV3 {
     enrolment: EnrolmentId,
     journey: JourneyId,
     version: DefinitionsVersion,
@@ -73,12 +78,12 @@ struct OldAssignment {
     reached: bool,
 }
 
-layout_struct!(Version3 { trials, assignments });
-layout_struct!(OldTrial { version, held_out, goal });
+layout_struct!(ExperimentsV3 { trials, assignments });
+layout_struct!(TrialV3 { version, held_out, goal });
 layout_enum!(TrialGoal { 1 => Watched { until, key, context }, 2 => Reached, 3 => Missed });
-layout_struct!(OldAssignment { enrolment, journey, version, variant, at, is_first, reached });
+layout_struct!(AssignmentV3 { enrolment, journey, version, variant, at, is_first, reached });
 
-impl From<&ExperimentState> for Version3 {
+impl From<&ExperimentState> for ExperimentsV3 {
     fn from(ExperimentState { holdouts, assignments, .. }: &ExperimentState) -> Self {
         let trial = |((journey, _), HoldoutSide { held_out, trial }): (&(JourneyId, String), &HoldoutSide)| {
             let goal = match trial.watch.clone() {
@@ -86,9 +91,9 @@ impl From<&ExperimentState> for Version3 {
                 ConversionWatch::Goal { until, key, context } => TrialGoal::Watched { until, key, context },
                 ConversionWatch::Enrolment | ConversionWatch::Closed => TrialGoal::Missed,
             };
-            (journey.clone(), OldTrial { version: trial.version, held_out: *held_out, goal })
+            (journey.clone(), TrialV3 { version: trial.version, held_out: *held_out, goal })
         };
-        let assignment = |EnrolmentVariant { enrolment, journey, variant, at, trial }| OldAssignment {
+        let assignment = |EnrolmentVariant { enrolment, journey, variant, at, trial }| AssignmentV3 {
             enrolment,
             journey,
             version: trial.as_ref().map_or(DefinitionsVersion(0), |trial| trial.version),
@@ -104,10 +109,10 @@ impl From<&ExperimentState> for Version3 {
     }
 }
 
-impl From<Version3> for ExperimentState {
-    fn from(Version3 { trials, assignments }: Version3) -> Self {
+impl From<ExperimentsV3> for ExperimentState {
+    fn from(ExperimentsV3 { trials, assignments }: ExperimentsV3) -> Self {
         let trial = |version, converted, watch| UnitTrial { converted, ..UnitTrial::new(version, watch) };
-        let side = |(journey, OldTrial { version, held_out, goal })| {
+        let side = |(journey, TrialV3 { version, held_out, goal })| {
             let trial = match goal {
                 TrialGoal::Watched { until, key, context } => {
                     trial(version, false, ConversionWatch::Goal { until, key, context })
@@ -118,7 +123,7 @@ impl From<Version3> for ExperimentState {
             let seed = holdout_seed(&journey);
             ((journey, seed), HoldoutSide { held_out, trial })
         };
-        let assignment = |OldAssignment { enrolment, journey, version, variant, at, is_first, reached }| {
+        let assignment = |AssignmentV3 { enrolment, journey, version, variant, at, is_first, reached }| {
             let watch = if reached { ConversionWatch::Closed } else { ConversionWatch::Enrolment };
             EnrolmentVariant {
                 enrolment,

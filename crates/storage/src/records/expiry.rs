@@ -1,6 +1,6 @@
-//! The retention of silent customers: its settings, and the search for customers who have expired.
+//! The automatic erasure of inactive customers: its settings, and the check whether a customer has expired.
 //!
-//! Key of the settings: kind 0x5b, in the system group. Layout version 1.
+//! Key of the settings: kind 0x5b, in the system group. Value: layout version 1.
 
 use baton_customer::CustomerHead;
 use baton_model::erasure::CustomerRetention;
@@ -11,40 +11,42 @@ use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use jiff::{SignedDuration, Timestamp};
 
-use super::cluster::{one, write};
+use super::cluster::{read_singleton, write};
 use super::key::{self, Kind};
-use super::layout::{layout_struct, read_row};
+use super::layout::{decode_row, layout_struct};
 use super::state::read_section;
-use super::{ReadError, backlog, head, load_customer_at_rest, merged_into};
+use super::{ReadRowError, backlog, head, load_customer_lazily, merged_into};
 
 layout_struct!(CustomerRetention { visitor_days, silent_days });
 
-/// The cluster's settings.
-pub fn settings(records: &dyn Records) -> Result<CustomerRetention, ReadError> {
-    Ok(one(records, Kind::Retention, "retention settings")?.unwrap_or_default())
+/// Reads the cluster's retention settings.
+pub fn settings(records: &dyn Records) -> Result<CustomerRetention, ReadRowError> {
+    Ok(read_singleton(records, Kind::Retention, "retention settings")?.unwrap_or_default())
 }
 
-/// Their row.
+/// Returns the write that stores the retention settings.
 pub fn settings_write(settings: CustomerRetention) -> RowWrite {
     write(key::prefix(Kind::Retention).into(), &settings)
 }
 
-/// If the customer has expired by `now`, the time since which they would have had to be active.
+/// Returns the start of the retention period if the customer has been inactive since before it, and may be erased.
 pub fn cutoff_if_expired(
     records: &dyn Records,
     id: &CustomerId,
     retention: CustomerRetention,
     version: DefinitionsVersion,
     now: Timestamp,
-) -> Result<Option<Timestamp>, ReadError> {
+) -> Result<Option<Timestamp>, ReadRowError> {
     let Some(days) = retention.days_for(id) else { return Ok(None) };
     let cutoff = saturating_add(now, SignedDuration::from_hours(-24 * i64::from(days)));
-    // Inputs after the stored head can only be later activity, so most customers need not be loaded.
-    let stored = read_section(records, id, head::SECTION, |section| read_row::<CustomerHead>(head::VERSION, section))?;
+    // The stored head section can only understate the last activity, so it rules out most customers without a full
+    // load.
+    let stored =
+        read_section(records, id, head::SECTION, |section| decode_row::<CustomerHead>(head::VERSION, section))?;
     if stored.is_some_and(|head| cutoff <= head.last_active()) || merged_into(records, id)?.is_some() {
         return Ok(None);
     }
-    let Some(customer) = load_customer_at_rest(records, id)? else { return Ok(None) };
-    let is_silent = customer.sections().head.last_active() < cutoff && !customer.is_exempt_from_expiry(version, now);
-    Ok((is_silent && backlog(records, id)?.is_empty()).then_some(cutoff))
+    let Some(customer) = load_customer_lazily(records, id)? else { return Ok(None) };
+    let is_inactive = customer.sections().head.last_active() < cutoff && !customer.is_exempt_from_expiry(version, now);
+    Ok((is_inactive && backlog(records, id)?.is_empty()).then_some(cutoff))
 }

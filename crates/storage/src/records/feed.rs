@@ -1,7 +1,9 @@
-//! The change feed of a shard or of the suppression list.
+//! The change feed of a shard or of the suppression list: an ordered log of changes for consumers to read.
 //!
-//! A batch adds one row: kind 0x70, its epoch and its number, big endian. The value is the time by the wall clock and the entries, which
-//! are those of [`customers`] or of the [list](super::suppression_list::feed). Kind 0x71 alone is the state. All have layout version 1.
+//! Each replicated batch adds one row. Key: kind 0x70, the batch's epoch (leadership period) and its number, big
+//! endian. The value is the wall-clock time and the entries, which describe [`customers`] or the
+//! [list](super::suppression_list::feed). The single row of kind 0x71 is the feed's state. All values have layout
+//! version 1.
 
 pub mod consumers;
 pub mod customers;
@@ -16,20 +18,20 @@ use baton_shard_protocol::gate::Gate;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::ReadError;
-use super::cluster::{VERSION, one, write};
-use super::key::{self, Kind, MalformedKey};
-use super::layout::{ByteReader, Layout, layout_struct, read_row};
+use super::ReadRowError;
+use super::cluster::{VERSION, read_singleton, write};
+use super::key::{self, Kind, MalformedKeyError};
+use super::layout::{ByteReader, Layout, decode_row, layout_struct};
 
 /// The most rows that one batch deletes.
-pub const TRIMMED_AT_ONCE: usize = 2_000;
+pub const TRIM_ROWS_MAX: usize = 2_000;
 
 /// Whether a feed is written, and which part of it can be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct FeedState {
     /// Whether batches add their entries.
     pub is_on: bool,
-    /// Where it was last turned on. Changes are missing before that.
+    /// The position at which the feed was last turned on. Earlier changes are incomplete.
     pub started: FeedPosition,
     /// All rows before this are deleted.
     pub trimmed: FeedPosition,
@@ -38,11 +40,11 @@ pub struct FeedState {
 /// The entries of one batch.
 #[derive(Debug, Clone, PartialEq)]
 pub struct FeedBatch<E> {
-    /// The position of the first.
+    /// The position of the first entry.
     pub position: FeedPosition,
-    /// When it was written, by the wall clock.
+    /// When the batch was written, by the wall clock.
     pub written_at: Timestamp,
-    /// In the order of their decisions.
+    /// The entries, in the order of their decisions.
     pub entries: Vec<E>,
 }
 
@@ -50,7 +52,7 @@ layout_struct!(FeedPosition { epoch, seq, index });
 layout_struct!(FeedState { is_on, started, trimmed });
 
 impl FeedState {
-    /// Whether no change from that position on is missing.
+    /// Returns whether the feed has every change from `position` on.
     pub fn covers(self, position: FeedPosition) -> bool {
         self.is_on && self.started.max(self.trimmed) <= position
     }
@@ -60,32 +62,33 @@ impl FeedState {
     }
 }
 
-/// The state of a feed.
-pub fn state(records: &dyn Records) -> Result<FeedState, ReadError> {
-    Ok(one(records, Kind::FeedState, "feed state")?.unwrap_or_default())
+/// Reads the feed's state.
+pub fn state(records: &dyn Records) -> Result<FeedState, ReadRowError> {
+    Ok(read_singleton(records, Kind::FeedState, "feed state")?.unwrap_or_default())
 }
 
-/// Whether the feed is off, and has no rows left.
-pub fn is_unused(records: &dyn Records) -> Result<bool, ReadError> {
+/// Returns whether the feed is off and has no rows left.
+pub fn is_unused(records: &dyn Records) -> Result<bool, ReadRowError> {
     let state = state(records)?;
     Ok(!state.is_on && records.range(rows_from(state.trimmed)).next().is_none())
 }
 
-/// The state that these rows set, if they do.
+/// Returns the feed state that `rows` write, if any.
 pub fn state_in(rows: &[RowWrite]) -> Option<FeedState> {
-    read_row(VERSION, rows.iter().rfind(|row| Kind::of(&row.key) == Some(Kind::FeedState))?.value.as_ref()?).ok()
+    decode_row(VERSION, rows.iter().rfind(|row| Kind::of(&row.key) == Some(Kind::FeedState))?.value.as_ref()?).ok()
 }
 
-/// The position after the last entry.
-pub fn end(records: &dyn Records) -> Result<FeedPosition, ReadError> {
+/// Returns the position after the last entry.
+pub fn end(records: &dyn Records) -> Result<FeedPosition, ReadRowError> {
     let FeedState { started, trimmed, .. } = state(records)?;
     let first = started.max(trimmed);
     let Some(last) = records.range(rows_from(first)).next_back() else { return Ok(first) };
     Ok(position_of(&last?.key)?.next_batch())
 }
 
-/// Where a new reader starts, and the row that must first turn the feed on.
-pub fn open(records: &dyn Records, gate: Gate) -> Result<(FeedPosition, Option<RowWrite>), ReadError> {
+/// Returns the position at which a new reader starts and, if the feed is off, the write that must first turn it on.
+/// `gate` identifies the last applied batch.
+pub fn open(records: &dyn Records, gate: Gate) -> Result<(FeedPosition, Option<RowWrite>), ReadRowError> {
     let state = state(records)?;
     if state.is_on {
         return Ok((end(records)?, None));
@@ -94,12 +97,13 @@ pub fn open(records: &dyn Records, gate: Gate) -> Result<(FeedPosition, Option<R
     Ok((started, Some(FeedState { is_on: true, started, ..state }.write())))
 }
 
-/// The next writes that delete the rows from before `cutoff`. Without one, they turn the feed off and delete all rows.
-pub fn trim(records: &dyn Records, cutoff: Option<Timestamp>) -> Result<Vec<RowWrite>, ReadError> {
+/// Returns the next batch of writes that delete rows older than `cutoff`. With `None`, the writes turn the feed off and
+/// delete rows of any age.
+pub fn trim(records: &dyn Records, cutoff: Option<Timestamp>) -> Result<Vec<RowWrite>, ReadRowError> {
     let before = state(records)?;
     let mut after = FeedState { is_on: before.is_on && cutoff.is_some(), ..before };
     let mut writes = Vec::new();
-    for row in records.range(rows_from(before.trimmed)).take(TRIMMED_AT_ONCE) {
+    for row in records.range(rows_from(before.trimmed)).take(TRIM_ROWS_MAX) {
         let row = row?;
         let position = position_of(&row.key)?;
         let written_at = <(u8, Timestamp)>::take(&mut ByteReader::new(&row.value)).ok().map(|(_, time)| time);
@@ -120,11 +124,11 @@ pub(super) fn batch_write<E: Layout>(position: FeedPosition, written_at: Timesta
 pub(super) fn batches<E: Layout>(
     records: &dyn Records,
     from: FeedPosition,
-) -> impl Iterator<Item = Result<FeedBatch<E>, ReadError>> {
+) -> impl Iterator<Item = Result<FeedBatch<E>, ReadRowError>> {
     records.range(rows_from(from)).map(|row| {
         let row = row?;
         let (written_at, entries) =
-            read_row(VERSION, &row.value).map_err(|cause| ReadError::row("feed", &row.key, cause))?;
+            decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row("feed", &row.key, cause))?;
         Ok(FeedBatch { position: position_of(&row.key)?, written_at, entries })
     })
 }
@@ -137,10 +141,10 @@ fn key_of(FeedPosition { epoch, seq, .. }: FeedPosition) -> Bytes {
     [&key::prefix(Kind::Feed)[..], &epoch.0.to_be_bytes(), &seq.0.to_be_bytes()].concat().into()
 }
 
-fn position_of(key: &[u8]) -> Result<FeedPosition, MalformedKey> {
+fn position_of(key: &[u8]) -> Result<FeedPosition, MalformedKeyError> {
     let parse = || {
         let (rest, seq) = key.split_last_chunk()?;
         Some(FeedPosition::batch_start(Epoch(u64::from_be_bytes(*rest.last_chunk()?)), Seq(u64::from_be_bytes(*seq))))
     };
-    parse().ok_or_else(|| MalformedKey::new("feed", key))
+    parse().ok_or_else(|| MalformedKeyError::new("feed", key))
 }

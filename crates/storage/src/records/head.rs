@@ -1,6 +1,7 @@
-//! The head section: counters, written where they do not follow from the newest input.
+//! The head section of a customer's state: the time and document version of the last decision, and the number ranges of
+//! their inputs (history rows) and decision records. It need not be written if it can be derived from the newest input.
 //!
-//! Section 1. One per customer. Layout version 1. From format 8 on, the time of the last activity may follow.
+//! Section 1, layout version 1. From data format 8 on, the time of the last activity may follow.
 
 use baton_customer::CustomerHead;
 use baton_model::history::InputNumber;
@@ -9,13 +10,14 @@ use jiff::Timestamp;
 
 use super::layout::{ByteReader, Layout, MalformedDataError};
 
-/// The section's number within the customer.
+/// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 1;
-/// The layout this version writes.
+/// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
 
-/// The head of a customer whose newest input is the one of that number. A decision that is no activity therefore writes the head.
-pub(super) fn after(
+/// Derives the head that results from the input `number`. This treats the input as customer activity, so a decision
+/// that is not activity must write the head explicitly.
+pub(super) fn after_input(
     head: CustomerHead,
     number: InputNumber,
     at: Timestamp,

@@ -1,7 +1,8 @@
-//! The inputs of a customer.
+//! The layout of a customer's *inputs*: the numbered events, timers, delivery outcomes and operator actions that form
+//! their history.
 //!
-//! Key: customer rows, 0x80 and the input's number, big endian. Up to 10,000 events and what lies between them. Layout
-//! version 1.
+//! Key: kind 0x10, the customer, 0x00, 0x80 and the input's number, big endian. Value: layout version 1. A customer
+//! keeps up to 10,000 events, and the other inputs between them.
 
 use baton_customer::{EventContent, EventEntry, EventRow, HistoryInput as CustomerInput, HistoryRow, ModelChoice};
 use baton_governance::{Asked, AttemptOutcome};
@@ -14,9 +15,11 @@ use baton_model::value::{EncodedFields, Fields};
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row};
+use super::layout::{
+    ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, layout_enum, layout_struct,
+};
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
 
 layout_struct!(HistoryRow { number, at, version, input });
@@ -59,19 +62,19 @@ layout_enum!(AttemptOutcome {
 });
 layout_struct!(InboxMessage { title, text, data });
 
-/// An outcome by itself, as a node tells it to another one.
-pub fn outcome(outcome: &AttemptOutcome) -> Bytes {
-    row(VERSION, outcome)
+/// Encodes the outcome of a delivery attempt for transfer to another node.
+pub fn encode_outcome(outcome: &AttemptOutcome) -> Bytes {
+    encode_row(VERSION, outcome)
 }
 
-/// Reads what [`outcome`] wrote.
-pub fn read_outcome(bytes: &[u8]) -> Result<AttemptOutcome, MalformedDataError> {
-    read_row(VERSION, bytes)
+/// Decodes the output of [`encode_outcome`].
+pub fn decode_outcome(bytes: &[u8]) -> Result<AttemptOutcome, MalformedDataError> {
+    decode_row(VERSION, bytes)
 }
 
-/// An input of which the event, if there is one, was only looked over.
+/// The metadata of an input. Its event, if it has one, is validated but still encoded.
 #[derive(Debug, Clone)]
-pub(crate) struct LookedOver {
+pub(crate) struct InputSummary {
     pub(crate) number: InputNumber,
     pub(crate) at: Timestamp,
     pub(crate) version: DefinitionsVersion,
@@ -84,17 +87,18 @@ const SET_ASIDE: u8 = 10;
 const EMITTED: u8 = 11;
 const ABSORBED: u8 = 20;
 
-/// The tags of [`CustomerInput`] whose inputs are ends of attempts.
+/// The tags of [`CustomerInput`] whose inputs hold the outcome of a delivery attempt.
 const OUTCOME: u8 = 4;
 const OUTCOME_NOTED: u8 = 14;
 const ATTEMPTED: u8 = 15;
 
-/// An attempt, how it ended, and who was asked.
-type AttemptEnded = (SendId, AttemptOutcome, Asked);
+/// The message of a delivery attempt, the outcome, and the provider with its reply.
+type AttemptResult = (SendId, AttemptOutcome, Asked);
 
-/// When an input was taken, and the attempt of whose end it tells; anything else is passed over.
-pub(crate) fn look_for_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptEnded>), MalformedDataError> {
-    read_row_by(VERSION, bytes, |input| {
+/// Decodes the time of an input and, if the input ends a delivery attempt, that attempt's result. Other inputs are not
+/// decoded further.
+pub(crate) fn read_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptResult>), MalformedDataError> {
+    decode_row_with(VERSION, bytes, |input| {
         let _number = InputNumber::take(input)?;
         let at = Timestamp::take(input)?;
         let _version = DefinitionsVersion::take(input)?;
@@ -106,23 +110,23 @@ pub(crate) fn look_for_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<Attemp
             CustomerInput::Outcome { send, outcome } | CustomerInput::OutcomeNoted { send, outcome } => {
                 Some((send, outcome, Asked::default()))
             }
-            CustomerInput::Attempted { send, outcome, asked, .. } => Some((send, outcome, asked)),
+            CustomerInput::Attempted { send, outcome, asked: reply, .. } => Some((send, outcome, reply)),
             _ => None,
         };
         Ok((at, ended))
     })
 }
 
-/// Looks over an input: checks all of it, and copies of an event only its row.
-pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, MalformedDataError> {
-    read_row_by(VERSION, bytes, |input| {
+/// Validates a whole input and returns its summary. An event's bytes are copied, but not decoded.
+pub(crate) fn summarise_input(bytes: &[u8]) -> Result<InputSummary, MalformedDataError> {
+    decode_row_with(VERSION, bytes, |input| {
         let number = Layout::take(input)?;
         let at = Layout::take(input)?;
         let version = Layout::take(input)?;
         let event = match input.rest().first() {
             Some(&tag @ (EVENT | EMITTED | ABSORBED)) => {
                 input.byte()?;
-                let event = event_at_rest(input, true)?;
+                let event = summarise_event(input, true)?;
                 if tag != EMITTED {
                     Fields::take(input)?;
                 }
@@ -133,7 +137,7 @@ pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, MalformedDataError> 
             }
             Some(&SET_ASIDE) => {
                 input.byte()?;
-                let event = if input.bool()? { Some(event_at_rest(input, false)?) } else { None };
+                let event = if input.bool()? { Some(summarise_event(input, false)?) } else { None };
                 input.text()?;
                 event
             }
@@ -142,21 +146,22 @@ pub(crate) fn look_over(bytes: &[u8]) -> Result<LookedOver, MalformedDataError> 
                 None
             }
         };
-        Ok(LookedOver { number, at, version, event })
+        Ok(InputSummary { number, at, version, event })
     })
 }
 
-/// Passes over an event, field after field as [`StoredEvent`] has them.
-fn event_at_rest(input: &mut ByteReader<'_>, counts: bool) -> Result<EventEntry, MalformedDataError> {
+/// Validates an encoded event and extracts its metadata. The fields must be read in the order of the layout of
+/// [`StoredEvent`].
+fn summarise_event(input: &mut ByteReader<'_>, visible_to_rules: bool) -> Result<EventEntry, MalformedDataError> {
     let bytes = input.rest();
     let number = Layout::take(input)?;
-    let message = EventEntry::hash(valid(input.text()?, MessageId::check)?);
+    let message = EventEntry::hash(validate(input.text()?, MessageId::check)?);
     let has_client_timestamp = input.bool()?;
     if has_client_timestamp {
         input.text()?;
     }
     EventKind::take(input)?;
-    valid(input.text()?, EventName::check)?;
+    validate(input.text()?, EventName::check)?;
     let _occurred_at = Timestamp::take(input)?;
     let received_at = Timestamp::take(input)?;
     let _historical = input.bool()?;
@@ -165,9 +170,16 @@ fn event_at_rest(input: &mut ByteReader<'_>, counts: bool) -> Result<EventEntry,
     let read =
         |row: &[u8]| StoredEvent::take(&mut ByteReader::new(row)).expect("the row was checked when it was looked over");
     let event = EventContent::Row(EventRow { bytes, decode: read });
-    Ok(EventEntry { number, message_id_hash: message, received_at, fields_weight, is_visible_to_rules: counts, event })
+    Ok(EventEntry {
+        number,
+        message_id_hash: message,
+        received_at,
+        fields_weight,
+        is_visible_to_rules: visible_to_rules,
+        event,
+    })
 }
 
-fn valid(text: &str, check: fn(&str) -> Result<(), TextIdError>) -> Result<&str, MalformedDataError> {
+fn validate(text: &str, check: fn(&str) -> Result<(), TextIdError>) -> Result<&str, MalformedDataError> {
     check(text).map(|()| text).map_err(|error| MalformedDataError::InvalidText { reason: error.to_string() })
 }

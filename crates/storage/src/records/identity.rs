@@ -1,6 +1,7 @@
-//! The identity section, and the layouts of the steps of a merge.
+//! The identity section of a customer's state, and the layouts of the steps of a merge. In a merge, the *secondary*
+//! customer is sealed, hands its state over to the *primary*, and becomes an alias.
 //!
-//! Section 11. Only a customer who was part of a merge has one. Layout version 1.
+//! Section 11, layout version 1. Only customers who took part in a merge have one.
 
 use baton_customer::{
     AliasSeal, CustomerIdentity, MergeBatch, MergeCause, MergeClaim, MergeHandover, MergeStep, RefusedMerge,
@@ -10,20 +11,22 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
 use super::enrolments::{needs_version_5, put_version_5, take_version_5};
-use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by};
-use super::state::{State, read_section};
-use super::{ReadError, key, ledger, profile};
+use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, layout_enum, layout_struct};
+use super::state::{EncodedState, read_section};
+use super::{ReadRowError, key, ledger, profile};
 
-/// The section's number within the customer.
+/// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 11;
 
-/// What a handover begins with if its enrolments have layout version 5. Any other begins with the length of a row.
+/// A marker before a handover whose enrolments have layout version 5. Without markers, a handover starts with the
+/// length of its profile.
 const WITH_VERSION_5: u8 = 0;
 
-/// Precedes a conversation, which precedes all that. No row is this short.
+/// A marker before a conversation, which comes first in a handover. No encoded profile has length 1, so it is
+/// unambiguous.
 const WITH_CONVERSATION: u8 = 1;
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
 
 layout_struct!(CustomerIdentity { seal, aliases, claims, refused, declined, claimed_by });
@@ -40,7 +43,8 @@ layout_enum!(MergeStep {
     5 => Confirm,
 });
 
-/// The profile and the ledger are whole rows, because their layouts depend on what they contain.
+/// The profile and the ledger of messages are embedded with their own version bytes, because their layouts depend on
+/// their content.
 impl Layout for MergeHandover {
     fn put(&self, out: &mut Vec<u8>) {
         if let Some(conversation) = self.enrolments.conversation.as_deref() {
@@ -102,15 +106,15 @@ impl super::tests::made_up::MadeUp for MergeHandover {
     }
 }
 
-/// The section of a customer; an empty one if there is none.
-pub fn identity_of(records: &dyn Records, customer: &CustomerId) -> Result<CustomerIdentity, ReadError> {
-    Ok(read_section(records, customer, SECTION, |section| read_row(VERSION, section))?.unwrap_or_default())
+/// Reads a customer's identity section, which is empty if none is stored.
+pub fn identity_of(records: &dyn Records, customer: &CustomerId) -> Result<CustomerIdentity, ReadRowError> {
+    Ok(read_section(records, customer, SECTION, |section| decode_row(VERSION, section))?.unwrap_or_default())
 }
 
-/// The customer whose alias an id is, and whether that merge is complete. This reads only the beginning of the section.
-pub fn merged_into(records: &dyn Records, id: &CustomerId) -> Result<Option<(CustomerId, bool)>, ReadError> {
+/// If `id` is an alias, returns its primary and whether the merge is complete. Decodes only the start of the section.
+pub fn merged_into(records: &dyn Records, id: &CustomerId) -> Result<Option<(CustomerId, bool)>, ReadRowError> {
     let beginning = |section: &[u8]| {
-        read_row_by(VERSION, section, |input| {
+        decode_row_with(VERSION, section, |input| {
             let seal = if input.bool()? { Some((CustomerId::take(input)?, input.bool()?)) } else { None };
             input.bytes(input.rest().len())?;
             Ok(seal)
@@ -119,12 +123,12 @@ pub fn merged_into(records: &dyn Records, id: &CustomerId) -> Result<Option<(Cus
     Ok(read_section(records, id, SECTION, beginning)?.flatten())
 }
 
-/// The section in a row of a customer, if that row has it. A delta never does.
+/// Decodes the identity section from one of a customer's rows, if that row contains it. A delta row never does.
 pub(super) fn in_row(part: key::CustomerPart, value: &[u8]) -> Result<Option<CustomerIdentity>, MalformedDataError> {
     let section = match part {
-        key::CustomerPart::Base => State::salvage(value, &[]).section(SECTION)?,
+        key::CustomerPart::Base => EncodedState::salvage(value, &[]).section(SECTION)?,
         key::CustomerPart::Section(SECTION) => Some(value.into()),
         _ => None,
     };
-    section.map(|section| read_row(VERSION, &section)).transpose()
+    section.map(|section| decode_row(VERSION, &section)).transpose()
 }

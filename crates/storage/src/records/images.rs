@@ -6,10 +6,10 @@ use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
-use super::ReadError;
-use super::cluster::each;
+use super::ReadRowError;
+use super::cluster::read_range;
 use super::key::{self, Kind};
-use super::layout::{layout_struct, read_row, row};
+use super::layout::{decode_row, encode_row, layout_struct};
 
 const VERSION: u8 = 1;
 const DESCRIPTION: u8 = 1;
@@ -17,7 +17,7 @@ const CONTENT: u8 = 2;
 
 /// The description of an image.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Image {
+pub struct ImageRecord {
     /// The hash of its content, with the extension of its format.
     pub id: String,
     /// The file that it was uploaded from.
@@ -28,27 +28,33 @@ pub struct Image {
     pub uploaded_at: Timestamp,
 }
 
-layout_struct!(Image { id, file_name, bytes, uploaded_at });
+layout_struct!(ImageRecord { id, file_name, bytes, uploaded_at });
 
-/// All descriptions.
-pub fn all(records: &dyn Records) -> Result<Vec<Image>, ReadError> {
-    each(records, KeyRange::prefix(key_of(DESCRIPTION, "")), "image").collect()
+/// Reads the descriptions of all images.
+pub fn all(records: &dyn Records) -> Result<Vec<ImageRecord>, ReadRowError> {
+    read_range(records, KeyRange::prefix(key_of(DESCRIPTION, "")), "image").collect()
 }
 
-/// The content of an image.
-pub fn content(records: &dyn Records, id: &str) -> Result<Option<Vec<u8>>, ReadError> {
+/// Reads the content of an image.
+pub fn content(records: &dyn Records, id: &str) -> Result<Option<Vec<u8>>, ReadRowError> {
     let key = key_of(CONTENT, id);
     records
         .get(&key)?
-        .map(|value| read_row(VERSION, &value).map_err(|cause| ReadError::row("image", &key, cause)))
+        .map(|value| decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("image", &key, cause)))
         .transpose()
 }
 
-/// The rows that store an image, or that delete it if there is no content.
-pub fn writes(image: &Image, content: Option<Vec<u8>>) -> Vec<RowWrite> {
+/// Returns the writes that store an image, or delete it if `content` is `None`.
+pub fn writes(image: &ImageRecord, content: Option<Vec<u8>>) -> Vec<RowWrite> {
     vec![
-        RowWrite { key: key_of(DESCRIPTION, &image.id).into(), value: content.is_some().then(|| row(VERSION, image)) },
-        RowWrite { key: key_of(CONTENT, &image.id).into(), value: content.map(|content| row(VERSION, &content)) },
+        RowWrite {
+            key: key_of(DESCRIPTION, &image.id).into(),
+            value: content.is_some().then(|| encode_row(VERSION, image)),
+        },
+        RowWrite {
+            key: key_of(CONTENT, &image.id).into(),
+            value: content.map(|content| encode_row(VERSION, &content)),
+        },
     ]
 }
 

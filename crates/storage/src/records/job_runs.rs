@@ -2,8 +2,8 @@
 //!
 //! Key: kind 0x66, the job's name, 0x00 and its instance. Value, layout version 1.
 
-use super::ReadError;
-use super::cluster::{list, write};
+use super::ReadRowError;
+use super::cluster::{read_all, write};
 use super::key::{self, Kind};
 use super::layout::layout_struct;
 use baton_ports::record_store::Records;
@@ -25,12 +25,12 @@ pub struct JobRun {
 
 layout_struct!(JobRun { job, instance, occasion, at });
 
-/// The row of a run, which replaces the previous one.
+/// Returns the write that stores a run in place of the previous one.
 pub fn job_run_write(run: &JobRun) -> RowWrite {
     write([&key::prefix(Kind::JobRun), run.job.as_bytes(), &[0], run.instance.as_bytes()].concat().into(), run)
 }
 
-/// The last run of every job.
-pub fn job_runs(records: &dyn Records) -> Result<Vec<JobRun>, ReadError> {
-    list(records, Kind::JobRun, "job run")
+/// Reads the last run of every job.
+pub fn job_runs(records: &dyn Records) -> Result<Vec<JobRun>, ReadRowError> {
+    read_all(records, Kind::JobRun, "job run")
 }

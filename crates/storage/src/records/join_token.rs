@@ -1,21 +1,21 @@
-//! The token that lets a node join, in the system group, for operators who ask for it.
+//! The token with which nodes join the cluster. It is stored in the system group so that operators can retrieve it.
+//! Joins are checked against the hash in the cluster record instead.
 //!
-//! Key: kind 0x4b alone. Value, layout version 1. From format 5 on; what counts is its hash, in the row of the cluster. It goes into no
-//! backup.
+//! Key: kind 0x4b alone, from data format 5 on. Value: layout version 1. Backups omit it.
 
 use std::fmt;
 
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 
-use super::cluster::{one, write};
+use super::cluster::{read_singleton, write};
 use super::layout::layout_struct;
-use super::{ReadError, key};
+use super::{ReadRowError, key};
 
-/// A secret.
+/// The secret join token. `Debug` output hides it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct JoinTokenRecord {
-    /// As nodes are configured with it.
+    /// The token as it appears in a node's configuration.
     pub token: String,
 }
 
@@ -27,12 +27,12 @@ impl fmt::Debug for JoinTokenRecord {
     }
 }
 
-/// The row of the token.
+/// Returns the write that stores the token.
 pub fn join_token_write(token: &JoinTokenRecord) -> RowWrite {
     write(key::prefix(key::Kind::JoinToken).into(), token)
 }
 
-/// The token, if the cluster was founded, or the token renewed, with format 5 or later.
-pub fn join_token(records: &dyn Records) -> Result<Option<JoinTokenRecord>, ReadError> {
-    one(records, key::Kind::JoinToken, "join token")
+/// Reads the token. It exists if the cluster was initialised, or the token renewed, at data format 5 or later.
+pub fn join_token(records: &dyn Records) -> Result<Option<JoinTokenRecord>, ReadRowError> {
+    read_singleton(records, key::Kind::JoinToken, "join token")
 }

@@ -1,4 +1,8 @@
-//! The keys of rows: bytes that sort as they mean.
+//! Builds and parses the keys of rows. A key starts with the row's kind and the workspace, and is encoded so that byte
+//! order equals logical order.
+//!
+//! A customer's state is a *base* row plus a *delta* row of later changes. Their history is a numbered series of
+//! *inputs*.
 
 mod timers;
 
@@ -7,45 +11,46 @@ use baton_model::text_id::{CustomerId, JourneyId, SegmentId};
 use bytes::Bytes;
 
 pub(crate) use super::kinds::Kind;
-use super::shown_key::shown_key;
+use super::redacted_key::redact_key;
 pub(crate) use timers::{read_timer, timer, timers_from};
 
-/// The workspace of every row today.
+/// All rows currently belong to this workspace.
 const WORKSPACE: WorkspaceId = WorkspaceId(0);
 
 /// The last bytes of the keys of a customer's state.
 const BASE: u8 = 0;
 const DELTA: u8 = 1;
 
-/// Under a customer, this byte begins a page of the event index. Lower ones are [legacy](super::legacy) sections.
+/// The tag of an event index page, which follows the customer prefix. Lower values are [legacy](super::legacy)
+/// sections.
 const INDEX_PAGES: u8 = 0x7e;
 
-/// Under a customer, this byte begins a legacy page of the event index.
+/// The tag of a legacy event index page.
 pub(super) const EVENT_PAGES: u8 = 0x7f;
 
-/// Under a customer, what this byte begins is an input.
+/// The tag of an input.
 const INPUTS: u8 = 0x80;
 
-/// Under a customer, what this byte begins is a message id.
-const SEEN: u8 = 0x81;
+/// The tag of a message id that is kept for deduplication after its event was removed.
+const DEDUP_IDS: u8 = 0x81;
 
-/// The key of a row is not what its kind says.
+/// A key does not have the structure that its kind requires.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the key {key} of a {kind} row is malformed")]
-pub struct MalformedKey {
-    /// What kind of row it should be.
+pub struct MalformedKeyError {
+    /// The name of the expected kind of row.
     pub kind: &'static str,
-    /// In hexadecimal digits, with the pseudonym in the place of a customer id.
+    /// The key in hexadecimal, with any customer id replaced by its pseudonym.
     pub key: String,
 }
 
-impl MalformedKey {
+impl MalformedKeyError {
     pub(super) fn new(kind: &'static str, key: &[u8]) -> Self {
-        Self { kind, key: shown_key(key) }
+        Self { kind, key: redact_key(key) }
     }
 }
 
-/// What all rows of a kind begin with.
+/// Returns the key prefix of all rows of `kind`.
 pub(crate) fn prefix(kind: Kind) -> Vec<u8> {
     let mut key = Vec::with_capacity(64);
     key.push(kind as u8);
@@ -53,51 +58,51 @@ pub(crate) fn prefix(kind: Kind) -> Vec<u8> {
     key
 }
 
-/// What all rows of a kind under one customer begin with.
+/// Returns the key prefix of one customer's rows of `kind`.
 pub(crate) fn customer_prefix(kind: Kind, customer: &CustomerId) -> Vec<u8> {
     let mut key = prefix(kind);
     put_text(&mut key, customer.as_str());
     key
 }
 
-/// A key that continues [`customer_prefix`], in a single allocation of the exact size.
-pub(super) fn of_customer(kind: Kind, customer: &CustomerId, part: &[u8], number: &[u8]) -> Bytes {
+/// Builds [`customer_prefix`] followed by `part` and `number`, in a single allocation of the exact size.
+pub(super) fn customer_key(kind: Kind, customer: &CustomerId, part: &[u8], number: &[u8]) -> Bytes {
     [&[kind as u8], &WORKSPACE.0.to_be_bytes()[..], customer.as_str().as_bytes(), &[0], part, number].concat().into()
 }
 
-/// The base of a customer's state.
+/// Returns the key of a customer's base row.
 pub(crate) fn base(customer: &CustomerId) -> Bytes {
-    of_customer(Kind::State, customer, &[BASE], &[])
+    customer_key(Kind::State, customer, &[BASE], &[])
 }
 
-/// The delta of a customer's state.
+/// Returns the key of a customer's delta row.
 pub(crate) fn delta(customer: &CustomerId) -> Bytes {
-    of_customer(Kind::State, customer, &[DELTA], &[])
+    customer_key(Kind::State, customer, &[DELTA], &[])
 }
 
-/// A page of a customer's event index.
+/// Returns the key of a page of a customer's event index.
 pub(crate) fn index_page(customer: &CustomerId, page: u64) -> Bytes {
     numbered(customer, INDEX_PAGES, page)
 }
 
-/// An input of a customer.
+/// Returns the key of a customer's input.
 pub(crate) fn input(customer: &CustomerId, number: u64) -> Bytes {
     numbered(customer, INPUTS, number)
 }
 
-/// A message id of a customer, by the number of the event that had it.
-pub(crate) fn seen(customer: &CustomerId, number: u64) -> Bytes {
-    numbered(customer, SEEN, number)
+/// Returns the key of the message id that is kept from the removed event `number`.
+pub(crate) fn dedup_id(customer: &CustomerId, number: u64) -> Bytes {
+    numbered(customer, DEDUP_IDS, number)
 }
 
 pub(super) fn numbered(customer: &CustomerId, part: u8, number: u64) -> Bytes {
-    of_customer(Kind::Customer, customer, &[part], &number.to_be_bytes())
+    customer_key(Kind::Customer, customer, &[part], &number.to_be_bytes())
 }
 
-/// What a key under a customer names, in the order of the keys.
+/// Identifies one of a customer's rows. The variants are in key order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum CustomerPart {
-    /// A section, up to format 8.
+    /// A section of the state, up to data format 8.
     Section(u8),
     /// A page of the event index.
     IndexPage(u64),
@@ -105,40 +110,41 @@ pub enum CustomerPart {
     EventPage(u64),
     /// An input.
     Input(u64),
-    /// A message id.
-    Seen(u64),
+    /// A message id that is kept for deduplication.
+    DedupId(u64),
     /// The base of the state.
     Base,
     /// The delta of the state.
     Delta,
 }
 
-/// Reads what comes after [`customer_prefix`] of a customer's row.
-pub(crate) fn customer_part(key: &[u8], prefix_len: usize) -> Result<CustomerPart, MalformedKey> {
-    let malformed = || MalformedKey::new("customer", key);
+/// Parses the part of `key` that follows [`customer_prefix`].
+pub(crate) fn customer_part(key: &[u8], prefix_len: usize) -> Result<CustomerPart, MalformedKeyError> {
+    let malformed = || MalformedKeyError::new("customer", key);
     match key.get(prefix_len..).ok_or_else(malformed)? {
         [BASE] if key[0] == Kind::State as u8 => Ok(CustomerPart::Base),
         [DELTA] if key[0] == Kind::State as u8 => Ok(CustomerPart::Delta),
         [section] if *section < INDEX_PAGES => Ok(CustomerPart::Section(*section)),
-        [part @ (INDEX_PAGES | EVENT_PAGES | INPUTS | SEEN), number @ ..] => {
+        [part @ (INDEX_PAGES | EVENT_PAGES | INPUTS | DEDUP_IDS), number @ ..] => {
             let number = u64::from_be_bytes(number.try_into().map_err(|_| malformed())?);
             Ok(match *part {
                 INDEX_PAGES => CustomerPart::IndexPage(number),
                 EVENT_PAGES => CustomerPart::EventPage(number),
                 INPUTS => CustomerPart::Input(number),
-                _ => CustomerPart::Seen(number),
+                _ => CustomerPart::DedupId(number),
             })
         }
         _ => Err(malformed()),
     }
 }
 
-/// The customer of a row of kind [`Kind::Customer`], and where the rest of the key begins.
-pub(crate) fn customer_of(key: &[u8]) -> Result<(CustomerId, usize), MalformedKey> {
-    take_customer(key, 1 + size_of::<WorkspaceId>()).ok_or_else(|| MalformedKey::new("customer", key))
+/// Parses a key that starts with [`customer_prefix`]. Returns the customer and the length of that prefix.
+pub(crate) fn customer_of(key: &[u8]) -> Result<(CustomerId, usize), MalformedKeyError> {
+    take_customer(key, 1 + size_of::<WorkspaceId>()).ok_or_else(|| MalformedKeyError::new("customer", key))
 }
 
-/// Whose row of kind [`Kind::Customer`] or [`Kind::State`] that is, as text, and what it is of them; `None` for other rows.
+/// Splits a key of kind [`Kind::Customer`] or [`Kind::State`] into the customer's id and the part. Returns `None` for
+/// other keys.
 pub fn customer_row(key: &[u8]) -> Option<(&str, CustomerPart)> {
     let start = 1 + size_of::<WorkspaceId>();
     let text = key
@@ -149,59 +155,59 @@ pub fn customer_row(key: &[u8]) -> Option<(&str, CustomerPart)> {
     Some((std::str::from_utf8(text).ok()?, customer_part(key, start + text.len() + 1).ok()?))
 }
 
-/// The row that ends with that decision record.
+/// Returns the key of the row whose last decision record is `number`.
 pub(crate) fn decision(customer: &CustomerId, number: u64) -> Bytes {
-    of_customer(Kind::Decision, customer, &[], &number.to_be_bytes())
+    customer_key(Kind::Decision, customer, &[], &number.to_be_bytes())
 }
 
-/// A released send.
+/// Returns the key of a message that is released for delivery.
 pub(crate) fn outbox(send: SendId) -> Bytes {
     let mut key = prefix(Kind::Outbox);
     key.extend_from_slice(&send.0.to_be_bytes());
     key.into()
 }
 
-/// Reads a released send's key.
-pub(crate) fn read_outbox(key: &[u8]) -> Result<SendId, MalformedKey> {
+/// Parses a key from [`outbox`].
+pub(crate) fn read_outbox(key: &[u8]) -> Result<SendId, MalformedKeyError> {
     let id = key.get(prefix(Kind::Outbox).len()..).and_then(|id| id.try_into().ok());
-    id.map(|id| SendId(u128::from_be_bytes(id))).ok_or_else(|| MalformedKey::new("outbox", key))
+    id.map(|id| SendId(u128::from_be_bytes(id))).ok_or_else(|| MalformedKeyError::new("outbox", key))
 }
 
-/// A member of a segment.
+/// Returns the key of a segment membership.
 pub(crate) fn member(segment: &SegmentId, customer: &CustomerId) -> Bytes {
-    let mut key = members_of(segment);
+    let mut key = member_prefix(segment);
     key.extend_from_slice(customer.as_str().as_bytes());
     key.into()
 }
 
-/// What all members of a segment begin with.
-pub(crate) fn members_of(segment: &SegmentId) -> Vec<u8> {
+/// Returns the key prefix of all members of a segment.
+pub(crate) fn member_prefix(segment: &SegmentId) -> Vec<u8> {
     let mut key = prefix(Kind::Member);
     put_text(&mut key, segment.as_str());
     key
 }
 
-/// Reads the customer of a member's key, behind what [`members_of`] gives.
-pub(crate) fn read_member(key: &[u8], prefix_len: usize) -> Result<CustomerId, MalformedKey> {
+/// Parses the customer id that fills a key after a prefix, such as that of [`member_prefix`].
+pub(crate) fn read_member(key: &[u8], prefix_len: usize) -> Result<CustomerId, MalformedKeyError> {
     let id = key.get(prefix_len..).and_then(|id| CustomerId::new(std::str::from_utf8(id).ok()?).ok());
-    id.ok_or_else(|| MalformedKey::new("member", key))
+    id.ok_or_else(|| MalformedKeyError::new("member", key))
 }
 
-/// How many members a segment has.
+/// Returns the key of a segment's member count.
 pub(crate) fn segment_size(segment: &SegmentId) -> Bytes {
     let mut key = prefix(Kind::SegmentSize);
     key.extend_from_slice(segment.as_str().as_bytes());
     key.into()
 }
 
-/// Reads the key of how many members a segment has.
-pub(crate) fn read_segment_size(key: &[u8]) -> Result<SegmentId, MalformedKey> {
+/// Parses a key from [`segment_size`].
+pub(crate) fn read_segment_size(key: &[u8]) -> Result<SegmentId, MalformedKeyError> {
     let id =
         key.get(prefix(Kind::SegmentSize).len()..).and_then(|id| SegmentId::new(std::str::from_utf8(id).ok()?).ok());
-    id.ok_or_else(|| MalformedKey::new("segment size", key))
+    id.ok_or_else(|| MalformedKeyError::new("segment size", key))
 }
 
-/// What has become of the enrolments of a version of a journey.
+/// Returns the key of the enrolment counts of a journey version.
 pub(crate) fn tally(journey: &JourneyId, version: DefinitionsVersion) -> Bytes {
     let mut key = prefix(Kind::Tally);
     put_text(&mut key, journey.as_str());
@@ -209,33 +215,33 @@ pub(crate) fn tally(journey: &JourneyId, version: DefinitionsVersion) -> Bytes {
     key.into()
 }
 
-/// Reads the key of what has become of enrolments.
-pub(crate) fn read_tally(key: &[u8]) -> Result<(JourneyId, DefinitionsVersion), MalformedKey> {
+/// Parses a key from [`tally`].
+pub(crate) fn read_tally(key: &[u8]) -> Result<(JourneyId, DefinitionsVersion), MalformedKeyError> {
     let read = || {
         let (journey, version) = key.get(prefix(Kind::Tally).len()..)?.split_last_chunk::<8>()?;
         let journey = std::str::from_utf8(journey.strip_suffix(&[0])?).ok()?;
         Some((JourneyId::new(journey).ok()?, DefinitionsVersion(u64::from_be_bytes(*version))))
     };
-    read().ok_or_else(|| MalformedKey::new("tally", key))
+    read().ok_or_else(|| MalformedKeyError::new("tally", key))
 }
 
-/// An enrolment that waits for a person.
+/// Returns the key of an enrolment that waits for approval.
 pub(crate) fn approval(customer: &CustomerId, enrolment: EnrolmentId) -> Bytes {
     let mut key = customer_prefix(Kind::Approval, customer);
     key.extend_from_slice(&enrolment.0.to_be_bytes());
     key.into()
 }
 
-/// Reads the key of an enrolment that waits for a person.
-pub(crate) fn read_approval(key: &[u8]) -> Result<(CustomerId, EnrolmentId), MalformedKey> {
+/// Parses a key from [`approval`].
+pub(crate) fn read_approval(key: &[u8]) -> Result<(CustomerId, EnrolmentId), MalformedKeyError> {
     let read = || {
         let (customer, end) = take_customer(key, prefix(Kind::Approval).len())?;
         Some((customer, EnrolmentId(u128::from_be_bytes(key.get(end..)?.try_into().ok()?))))
     };
-    read().ok_or_else(|| MalformedKey::new("approval", key))
+    read().ok_or_else(|| MalformedKeyError::new("approval", key))
 }
 
-/// A published document.
+/// Returns the key of a revision of a published document.
 pub(crate) fn document(kind: &str, id: &str, version: DefinitionsVersion) -> Bytes {
     let mut key = prefix(Kind::Document);
     put_text(&mut key, kind);
@@ -244,47 +250,48 @@ pub(crate) fn document(kind: &str, id: &str, version: DefinitionsVersion) -> Byt
     key.into()
 }
 
-/// A node of the cluster.
+/// Returns the key of a node record.
 pub(crate) fn node(node: NodeId) -> Bytes {
     let mut key = prefix(Kind::Node);
     key.extend_from_slice(&node.0.to_be_bytes());
     key.into()
 }
 
-/// A replica on its way.
+/// Returns the key of a replica move.
 pub(crate) fn operation(operation: u64) -> Bytes {
     let mut key = prefix(Kind::Operation);
     key.extend_from_slice(&operation.to_be_bytes());
     key.into()
 }
 
-/// What a node is kept from.
-pub(crate) fn duty(node: NodeId) -> Bytes {
-    let mut key = prefix(Kind::Duty);
+/// Returns the key of a node's maintenance or decommissioning record.
+pub(crate) fn node_restriction(node: NodeId) -> Bytes {
+    let mut key = prefix(Kind::NodeRestriction);
     key.extend_from_slice(&node.0.to_be_bytes());
     key.into()
 }
 
-/// What an operator asked for.
+/// Returns the key of an audit log entry.
 pub(crate) fn audit(number: u64) -> Bytes {
     let mut key = prefix(Kind::Audit);
     key.extend_from_slice(&number.to_be_bytes());
     key.into()
 }
 
-/// A shard of the cluster.
+/// Returns the key of a shard record.
 pub(crate) fn shard(shard: ShardId) -> Bytes {
     let mut key = prefix(Kind::Shard);
     key.extend_from_slice(&shard.0.to_be_bytes());
     key.into()
 }
 
-/// A text and the 0x00 that ends it: identifiers hold no control characters.
+/// Appends `text` and a terminating 0x00. Identifiers contain no control characters, so this is unambiguous.
 pub(super) fn put_text(key: &mut Vec<u8>, text: &str) {
     key.extend_from_slice(text.as_bytes());
     key.push(0);
 }
 
+/// Parses a 0x00-terminated customer id at `start`. Returns it with the offset after the terminator.
 pub(super) fn take_customer(key: &[u8], start: usize) -> Option<(CustomerId, usize)> {
     let rest = key.get(start..)?;
     let len = rest.iter().position(|byte| *byte == 0)?;

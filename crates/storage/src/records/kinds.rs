@@ -1,11 +1,13 @@
-//! The kinds of rows, and what backup, merge, export, erasure and split do with each. A new kind does not compile until it says so.
+//! The kinds of rows, and how backups, customer merges, exports, erasures and shard splits treat each. The matches are
+//! exhaustive, so a new kind does not compile until its handling is declared.
 //!
-//! The backup of the system group, the deletion of a customer's rows and the passes of a scrub are derived from this table.
+//! These declarations drive the backup of the system group (the Raft group with cluster-wide state), the deletion of a
+//! customer's rows, and the passes of a *scrub*, which removes the remaining traces of erased customers.
 
 /// Declares the enum together with the list of its variants.
 macro_rules! kinds {
     ($($(#[$doc:meta])* $name:ident = $byte:literal,)*) => {
-        /// What kind of row a key belongs to: its first byte.
+        /// The kind of a row, which is the first byte of its key.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
         #[repr(u8)]
         pub enum Kind {
@@ -16,7 +18,7 @@ macro_rules! kinds {
             /// Every kind, in the order of their keys.
             pub const ALL: &[Self] = &[$(Self::$name,)*];
 
-            /// The kind of a key.
+            /// Returns the kind of a key, or `None` if it is unknown.
             pub fn of(key: &[u8]) -> Option<Self> {
                 match key.first()? {
                     $($byte => Some(Self::$name),)*
@@ -32,7 +34,7 @@ kinds! {
     Customer = 0x10,
     /// The records of a decision.
     Decision = 0x11,
-    /// What a send was rendered from.
+    /// The values from which a message's template was rendered.
     RenderInputs = 0x12,
     /// The tombstone of an erased customer.
     Tombstone = 0x13,
@@ -40,46 +42,46 @@ kinds! {
     State = 0x14,
     /// An armed timer.
     Timer = 0x20,
-    /// A released send.
+    /// A message that is released for delivery.
     Outbox = 0x21,
-    /// An event that waits for its parked customer.
-    Deferred = 0x22,
+    /// A stored event of a parked (suspended) customer.
+    Backlog = 0x22,
     /// An erasure in progress.
     PendingErasure = 0x23,
     /// Whether the bytes of an erased customer are still on disk.
     Receipt = 0x24,
     /// Work that involves another customer.
     Request = 0x25,
-    /// A conversation's place in the queue.
+    /// A conversation's entry in the queue.
     Conversation = 0x2f,
     /// A member of a segment.
     Member = 0x30,
-    /// An enrolment that waits for a person.
+    /// An enrolment that waits for approval.
     Approval = 0x31,
     /// How many members a segment has.
     SegmentSize = 0x32,
-    /// What has become of the enrolments of a journey.
+    /// The enrolment counts of a journey version.
     Tally = 0x33,
-    /// A customer with an address.
+    /// An entry of the index from addresses to customers.
     Address = 0x34,
-    /// A send by the id that its provider gave it.
+    /// An entry of the index from providers' message ids to Baton's.
     ProviderId = 0x35,
-    /// Figures of journeys.
-    Figures = 0x36,
+    /// Journey statistics.
+    Statistics = 0x36,
     /// A customer who has a dead letter or is parked.
     Attention = 0x37,
-    /// The backup of which the shard's rows are.
+    /// The backup from which the shard was restored.
     Restored = 0x38,
-    /// How far the customers have looked at newly published documents.
+    /// How far the customers have adopted newly published documents.
     Adoption = 0x39,
     /// How far addresses are indexed.
-    Indexed = 0x3a,
-    /// How far a partition is read.
+    AddressIndexProgress = 0x3a,
+    /// The read offset of a broker partition.
     Progress = 0x3b,
-    /// The last records of a partition that are no events.
-    Leftovers = 0x3c,
-    /// Whether the figures have every customer.
-    Counting = 0x3d,
+    /// The last records of a broker partition that did not become events.
+    SkippedRecords = 0x3c,
+    /// Whether the statistics include every customer.
+    GaugeCoverage = 0x3d,
     /// The last scrub for which the shard was swept.
     Swept = 0x3e,
     /// The shard has applied the events that it stored during a catch-up.
@@ -92,35 +94,35 @@ kinds! {
     Node = 0x42,
     /// Where a shard's replicas are, in the system group.
     Shard = 0x43,
-    /// What is known of all placing, in the system group.
+    /// The cluster-wide state of replica placement, in the system group.
     Placement = 0x44,
-    /// A replica on its way, in the system group.
+    /// A replica move, in the system group.
     Operation = 0x45,
-    /// What a node is kept from, in the system group.
-    Duty = 0x46,
-    /// How replicas move by themselves, in the system group.
+    /// A node's maintenance or decommissioning, in the system group.
+    NodeRestriction = 0x46,
+    /// The settings for automatic replica moves, in the system group.
     Balancer = 0x47,
-    /// What an operator asked for, in the system group.
+    /// An audit log entry, in the system group.
     Audit = 0x48,
     /// Kill switches, in the system group.
     KillSwitches = 0x49,
-    /// What signs links to customers, in the system group.
+    /// The key that signs the links in messages, in the system group.
     LinkKey = 0x4a,
-    /// What lets a node join, in the system group.
+    /// The token with which nodes join, in the system group.
     JoinToken = 0x4b,
-    /// The keys of callers, in the system group.
+    /// The API keys, in the system group.
     Keyring = 0x4c,
-    /// A number that said stop or start, in the system group.
+    /// A phone number's last STOP or START, in the system group.
     OptOut = 0x4d,
     /// An item that was uploaded to a catalog, in the system group.
     Item = 0x4e,
     /// The Raft group of the suppression list, in the system group.
     ListGroup = 0x4f,
-    /// What is suppressed for an address, in the suppression list.
+    /// The entries of an address, in the suppression list.
     Suppression = 0x50,
     /// An international number by its national digits, in the suppression list.
     NationalNumber = 0x51,
-    /// Who registered a push token last, in the suppression list.
+    /// The customer who last registered a push token, in the suppression list.
     TokenOwner = 0x52,
     /// A shard whose customers' bounces and tokens were copied, in the suppression list.
     CopiedShard = 0x53,
@@ -130,15 +132,15 @@ kinds! {
     Scrubs = 0x59,
     /// The settings for merging customers, in the system group.
     MergeSettings = 0x5a,
-    /// When silent customers are erased, in the system group.
+    /// The settings for erasing inactive customers, in the system group.
     Retention = 0x5b,
-    /// What nodes have drawn from a journey's budget, in the system group.
+    /// The amounts drawn from a journey's budget, in the system group.
     Budget = 0x5c,
-    /// A proposal, in the system group.
+    /// A proposed change to documents, in the system group.
     Proposal = 0x5d,
-    /// Its changes and evidence.
+    /// The changes and evidence of a proposal.
     ProposalDetails = 0x5e,
-    /// A piece of what a classifier or recommender has learned, in the system group.
+    /// A piece of a classifier's or recommender's learned table, in the system group.
     FitTable = 0x5f,
     /// Counted names of events, properties and traits, in a shard.
     EventNames = 0x60,
@@ -156,7 +158,7 @@ kinds! {
     JobRun = 0x66,
     /// The console sessions that were logged out, in the system group.
     EndedSessions = 0x67,
-    /// Every customer of the shard has a base row.
+    /// A marker that no customer of the shard uses the layout of data format 8 any more.
     Converted = 0x68,
     /// How far the cluster is archived, in the system group.
     ArchiveStatus = 0x69,
@@ -182,52 +184,52 @@ Image = 0x6f,
     Incarnation = 0x73,
     /// A consumer of the change feed.
     FeedConsumer = 0x74,
-    /// The brake and the resyncs of an external list.
+    /// The removal brake and the resync state of an external list.
     ListControl = 0x75,
     /// The syncs that are paused.
     PausedSyncs = 0x76,
     /// A customer who has or had a key of an external list.
     KeyHolder = 0x77,
-    /// Such a customer, by the tag of a key or an address.
+    /// An entry of the index of key holders, by a short hash of a key or an address.
     KeyHolderTag = 0x78,
     /// Why a provider refused a member.
     MemberRefusal = 0x79,
 
 }
 
-/// What happens to the rows of one kind.
+/// How backups and privacy operations treat the rows of one kind.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Handling {
-    /// In a backup.
-    pub backup: Backup,
+pub struct RowHandling {
+    /// The part of a backup that contains the rows.
+    pub backup: BackupInclusion,
     /// `None` if the rows cannot name a person, so that merge, export and erasure leave them alone.
-    pub personal: Option<(Merge, Export, Erasure)>,
+    pub personal: Option<(MergeHandling, ExportHandling, ErasureHandling)>,
 }
 
 /// Which part of a backup has the rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Backup {
-    /// That of their shard. [`resharding`](super::resharding) needs a rule for them.
+pub enum BackupInclusion {
+    /// The part of their shard. [`resharding`](super::resharding) needs a rule for these rows.
     Shard,
     /// The beginning of the system group's part, because restoring the rest needs them.
     SystemFirst,
     /// The system group's part.
     System,
-    /// Its end, because they take effect with the last piece.
+    /// The end of the system group's part, because the rows take effect with the last piece of a restore.
     SystemLast,
     /// The suppression list's part.
     List,
     /// A part that the operator can leave out of a restore.
     Keys,
-    /// None, but an archive has them.
+    /// No backup contains the rows, but the continuous archive does.
     ArchiveOnly,
-    /// None: they describe this cluster, or are computed again.
+    /// No backup contains the rows, because they are specific to this cluster or are recomputed.
     Omitted,
 }
 
-/// What becomes of the secondary's rows in a merge.
+/// What happens to a customer's rows when they are merged into another customer, the primary.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Merge {
+pub enum MergeHandling {
     /// The primary gets them.
     Moved,
     /// They follow from the customer's state, so the decisions of the merge rewrite them.
@@ -240,10 +242,10 @@ pub enum Merge {
 
 /// Whether the export of a customer has the rows.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Export {
-    /// It does.
+pub enum ExportHandling {
+    /// The export contains the rows.
     Included,
-    /// They only repeat what it has, or are bookkeeping.
+    /// The rows only repeat exported data, or are bookkeeping.
     Redundant,
     /// They cannot be found by customer.
     Unattributed,
@@ -251,14 +253,14 @@ pub enum Export {
 
 /// How the rows stop naming an erased person.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Erasure {
+pub enum ErasureHandling {
     /// Their keys begin with the customer's id, and the erasure deletes that range.
     Range,
     /// The erasure's decision deletes them.
     Decision,
-    /// A scrub scans them with [`Pass::Rows`](super::sweep::Pass::Rows).
+    /// A scrub scans them with [`SweepPass::Rows`](super::sweep::SweepPass::Rows).
     Scan,
-    /// A scrub has the part of the node that writes them remove the names.
+    /// During a scrub, the component that writes the rows removes the names.
     Owner,
     /// A scrub waits until the work that they record has passed the customer.
     Awaited,
@@ -272,14 +274,14 @@ pub enum Erasure {
 
 /// Which child of a shard gets the rows in a split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Inheritance {
-    /// The one that owns their slot.
+pub enum SplitInheritance {
+    /// The child that owns the hash slot of the row's customer.
     Owner(OwnerField),
-    /// The first. Readers add up all shards, or look there.
+    /// The first child. Readers either add up all shards or look in that child.
     First,
     /// Each gets a copy.
     Both,
-    /// Neither: each makes its own.
+    /// Neither child, because each creates its own rows.
     Neither,
     /// No shard has such rows.
     NotInShard,
@@ -303,47 +305,116 @@ pub enum OwnerField {
 }
 
 impl Kind {
-    /// The table.
-    pub fn handling(self) -> Handling {
-        let personal = |backup, merge, export, erasure| Handling { backup, personal: Some((merge, export, erasure)) };
-        let impersonal = |backup| Handling { backup, personal: None };
+    /// Returns how backups, merges, exports and erasures treat this kind.
+    pub fn handling(self) -> RowHandling {
+        let personal =
+            |backup, merge, export, erasure| RowHandling { backup, personal: Some((merge, export, erasure)) };
+        let impersonal = |backup| RowHandling { backup, personal: None };
         match self {
             Self::Customer | Self::State | Self::RenderInputs => {
-                personal(Backup::Shard, Merge::Moved, Export::Included, Erasure::Range)
+                personal(BackupInclusion::Shard, MergeHandling::Moved, ExportHandling::Included, ErasureHandling::Range)
             }
-            Self::Decision => personal(Backup::Shard, Merge::Kept, Export::Included, Erasure::Range),
-            Self::Deferred => personal(Backup::Shard, Merge::Awaited, Export::Included, Erasure::Range),
-            Self::Tombstone | Self::Receipt => personal(Backup::Shard, Merge::Kept, Export::Redundant, Erasure::Hashed),
+            Self::Decision => {
+                personal(BackupInclusion::Shard, MergeHandling::Kept, ExportHandling::Included, ErasureHandling::Range)
+            }
+            Self::Backlog => personal(
+                BackupInclusion::Shard,
+                MergeHandling::Awaited,
+                ExportHandling::Included,
+                ErasureHandling::Range,
+            ),
+            Self::Tombstone | Self::Receipt => personal(
+                BackupInclusion::Shard,
+                MergeHandling::Kept,
+                ExportHandling::Redundant,
+                ErasureHandling::Hashed,
+            ),
             Self::Timer | Self::Outbox | Self::Member | Self::Approval | Self::Attention | Self::Conversation => {
-                personal(Backup::Shard, Merge::Derived, Export::Redundant, Erasure::Decision)
+                personal(
+                    BackupInclusion::Shard,
+                    MergeHandling::Derived,
+                    ExportHandling::Redundant,
+                    ErasureHandling::Decision,
+                )
             }
-            Self::PendingErasure | Self::Request => {
-                personal(Backup::Shard, Merge::Kept, Export::Redundant, Erasure::Awaited)
+            Self::PendingErasure | Self::Request => personal(
+                BackupInclusion::Shard,
+                MergeHandling::Kept,
+                ExportHandling::Redundant,
+                ErasureHandling::Awaited,
+            ),
+            Self::Address => personal(
+                BackupInclusion::Shard,
+                MergeHandling::Derived,
+                ExportHandling::Redundant,
+                ErasureHandling::Scan,
+            ),
+            Self::ProviderId => {
+                personal(BackupInclusion::Shard, MergeHandling::Kept, ExportHandling::Redundant, ErasureHandling::Scan)
             }
-            Self::Address => personal(Backup::Shard, Merge::Derived, Export::Redundant, Erasure::Scan),
-            Self::ProviderId => personal(Backup::Shard, Merge::Kept, Export::Redundant, Erasure::Scan),
-            Self::Figures | Self::Progress => {
-                personal(Backup::Shard, Merge::Kept, Export::Unattributed, Erasure::Owner)
-            }
-            Self::Leftovers => personal(Backup::Omitted, Merge::Kept, Export::Unattributed, Erasure::Scan),
-            Self::Adoption | Self::Indexed | Self::CopyProgress => {
-                personal(Backup::Omitted, Merge::Kept, Export::Redundant, Erasure::Awaited)
-            }
-            Self::TombstoneCopy => personal(Backup::ArchiveOnly, Merge::Kept, Export::Redundant, Erasure::Hashed),
-            Self::Audit => personal(Backup::Omitted, Merge::Kept, Export::Unattributed, Erasure::Hashed),
-            Self::OptOut => personal(Backup::System, Merge::Kept, Export::Redundant, Erasure::Forwarded),
-            Self::Suppression => personal(Backup::List, Merge::Kept, Export::Included, Erasure::Concealed),
+            Self::Statistics | Self::Progress => personal(
+                BackupInclusion::Shard,
+                MergeHandling::Kept,
+                ExportHandling::Unattributed,
+                ErasureHandling::Owner,
+            ),
+            Self::SkippedRecords => personal(
+                BackupInclusion::Omitted,
+                MergeHandling::Kept,
+                ExportHandling::Unattributed,
+                ErasureHandling::Scan,
+            ),
+            Self::Adoption | Self::AddressIndexProgress | Self::CopyProgress => personal(
+                BackupInclusion::Omitted,
+                MergeHandling::Kept,
+                ExportHandling::Redundant,
+                ErasureHandling::Awaited,
+            ),
+            Self::TombstoneCopy => personal(
+                BackupInclusion::ArchiveOnly,
+                MergeHandling::Kept,
+                ExportHandling::Redundant,
+                ErasureHandling::Hashed,
+            ),
+            Self::Audit => personal(
+                BackupInclusion::Omitted,
+                MergeHandling::Kept,
+                ExportHandling::Unattributed,
+                ErasureHandling::Hashed,
+            ),
+            Self::OptOut => personal(
+                BackupInclusion::System,
+                MergeHandling::Kept,
+                ExportHandling::Redundant,
+                ErasureHandling::Forwarded,
+            ),
+            Self::Suppression => personal(
+                BackupInclusion::List,
+                MergeHandling::Kept,
+                ExportHandling::Included,
+                ErasureHandling::Concealed,
+            ),
             Self::NationalNumber | Self::KeyHolderTag => {
-                personal(Backup::List, Merge::Kept, Export::Redundant, Erasure::Hashed)
+                personal(BackupInclusion::List, MergeHandling::Kept, ExportHandling::Redundant, ErasureHandling::Hashed)
             }
-            Self::TokenOwner => personal(Backup::List, Merge::Moved, Export::Redundant, Erasure::Owner),
-            Self::Feed | Self::FeedErasure => personal(Backup::Omitted, Merge::Kept, Export::Redundant, Erasure::Owner),
+            Self::TokenOwner => {
+                personal(BackupInclusion::List, MergeHandling::Moved, ExportHandling::Redundant, ErasureHandling::Owner)
+            }
+            Self::Feed | Self::FeedErasure => personal(
+                BackupInclusion::Omitted,
+                MergeHandling::Kept,
+                ExportHandling::Redundant,
+                ErasureHandling::Owner,
+            ),
 
-            Self::SyncedMember | Self::KeyHolder | Self::MemberRefusal => {
-                personal(Backup::List, Merge::Kept, Export::Unattributed, Erasure::Forwarded)
-            }
-            Self::SegmentSize | Self::Tally => impersonal(Backup::Shard),
-            Self::LinkKey => impersonal(Backup::SystemFirst),
+            Self::SyncedMember | Self::KeyHolder | Self::MemberRefusal => personal(
+                BackupInclusion::List,
+                MergeHandling::Kept,
+                ExportHandling::Unattributed,
+                ErasureHandling::Forwarded,
+            ),
+            Self::SegmentSize | Self::Tally => impersonal(BackupInclusion::Shard),
+            Self::LinkKey => impersonal(BackupInclusion::SystemFirst),
             Self::Document
             | Self::Item
             | Self::Budget
@@ -351,14 +422,14 @@ impl Kind {
             | Self::ProposalDetails
             | Self::FitTable
             | Self::Image
-            | Self::Draft => impersonal(Backup::System),
-            Self::Restoration | Self::KillSwitches => impersonal(Backup::SystemLast),
+            | Self::Draft => impersonal(BackupInclusion::System),
+            Self::Restoration | Self::KillSwitches => impersonal(BackupInclusion::SystemLast),
             Self::CopiedShard | Self::SyncedList | Self::FeedConsumer | Self::ListControl | Self::PausedSyncs => {
-                impersonal(Backup::List)
+                impersonal(BackupInclusion::List)
             }
-            Self::Keyring => impersonal(Backup::Keys),
+            Self::Keyring => impersonal(BackupInclusion::Keys),
             Self::Restored
-            | Self::Counting
+            | Self::GaugeCoverage
             | Self::Converted
             | Self::Swept
             | Self::CaughtUp
@@ -366,7 +437,7 @@ impl Kind {
             | Self::Shard
             | Self::Placement
             | Self::Operation
-            | Self::Duty
+            | Self::NodeRestriction
             | Self::Balancer
             | Self::JoinToken
             | Self::ListGroup
@@ -379,49 +450,51 @@ impl Kind {
             | Self::SlotTable
             | Self::FeedState
             | Self::Incarnation
-            | Self::RestoreSource => impersonal(Backup::Omitted),
+            | Self::RestoreSource => impersonal(BackupInclusion::Omitted),
             Self::Cluster | Self::Scrubs | Self::MergeSettings | Self::Retention | Self::EventNames => {
-                impersonal(Backup::ArchiveOnly)
+                impersonal(BackupInclusion::ArchiveOnly)
             }
         }
     }
 
-    /// The table's column for splits.
-    pub fn inheritance(self) -> Inheritance {
+    /// Returns which child gets rows of this kind when a shard splits.
+    pub fn inheritance(self) -> SplitInheritance {
         match self {
             Self::Customer
             | Self::State
             | Self::Decision
             | Self::RenderInputs
-            | Self::Deferred
+            | Self::Backlog
             | Self::PendingErasure
             | Self::Request
             | Self::FeedErasure
-            | Self::Approval => Inheritance::Owner(OwnerField::KeyStart),
+            | Self::Approval => SplitInheritance::Owner(OwnerField::KeyStart),
             Self::Member | Self::Address | Self::Attention | Self::Conversation => {
-                Inheritance::Owner(OwnerField::KeyEnd)
+                SplitInheritance::Owner(OwnerField::KeyEnd)
             }
-            Self::Tombstone | Self::Receipt => Inheritance::Owner(OwnerField::KeySlot),
-            Self::Timer => Inheritance::Owner(OwnerField::TimerKey),
-            Self::Outbox => Inheritance::Owner(OwnerField::OutboxValue),
-            Self::ProviderId => Inheritance::Owner(OwnerField::SendValue),
-            Self::Tally | Self::Figures | Self::EventNames | Self::Progress | Self::Leftovers => Inheritance::First,
+            Self::Tombstone | Self::Receipt => SplitInheritance::Owner(OwnerField::KeySlot),
+            Self::Timer => SplitInheritance::Owner(OwnerField::TimerKey),
+            Self::Outbox => SplitInheritance::Owner(OwnerField::OutboxValue),
+            Self::ProviderId => SplitInheritance::Owner(OwnerField::SendValue),
+            Self::Tally | Self::Statistics | Self::EventNames | Self::Progress | Self::SkippedRecords => {
+                SplitInheritance::First
+            }
             Self::Restored
             | Self::Adoption
-            | Self::Indexed
+            | Self::AddressIndexProgress
             | Self::Swept
             | Self::CaughtUp
             | Self::Feed
             | Self::FeedState
-            | Self::Converted => Inheritance::Both,
-            Self::SegmentSize | Self::Counting | Self::CopyProgress => Inheritance::Neither,
+            | Self::Converted => SplitInheritance::Both,
+            Self::SegmentSize | Self::GaugeCoverage | Self::CopyProgress => SplitInheritance::Neither,
             Self::Document
             | Self::Cluster
             | Self::Node
             | Self::Shard
             | Self::Placement
             | Self::Operation
-            | Self::Duty
+            | Self::NodeRestriction
             | Self::Balancer
             | Self::Audit
             | Self::KillSwitches
@@ -462,21 +535,21 @@ impl Kind {
             | Self::KeyHolder
             | Self::KeyHolderTag
             | Self::MemberRefusal
-            | Self::SlotTable => Inheritance::NotInShard,
+            | Self::SlotTable => SplitInheritance::NotInShard,
         }
     }
 
-    /// The kinds that one part of a backup has.
-    pub fn backed_up_in(part: Backup) -> impl DoubleEndedIterator<Item = Self> {
+    /// Returns the kinds that one part of a backup contains.
+    pub fn backed_up_in(part: BackupInclusion) -> impl DoubleEndedIterator<Item = Self> {
         Self::ALL.iter().copied().filter(move |kind| kind.handling().backup == part)
     }
 
-    /// The kinds that are erased in one way.
-    pub fn erased_by(way: Erasure) -> impl Iterator<Item = Self> {
+    /// Returns the kinds that are erased by `method`.
+    pub fn erased_by(method: ErasureHandling) -> impl Iterator<Item = Self> {
         Self::ALL
             .iter()
             .copied()
-            .filter(move |kind| kind.handling().personal.is_some_and(|(.., erasure)| erasure == way))
+            .filter(move |kind| kind.handling().personal.is_some_and(|(.., erasure)| erasure == method))
     }
 }
 
@@ -487,15 +560,15 @@ mod tests {
     use baton_ports::record_store::KeyRange;
     use bytes::Bytes;
 
-    use super::{Backup, Kind};
+    use super::{BackupInclusion, Kind};
     use crate::records::{key, keyring_rows, offset_rows, shard_rows, suppression_list};
 
     #[test]
-    fn backups_read_the_kinds_that_the_table_says() {
+    fn backup_ranges_match_the_declared_kinds() {
         let parts = [
-            (Backup::Shard, vec![shard_rows(), offset_rows()]),
-            (Backup::List, suppression_list::backed_up_group_rows()),
-            (Backup::Keys, vec![keyring_rows()]),
+            (BackupInclusion::Shard, vec![shard_rows(), offset_rows()]),
+            (BackupInclusion::List, suppression_list::backed_up_group_rows()),
+            (BackupInclusion::Keys, vec![keyring_rows()]),
         ];
         for (part, ranges) in parts {
             let is_read = |kind: &Kind| {

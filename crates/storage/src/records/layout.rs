@@ -1,43 +1,46 @@
-//! How values become bytes: field after field in a fixed order, numbers as variable-length integers, lengths before text.
+//! The binary encoding of row values: fields in a fixed order, numbers as variable-length integers, and strings with a
+//! length prefix.
 //!
-//! The bytes say nothing about themselves, so each row begins with the version of its layout, and a layout once released
-//! never changes: a new field means a new version beside it. Reading checks everything: bytes that do not follow the layout
-//! are an error and never a guess.
+//! The encoding is not self-describing, so each row starts with its layout version. A released layout never changes,
+//! and a new field needs a new version. Decoding is strict: bytes that do not match the layout are an error.
 //!
-//! Rows do not use serde derives of the core's types: a rename in the core would change the bytes on the disk.
+//! Rows do not use the serde derives of the domain types, because a rename there would change the bytes on disk.
 
 mod collections;
-mod latest;
+mod intern_cache;
+mod macros;
 mod numbers;
-mod shapes;
 mod text;
 
 use std::cell::Cell;
 
-pub(crate) use latest::Latest;
-pub(crate) use shapes::{layout_enum, layout_struct, layout_words};
+pub(crate) use intern_cache::InternCache;
+pub(crate) use macros::{layout_enum, layout_newtypes, layout_struct};
 
 pub use baton_model::encoding::{ByteReader, MalformedDataError};
 
-/// A value with a layout.
+/// A type with a fixed binary encoding.
 pub(crate) trait Layout: Sized {
     /// Appends the value's bytes.
     fn put(&self, out: &mut Vec<u8>);
 
-    /// Reads the value from the front of what remains.
+    /// Decodes a value from the front of `input`, and advances past it.
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError>;
 }
 
 /// The largest buffer that a thread keeps for its next row.
 const SCRATCH_BYTES_MAX: usize = 16 << 10;
 
-/// A row's value: the version of its layout, then the value.
-pub(crate) fn row<T: Layout>(version: u8, value: &T) -> bytes::Bytes {
-    row_by(version, |out| value.put(out))
+/// Encodes a row value: the layout `version`, then `value`.
+pub(crate) fn encode_row<T: Layout>(version: u8, value: &T) -> bytes::Bytes {
+    encode_row_with(version, |out| value.put(out))
 }
 
-/// The same for what `put` appends. It allocates once: a vector would grow several times, and `Bytes` allocates again for spare capacity.
-pub(crate) fn row_by(version: u8, put: impl FnOnce(&mut Vec<u8>)) -> bytes::Bytes {
+/// Encodes the layout `version`, followed by the bytes that `put` appends.
+///
+/// A thread-local buffer keeps this to one allocation. A new vector would grow several times, and `Bytes` would
+/// allocate again because of its spare capacity.
+pub(crate) fn encode_row_with(version: u8, put: impl FnOnce(&mut Vec<u8>)) -> bytes::Bytes {
     thread_local!(static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) });
     let mut out = SCRATCH.take();
     out.clear();
@@ -51,13 +54,13 @@ pub(crate) fn row_by(version: u8, put: impl FnOnce(&mut Vec<u8>)) -> bytes::Byte
     bytes
 }
 
-/// Reads a row's value that was written with layout `newest`.
-pub(crate) fn read_row<T: Layout>(newest: u8, bytes: &[u8]) -> Result<T, MalformedDataError> {
-    read_row_by(newest, bytes, T::take)
+/// Decodes a row value, whose layout version must equal `newest`.
+pub(crate) fn decode_row<T: Layout>(newest: u8, bytes: &[u8]) -> Result<T, MalformedDataError> {
+    decode_row_with(newest, bytes, T::take)
 }
 
-/// The same, for who does not want all of it.
-pub(crate) fn read_row_by<'a, T>(
+/// Like [`decode_row`], but with a custom decoder, which must consume the whole value.
+pub(crate) fn decode_row_with<'a, T>(
     newest: u8,
     bytes: &'a [u8],
     take: impl FnOnce(&mut ByteReader<'a>) -> Result<T, MalformedDataError>,

@@ -1,11 +1,15 @@
-//! The ledger section: the customer's sends, and where suppression policies with a cool-down stand.
+//! The ledger section (number 5) of a customer's state: their outgoing messages (*sends*), and the cool-downs of
+//! suppression policies.
 //!
-//! Section 5. At most one per customer. A send that is over takes some 45 bytes, as all are encoded again with each
-//! that comes. Layout version 3 is version 2 with where sends went; in version 1 those that are over take 115 bytes. Both are read, and
-//! written for nodes that read no other. Version 4 ends with what is known of sends that somebody asked for, which hardly any customer has:
-//! all others are written in version 3. Version 5 is written where there is something of format 7, and ends with it: reports about sends
-//! that are not over, the items of sends, and the inbox. Version 6 adds the sends that count as unknown, and version 7 the places of
-//! inbox messages.
+//! Every new send re-encodes the whole section, so finished sends are stored compactly. The layout versions are:
+//!
+//! * Version 1 takes 115 bytes per finished send.
+//! * Version 2 takes about 45 bytes. Versions 1 and 2 are written only for older data formats.
+//! * Version 3 adds the address hash of each send. Most customers use this version.
+//! * Version 4 adds the details of requested resends, which few customers have.
+//! * Version 5 adds the data of format 7: reports about pending sends, the catalog items of sends, and the inbox.
+//! * Version 6 adds the sends whose outcome counts as unknown.
+//! * Version 7 adds the positions of inbox messages.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,15 +26,16 @@ use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::layout::{
-    ByteReader, Latest, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row, row_by,
+    ByteReader, InternCache, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with,
+    layout_enum, layout_struct,
 };
 
-/// The section's number within the customer.
+/// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 5;
-/// The layout that the type has.
+/// The layout version that the ledger's `Layout` implementation uses.
 pub(crate) const VERSION: u8 = 4;
 
-/// The section for nodes that read that format.
+/// Encodes the section, in a layout chosen by its content and the data format `format`.
 pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
     let reports = early_reports(ledger);
     // No send is counted as unknown before all nodes read version 6.
@@ -38,7 +43,7 @@ pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
     if has_unknown || !reports.is_empty() || !ledger.contents().is_empty() {
         let Contents { items, inbox, places } = ledger.contents();
         let version = if places.is_empty() { 5 + u8::from(has_unknown) } else { 7 };
-        return row_by(version, |out| {
+        return encode_row_with(version, |out| {
             ledger.put(out);
             reports.put(out);
             items.put(out);
@@ -52,11 +57,11 @@ pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
         });
     }
     if !ledger.resends().is_empty() {
-        // There are none before all nodes read them.
-        return row(VERSION, ledger);
+        // No format check is needed: resends exist only once all nodes can read them.
+        return encode_row(VERSION, ledger);
     }
     if format >= DataFormat::SEND_ADDRESSES {
-        return row_by(3, |out| put_version_3(ledger, out));
+        return encode_row_with(3, |out| put_version_3(ledger, out));
     }
     if format >= DataFormat::ENCODED_SENDS {
         let mut out = vec![2];
@@ -65,24 +70,24 @@ pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
     }
     let mut sends: Vec<OutboundMessage> = ledger.sends().iter().collect();
     sends.sort_unstable_by_key(|send| send.id);
-    row(1, &LedgerOfVersion1 { sends, cooldowns: ledger.cooldowns().clone() })
+    encode_row(1, &LedgerV1 { sends, cooldowns: ledger.cooldowns().clone() })
 }
 
-/// Reads the section.
+/// Decodes the section from any layout version.
 pub(crate) fn read(row: &[u8]) -> Result<Ledger, MalformedDataError> {
     match row.first() {
         Some(1) => {
-            let LedgerOfVersion1 { sends, cooldowns } = read_row(1, row)?;
+            let LedgerV1 { sends, cooldowns } = decode_row(1, row)?;
             Ok(Ledger::restore(sends.into_iter().collect(), cooldowns))
         }
-        Some(2) => read_row_by(2, row, |input| take_version_2(input).map(OfVersion2::into_ledger)),
-        Some(3) => read_row_by(3, row, take_version_3),
-        Some(&version @ 5..=7) => read_row_by(version, row, |input| take_with_contents(version, input)),
-        _ => read_row(VERSION, row),
+        Some(2) => decode_row_with(2, row, |input| take_version_2(input).map(LedgerV2::into_ledger)),
+        Some(3) => decode_row_with(3, row, take_version_3),
+        Some(&version @ 5..=7) => decode_row_with(version, row, |input| take_with_contents(version, input)),
+        _ => decode_row(VERSION, row),
     }
 }
 
-/// What a send that is over says itself, of one that is not.
+/// The delivery reports that the layout of a pending send omits. A finished send stores them itself.
 struct EarlyReports {
     undelivered: Option<Timestamp>,
     unsubscribed: Option<Timestamp>,
@@ -116,14 +121,14 @@ fn take_with_contents(version: u8, input: &mut ByteReader<'_>) -> Result<Ledger,
 
 layout_struct!(InboxPosition { released_at, number, expires_at });
 
-struct LedgerOfVersion1 {
+struct LedgerV1 {
     sends: Vec<OutboundMessage>,
     cooldowns: BTreeMap<PolicyId, Cooldown>,
 }
 
-layout_struct!(LedgerOfVersion1 { sends, cooldowns });
+layout_struct!(LedgerV1 { sends, cooldowns });
 
-/// Version 3, and behind it what is known of sends that somebody asked for.
+/// Version 4: version 3, followed by the details of resends.
 impl Layout for Ledger {
     fn put(&self, out: &mut Vec<u8>) {
         put_version_3(self, out);
@@ -138,23 +143,24 @@ impl Layout for Ledger {
 layout_struct!(Resend { of, carried });
 layout_struct!(Carried { event, context });
 
-/// Version 2, and behind it where those of the sends went that are not over. The others say so themselves.
+/// Encodes version 2, followed by the address hashes of pending sends. Finished sends store their own.
 fn put_version_3(ledger: &Ledger, out: &mut Vec<u8>) {
     put_version_2(ledger, ledger.sends().ended(), out);
-    let went: Vec<_> = ledger.pending().filter_map(|send| Some((send.id, send.went_to?))).collect();
-    went.put(out);
+    let addresses: Vec<_> = ledger.pending().filter_map(|send| Some((send.id, send.went_to?))).collect();
+    addresses.put(out);
 }
 
 fn take_version_3(input: &mut ByteReader<'_>) -> Result<Ledger, MalformedDataError> {
     let mut ledger = take_version_2(input)?;
-    let went: BTreeMap<SendId, AddressHash> = Layout::take(input)?;
+    let addresses: BTreeMap<SendId, AddressHash> = Layout::take(input)?;
     for send in &mut ledger.pending {
-        send.went_to = went.get(&send.id).copied();
+        send.went_to = addresses.get(&send.id).copied();
     }
     Ok(ledger.into_ledger())
 }
 
-/// The sends that are not over, what those that are have in common, how many bytes they take, these, and where policies stand.
+/// Encodes the pending sends, the kinds that finished sends share, the length and bytes of the finished sends, and the
+/// cool-downs.
 fn put_version_2(ledger: &Ledger, ended: &EndedSends, out: &mut Vec<u8>) {
     let pending = ledger.pending();
     (pending.len() as u64).put(out);
@@ -169,21 +175,22 @@ fn put_version_2(ledger: &Ledger, ended: &EndedSends, out: &mut Vec<u8>) {
     ledger.cooldowns().put(out);
 }
 
-struct OfVersion2 {
+/// The decoded parts of layout version 2.
+struct LedgerV2 {
     pending: Vec<OutboundMessage>,
     ended: EndedSends,
     cooldowns: BTreeMap<PolicyId, Cooldown>,
 }
 
-fn take_version_2(input: &mut ByteReader<'_>) -> Result<OfVersion2, MalformedDataError> {
+fn take_version_2(input: &mut ByteReader<'_>) -> Result<LedgerV2, MalformedDataError> {
     let pending = Layout::take(input)?;
     let kinds: Vec<SendAttributes> = Layout::take(input)?;
     let len = input.count()?;
-    let ended = EndedSends::from_parts(kinds.into_iter().map(shared).collect(), input.bytes(len)?)?;
-    Ok(OfVersion2 { pending, ended, cooldowns: Layout::take(input)? })
+    let ended = EndedSends::from_parts(kinds.into_iter().map(intern_kind).collect(), input.bytes(len)?)?;
+    Ok(LedgerV2 { pending, ended, cooldowns: Layout::take(input)? })
 }
 
-impl OfVersion2 {
+impl LedgerV2 {
     fn into_ledger(self) -> Ledger {
         let mut sends = CustomerSends::from(self.ended);
         for send in self.pending {
@@ -193,10 +200,10 @@ impl OfVersion2 {
     }
 }
 
-/// What a send has in common with others stands with each, around its visit.
+/// The fields of the send's shared kind are stored inline, before and after `visit`.
 impl Layout for OutboundMessage {
     fn put(&self, out: &mut Vec<u8>) {
-        // Where it went stands elsewhere.
+        // The address hash is stored separately, by `put_version_3`.
         let Self { id, enrolment, visit, kind, decided_at, defer_base, state, engagement, went_to: _ } = self;
         let SendAttributes { journey, version, step, channel, template, category, priority, topic, purpose, role } =
             &**kind;
@@ -241,7 +248,7 @@ impl Layout for OutboundMessage {
             id,
             enrolment,
             visit,
-            kind: shared(kind),
+            kind: intern_kind(kind),
             decided_at: Layout::take(input)?,
             defer_base: Layout::take(input)?,
             state: Layout::take(input)?,
@@ -251,20 +258,20 @@ impl Layout for OutboundMessage {
     }
 }
 
-/// The kind that other customers' sends have as well.
-fn shared(kind: SendAttributes) -> Arc<SendAttributes> {
-    thread_local!(static LATEST: Latest<Arc<SendAttributes>> = const { Latest::new() });
-    LATEST.with(|latest| {
-        latest.find(&name(&kind), |known| **known == kind).unwrap_or_else(|| {
+/// Returns a shared copy of `kind`, so that the sends of many customers use one allocation.
+fn intern_kind(kind: SendAttributes) -> Arc<SendAttributes> {
+    thread_local!(static LATEST: InternCache<Arc<SendAttributes>> = const { InternCache::new() });
+    LATEST.with(|cache| {
+        cache.find(&cache_key(&kind), |cached| **cached == kind).unwrap_or_else(|| {
             let kind = Arc::new(kind);
-            latest.keep(&name(&kind), &kind);
+            cache.insert(&cache_key(&kind), &kind);
             kind
         })
     })
 }
 
-/// What tells most kinds apart.
-fn name(kind: &SendAttributes) -> [&str; 3] {
+/// Returns the fields that distinguish most kinds.
+fn cache_key(kind: &SendAttributes) -> [&str; 3] {
     [kind.journey.as_str(), kind.step.as_str(), kind.channel.as_str()]
 }
 
@@ -288,11 +295,11 @@ layout_struct!(SendAttributes { journey, version, step, channel, template, categ
 impl Layout for SparseBox<MessageEngagement> {
     fn put(&self, out: &mut Vec<u8>) {
         let MessageEngagement { delivered, opened, clicked, replied, bounced, complained, .. } = self.get();
-        FirstReports { delivered, opened, clicked, replied, bounced, complained }.put(out);
+        BaseReports { delivered, opened, clicked, replied, bounced, complained }.put(out);
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
-        FirstReports::take(input).map(Self::from)
+        BaseReports::take(input).map(Self::from)
     }
 }
 
@@ -317,12 +324,12 @@ impl super::tests::made_up::MadeUp for OutboundMessage {
 #[cfg(test)]
 impl super::tests::made_up::MadeUp for SparseBox<MessageEngagement> {
     fn make_up(choices: &mut super::tests::made_up::Choices<'_>) -> Self {
-        FirstReports::make_up(choices).into()
+        BaseReports::make_up(choices).into()
     }
 }
 
-/// The reports that every layout has.
-struct FirstReports {
+/// The times of the delivery reports that all layout versions store.
+struct BaseReports {
     delivered: Option<Timestamp>,
     opened: Option<Timestamp>,
     clicked: Option<Timestamp>,
@@ -331,12 +338,12 @@ struct FirstReports {
     complained: Option<Timestamp>,
 }
 
-impl From<FirstReports> for SparseBox<MessageEngagement> {
-    fn from(FirstReports { delivered, opened, clicked, replied, bounced, complained }: FirstReports) -> Self {
+impl From<BaseReports> for SparseBox<MessageEngagement> {
+    fn from(BaseReports { delivered, opened, clicked, replied, bounced, complained }: BaseReports) -> Self {
         MessageEngagement { delivered, opened, clicked, replied, bounced, complained, ..MessageEngagement::default() }
             .into()
     }
 }
 
-layout_struct!(FirstReports { delivered, opened, clicked, replied, bounced, complained });
+layout_struct!(BaseReports { delivered, opened, clicked, replied, bounced, complained });
 layout_enum!(Cooldown { 1 => Holding { next_flip }, 2 => Since(since) });

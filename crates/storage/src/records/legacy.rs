@@ -1,7 +1,9 @@
-//! A customer's rows up to format 8, and what their conversion needs. A customer has this layout until they have a base row.
+//! The layout of a customer up to data format 8, with one row for each section of their state, and the conversion to
+//! the current layout. A customer uses this layout until they have a *base* row, which holds all sections.
 //!
-//! Keys: kind 0x10, the customer and 0x00, followed by the number of a section, or by 0x7f and the number of a page of the event index.
-//! A page is written once, with the last of its inputs. Kind 0x68 alone marks a shard in which no such customer is left.
+//! Keys: kind 0x10, the customer and 0x00, followed by a section number, or by 0x7f and a page number of the event
+//! index. A page is written once, together with the last input (history row) that it covers. The single row of kind
+//! 0x68 marks a shard as fully converted.
 
 use std::ops::Range;
 
@@ -13,14 +15,14 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
 use super::customer::delete;
-use super::customer::each_section;
+use super::customer::encode_sections;
 use super::customer::put;
 use super::key::{self, CustomerPart, Kind};
 use super::layout::MalformedDataError;
-use super::loading::Reading;
+use super::loading::CustomerLoader;
 use super::scan::CustomerIds;
 use super::{
-    ReadError, enrolments, erasures, event_pages, failures, head, identity, ledger, marks, profile, rules, segments,
+    ReadRowError, enrolments, erasures, event_pages, failures, head, identity, ledger, marks, profile, rules, segments,
     timers,
 };
 
@@ -39,14 +41,14 @@ const SECTIONS: [u8; 11] = [
     identity::SECTION,
 ];
 
-/// The number of a customer's first input, which implies the head.
+/// The number of a customer's first input. The head section can be derived from that input, and so may have no row.
 pub(super) const FIRST_INPUT: u64 = 1;
 
-/// The inputs that a page covers. The state of rules accounts for every event that a page has.
+/// The number of inputs that a page covers. The stored rule state includes every event that is in a page.
 const PAGE_INPUTS: u64 = baton_customer::CHECKPOINT_INPUTS;
 
 pub(super) fn section_key(id: &CustomerId, section: u8) -> Bytes {
-    key::of_customer(Kind::Customer, id, &[section], &[])
+    key::customer_key(Kind::Customer, id, &[section], &[])
 }
 
 pub(super) fn page_key(id: &CustomerId, page: u64) -> Bytes {
@@ -65,7 +67,7 @@ pub(super) fn write(
     let first = decision.history.first().map_or(0, |input| input.number.0);
     let completed = pages_ending_in(first..decision.history.last().map_or(0, |input| input.number.0 + 1));
     let implied = if is_head_implied && completed.is_empty() { SectionSet::HEAD } else { SectionSet::default() };
-    each_section(customer, decision.sections.without(implied), format, |section, value| {
+    encode_sections(customer, decision.sections.without(implied), format, |section, value| {
         writes.push(put(section_key(id, section), value));
     });
     for page in completed {
@@ -82,7 +84,7 @@ fn pages_ending_in(inputs: Range<u64>) -> Range<u64> {
     inputs.start / PAGE_INPUTS..inputs.end / PAGE_INPUTS
 }
 
-/// Whether a customer exists: there is a head, or the first input implies it.
+/// Returns whether the customer has a head section, or a first input that implies one.
 pub(super) fn exists(records: &dyn Records, id: &CustomerId) -> Result<bool, RecordError> {
     let has = |key: Bytes| records.get(&key).map(|row| row.is_some());
     let has_head = has(section_key(id, head::SECTION))? || has(key::input(id, FIRST_INPUT))?;
@@ -100,31 +102,32 @@ pub(super) fn read_section<T>(
     id: &CustomerId,
     number: u8,
     read: impl FnOnce(&[u8]) -> Result<T, MalformedDataError>,
-) -> Result<Option<T>, ReadError> {
+) -> Result<Option<T>, ReadRowError> {
     let key = section_key(id, number);
-    records.get(&key)?.as_deref().map(read).transpose().map_err(|cause| ReadError::row("customer", &key, cause))
+    records.get(&key)?.as_deref().map(read).transpose().map_err(|cause| ReadRowError::row("customer", &key, cause))
 }
 
-/// Reads a customer without the inputs that pages cover. Those lie in the middle of the range, so it is read from both ends.
-pub(super) fn load_at_rest(records: &dyn Records, id: &CustomerId) -> Result<Option<Customer>, ReadError> {
+/// Reads a customer without the inputs that pages cover. Those lie in the middle of the range, so it is read from both
+/// ends.
+pub(super) fn load_at_rest(records: &dyn Records, id: &CustomerId) -> Result<Option<Customer>, ReadRowError> {
     if !exists(records, id)? {
         return Ok(None);
     }
     let prefix = key::customer_prefix(Kind::Customer, id);
     let prefix_len = prefix.len();
     let mut rows = records.range(KeyRange::prefix(prefix));
-    let mut reading = Reading::default();
+    let mut loader = CustomerLoader::default();
     let mut indexed_below = 0;
     while let Some(row) = rows.next().transpose()? {
         match key::customer_part(&row.key, prefix_len)? {
             CustomerPart::Input(number) if number < indexed_below => break,
             // After a missing page, the inputs are read instead.
-            CustomerPart::EventPage(page) if page * PAGE_INPUTS <= indexed_below.max(reading.head().first_input.0) => {
-                event_pages::read(&row.value, &mut reading.on_disk)
-                    .map_err(|cause| ReadError::row("customer", &row.key, cause))?;
+            CustomerPart::EventPage(page) if page * PAGE_INPUTS <= indexed_below.max(loader.head().first_input.0) => {
+                event_pages::read(&row.value, &mut loader.on_disk)
+                    .map_err(|cause| ReadRowError::row("customer", &row.key, cause))?;
                 indexed_below = (page + 1) * PAGE_INPUTS;
             }
-            part => reading.take_row(part, &row)?,
+            part => loader.add_row(part, &row)?,
         }
     }
     let mut newest = Vec::new();
@@ -134,16 +137,16 @@ pub(super) fn load_at_rest(records: &dyn Records, id: &CustomerId) -> Result<Opt
             part => newest.push((part, row)),
         }
     }
-    newest.iter().rev().try_for_each(|(part, row)| reading.take_row(*part, row))?;
-    Ok(Some(reading.finish(id.clone())))
+    newest.iter().rev().try_for_each(|(part, row)| loader.add_row(*part, row))?;
+    Ok(Some(loader.finish(id.clone())))
 }
 
-/// Deletes the sections.
+/// Returns the deletions of all section rows.
 pub(super) fn section_removal(id: &CustomerId) -> impl Iterator<Item = RowWrite> {
     SECTIONS.into_iter().map(|section| delete(section_key(id, section)))
 }
 
-/// Deletes the sections and pages that a customer had before the decision that converts them.
+/// Returns the deletions of the sections and pages that a customer had before the decision that converts them.
 pub(super) fn removal(customer: &Customer, decision: &Decision) -> impl Iterator<Item = RowWrite> {
     let head = customer.sections().head;
     let first = decision.history_removed.clone().next().unwrap_or(head.first_input.0);
@@ -151,42 +154,43 @@ pub(super) fn removal(customer: &Customer, decision: &Decision) -> impl Iterator
     section_removal(customer.id()).chain(pages)
 }
 
-/// The input up to which the stored state of rules accounts for events.
+/// Returns the input number up to which the stored rule state includes events.
 pub(super) fn checkpoint(customer: &Customer) -> u64 {
     customer.sections().head.next_input.0 / PAGE_INPUTS * PAGE_INPUTS
 }
 
-/// The sections that the conversion must write.
+/// Returns the sections that the conversion must write.
 pub(super) fn stored_sections(customer: &Customer) -> SectionSet {
     let sections = SectionSet::ALL.without(SectionSet::RULES_POSITION);
     if checkpoint(customer) == 0 { sections.without(SectionSet::RULES) } else { sections }
 }
 
-/// Looks at `max` ids after that one for customers in this layout. Also returns the id after which to continue, if any.
-pub fn unconverted(
+/// Examines up to `max` ids after `after`, and returns the customers in this layout. Also returns the id after which to
+/// continue, or `None` at the end.
+pub fn unconverted_customers(
     records: &dyn Records,
     after: Option<&CustomerId>,
     max: usize,
-) -> Result<(Vec<CustomerId>, Option<CustomerId>), ReadError> {
+) -> Result<(Vec<CustomerId>, Option<CustomerId>), ReadRowError> {
     let mut ids = CustomerIds::new(records, after);
-    let mut found = Vec::new();
+    let mut customers = Vec::new();
     let mut last = None;
     for _ in 0..max {
         last = ids.next().transpose()?;
         let Some(id) = &last else { break };
         if !ids.has_base() && exists(records, id)? {
-            found.push(id.clone());
+            customers.push(id.clone());
         }
     }
-    Ok((found, last))
+    Ok((customers, last))
 }
 
-/// Whether the shard is marked as having no customer in this layout.
+/// Returns whether the shard is marked as having no customer in this layout.
 pub fn is_converted(records: &dyn Records) -> Result<bool, RecordError> {
     Ok(records.get(&key::prefix(Kind::Converted))?.is_some())
 }
 
-/// The row of that mark.
+/// Returns the write that marks the shard as fully converted.
 pub fn converted_write() -> RowWrite {
     put(key::prefix(Kind::Converted).into(), Bytes::from_static(&[1]))
 }

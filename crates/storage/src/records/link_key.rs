@@ -1,18 +1,18 @@
-//! The key that signs links to customers, in the system group.
+//! The secret that signs the links in messages, in the system group.
 //!
-//! Key: kind 0x4a alone. Value, layout version 1. Links in messages are followed for years: the key is made with format 5, goes into every
-//! backup, and never changes.
+//! Key: kind 0x4a alone. Value: layout version 1. The secret is created at data format 5. Recipients follow links for
+//! years, so it never changes, and every backup contains it.
 
 use std::fmt;
 
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 
-use super::cluster::{VERSION, one, write};
+use super::cluster::{VERSION, read_singleton, write};
 use super::layout::layout_struct;
-use super::{ReadError, key, layout};
+use super::{ReadRowError, key, layout};
 
-/// What only this cluster knows.
+/// The cluster's secret for signing links. `Debug` output hides it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct LinkKey {
     /// Random bytes.
@@ -27,20 +27,20 @@ impl fmt::Debug for LinkKey {
     }
 }
 
-/// The row of the key.
+/// Returns the write that stores the link key.
 pub fn link_key_write(link_key: &LinkKey) -> RowWrite {
     write(key::prefix(key::Kind::LinkKey).into(), link_key)
 }
 
-/// The key, from format 5 on.
-pub fn link_key(records: &dyn Records) -> Result<Option<LinkKey>, ReadError> {
-    one(records, key::Kind::LinkKey, "link key")
+/// Reads the link key, which exists from data format 5 on.
+pub fn link_key(records: &dyn Records) -> Result<Option<LinkKey>, ReadRowError> {
+    read_singleton(records, key::Kind::LinkKey, "link key")
 }
 
-/// Takes the key out of rows that were read elsewhere.
-pub fn take_link_key(rows: &mut Vec<RowWrite>) -> Result<Option<LinkKey>, ReadError> {
+/// Removes the link key's row from `rows`, such as those of a backup, and decodes it.
+pub fn take_link_key(rows: &mut Vec<RowWrite>) -> Result<Option<LinkKey>, ReadRowError> {
     let key = key::prefix(key::Kind::LinkKey);
     let taken = rows.extract_if(.., |row| row.key == key).filter_map(|row| row.value).last();
-    let read = taken.map(|value| layout::read_row(VERSION, &value));
-    read.transpose().map_err(|cause| ReadError::row("link key", &key, cause))
+    let read = taken.map(|value| layout::decode_row(VERSION, &value));
+    read.transpose().map_err(|cause| ReadRowError::row("link key", &key, cause))
 }

@@ -1,7 +1,12 @@
-//! The requests of a shard, what shards send each other to merge customers, and the cluster's settings for it.
+//! The stored requests, the messages between shards and the settings for merging customers.
 //!
-//! Keys: kind 0x25, the customer, 0x00, the other customer, 0x00, a tag and the number of the claim for a request. Kind 0x5a alone, in the
-//! system group, for the settings. Values, layout version 1. Version 2 of the settings is the same, for a cluster that has always merged.
+//! In a merge, the *primary* customer claims a *secondary*. The secondary is *sealed* against changes, is read in
+//! *pieces* that the primary absorbs, and remains as an alias. A *request* is stored work on another customer, which
+//! the shard's leader retries until it is done.
+//!
+//! Key of a request: kind 0x25, the customer, 0x00, the other customer, 0x00, a tag and the claim's number. Key of the
+//! settings: kind 0x5a alone, in the system group. Values: layout version 1. Version 2 of the settings has the same
+//! fields, and means that merging was never off.
 
 use std::sync::Arc;
 
@@ -19,10 +24,10 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::cluster::{VERSION, list, write};
+use super::cluster::{VERSION, read_all, write};
 use super::key::{self, Kind};
-use super::layout::{MalformedDataError, layout_enum, layout_struct, read_row, row};
-use super::{ReadError, history, identity, render_inputs};
+use super::layout::{MalformedDataError, decode_row, encode_row, layout_enum, layout_struct};
+use super::{ReadRowError, history, identity, render_inputs};
 
 /// Marks the key of a [`CrossCustomerTask::Forget`].
 const FORGET_TAG: u8 = 4;
@@ -30,17 +35,17 @@ const FORGET_TAG: u8 = 4;
 /// A piece ends with the row that brings it to this size.
 const PIECE_BYTES: usize = 256 * 1024;
 
-/// What the leader of a primary asks of the shard of another id.
+/// A call from the leader of a primary's shard to the shard of another customer id.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Call {
-    /// Seals the customer unless that was done, and reads a piece.
+pub enum MergeCall {
+    /// Seals the customer if they are not yet sealed, and reads a piece.
     Seal {
         /// The primary.
         into: CustomerId,
-        /// Its claim. Without one the customer is only read, for a preview.
+        /// The primary's claim. With `None`, the customer is only read, for a preview.
         claim: Option<MergeClaim>,
         /// Where the piece begins; `None` for the first.
-        from: Option<Cursor>,
+        from: Option<MergeCursor>,
     },
     /// The primary has absorbed everything.
     Confirm,
@@ -48,7 +53,7 @@ pub enum Call {
     Forget {
         /// The primary's tombstone.
         tombstone: Arc<Tombstone>,
-        /// If set, an alias of any other customer than this is not erased.
+        /// If set, the id is not erased if it is an alias of a different customer than this one.
         unless_not_of: Option<CustomerId>,
     },
     /// Reads the opt-outs of an id, which need not exist.
@@ -57,61 +62,61 @@ pub enum Call {
     Repair(MergeStep),
 }
 
-/// The answer to a [`Call`].
+/// The response to a [`MergeCall`].
 #[derive(Debug, Clone, PartialEq)]
-pub enum Reply {
+pub enum MergeReply {
     /// The call has been carried out.
     Done,
-    /// The customer refuses the claim, and will do so again.
+    /// The customer refuses the claim permanently.
     Refused(ReasonCode),
-    /// A piece, and where the next one begins.
-    Piece(Arc<MergeBatch>, Option<Cursor>),
+    /// A piece, and the start of the next one (`None` after the last).
+    Piece(Arc<MergeBatch>, Option<MergeCursor>),
     /// The opt-outs of an id that accepts events.
     OptOuts(RetainedState),
 }
 
 /// How far a sealed customer has been read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Cursor {
-    /// The inputs below this number remain.
+pub struct MergeCursor {
+    /// The history inputs below this number are still unread.
     before: u64,
-    /// The render inputs from this send on remain.
+    /// The template inputs of the messages from this id on are still unread.
     send: SendId,
 }
 
 layout_struct!(CrossCustomerRequest { customer, other, task });
 layout_enum!(CrossCustomerTask { 1 => Merge(claim), 2 => Resume(claim), 3 => Seal(claim), 4 => Forget { tombstone, is_open } });
-layout_enum!(Call { 1 => Seal { into, claim, from }, 2 => Confirm, 3 => Forget { tombstone, unless_not_of }, 4 => OptOuts, 5 => Repair(step) });
-layout_enum!(Reply { 1 => Done, 2 => Refused(reason), 3 => Piece(piece, next), 4 => OptOuts(kept) });
-layout_struct!(Cursor { before, send });
+layout_enum!(MergeCall { 1 => Seal { into, claim, from }, 2 => Confirm, 3 => Forget { tombstone, unless_not_of }, 4 => OptOuts, 5 => Repair(step) });
+layout_enum!(MergeReply { 1 => Done, 2 => Refused(reason), 3 => Piece(piece, next), 4 => OptOuts(kept) });
+layout_struct!(MergeCursor { before, send });
 
 layout_enum!(MergeMode { 1 => Off, 2 => On, 3 => Paused });
 
-impl Call {
-    /// The call on its way to another node.
+impl MergeCall {
+    /// Encodes the call for transfer to another node.
     pub fn encode(&self) -> Bytes {
-        row(VERSION, self)
+        encode_row(VERSION, self)
     }
 
-    /// Reads what [`Self::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, MalformedDataError> {
-        read_row(VERSION, bytes)
+        decode_row(VERSION, bytes)
     }
 }
 
-impl Reply {
-    /// The answer on its way to another node.
+impl MergeReply {
+    /// Encodes the reply for transfer to another node.
     pub fn encode(&self) -> Bytes {
-        row(VERSION, self)
+        encode_row(VERSION, self)
     }
 
-    /// Reads what [`Self::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, MalformedDataError> {
-        read_row(VERSION, bytes)
+        decode_row(VERSION, bytes)
     }
 }
 
-/// The row of a request.
+/// Returns the write that stores a request.
 pub fn request_write(request: &CrossCustomerRequest) -> RowWrite {
     let (tag, number) = match &request.task {
         CrossCustomerTask::Merge(claim) => (1, claim.number.0),
@@ -128,18 +133,20 @@ pub fn request_write(request: &CrossCustomerRequest) -> RowWrite {
     write(key.into(), request)
 }
 
-/// The requests that are not done.
-pub fn requests(records: &dyn Records) -> Result<Vec<CrossCustomerRequest>, ReadError> {
-    list(records, Kind::Request, "request")
+/// Reads the shard's pending requests.
+pub fn requests(records: &dyn Records) -> Result<Vec<CrossCustomerRequest>, ReadRowError> {
+    read_all(records, Kind::Request, "request")
 }
 
-/// Whether a customer has a request for that other customer, or without one, a request to erase an alias. An erasure does not wait for
-/// the customer's merges, which cannot end during a catch-up.
+/// Returns whether `customer` has a pending request about `other`.
+///
+/// If `other` is `None`, only requests to erase an alias count. An erasure does not wait for the customer's merges,
+/// because those cannot finish during the catch-up after a restore.
 pub fn has_request(
     records: &dyn Records,
     customer: &CustomerId,
     other: Option<&CustomerId>,
-) -> Result<bool, ReadError> {
+) -> Result<bool, ReadRowError> {
     let mut prefix = key::customer_prefix(Kind::Request, customer);
     if let Some(other) = other {
         key::put_text(&mut prefix, other.as_str());
@@ -153,14 +160,14 @@ pub fn has_request(
     Ok(false)
 }
 
-/// Reads a piece of a customer who has that state.
-pub fn piece(
+/// Reads the next piece of `secondary`, starting at `from`. The last piece carries `state`.
+pub fn read_piece(
     records: &dyn Records,
     secondary: &CustomerId,
     state: Arc<MergeHandover>,
-    from: Option<Cursor>,
-) -> Result<Reply, ReadError> {
-    let mut cursor = from.unwrap_or(Cursor { before: u64::MAX, send: SendId(0) });
+    from: Option<MergeCursor>,
+) -> Result<MergeReply, ReadRowError> {
+    let mut cursor = from.unwrap_or(MergeCursor { before: u64::MAX, send: SendId(0) });
     let mut events = Vec::new();
     let mut rendered = Vec::new();
     let mut bytes = 0;
@@ -169,7 +176,7 @@ pub fn piece(
         && let Some(row) = inputs.next_back().transpose()?
     {
         let input: baton_customer::HistoryRow =
-            read_row(history::VERSION, &row.value).map_err(|cause| ReadError::row("input", &row.key, cause))?;
+            decode_row(history::VERSION, &row.value).map_err(|cause| ReadRowError::row("input", &row.key, cause))?;
         cursor.before = input.number.0;
         bytes = bytes + row.value.len();
         match input.input {
@@ -190,7 +197,7 @@ pub fn piece(
             break;
         }
         if let Some(inputs) = render_inputs(records, secondary, send)? {
-            bytes += row(VERSION, &inputs).len();
+            bytes += encode_row(VERSION, &inputs).len();
             rendered.push((send, inputs));
         }
         cursor.send = SendId(send.0.saturating_add(1));
@@ -198,17 +205,22 @@ pub fn piece(
     let next = (bytes >= PIECE_BYTES).then_some(cursor);
     let is_first = from.is_none();
     let state = next.is_none().then_some(state);
-    Ok(Reply::Piece(Arc::new(MergeBatch { secondary: secondary.clone(), is_first, events, rendered, state }), next))
+    Ok(MergeReply::Piece(
+        Arc::new(MergeBatch { secondary: secondary.clone(), is_first, events, rendered, state }),
+        next,
+    ))
 }
 
-/// The requests that make both sides of each merge agree after a restore, found in some rows of a backup that began at `since`.
+/// Returns the requests that make both sides of each merge agree after a restore. `rows` are part of a backup that
+/// started at `since`.
 ///
-/// A backup reads each shard at a different instant, so it can have one customer from before a merge and the other from after it.
-pub fn after_restore(rows: &[RowWrite], since: Timestamp) -> Result<Vec<CrossCustomerRequest>, ReadError> {
+/// A backup reads each shard at a different instant, so it can have one customer from before a merge and the other from
+/// after it.
+pub fn repairs_after_restore(rows: &[RowWrite], since: Timestamp) -> Result<Vec<CrossCustomerRequest>, ReadRowError> {
     let mut requests = Vec::new();
     for RowWrite { key, value } in rows {
         let Some(((_, part), value)) = key::customer_row(key).zip(value.as_ref()) else { continue };
-        let identity = identity::in_row(part, value).map_err(|cause| ReadError::row("identity", key, cause))?;
+        let identity = identity::in_row(part, value).map_err(|cause| ReadRowError::row("identity", key, cause))?;
         let Some(identity) = identity else { continue };
         let (id, _) = key::customer_of(key)?;
         requests.extend(repairs(&id, &identity).filter(|request| request.since() >= since));
@@ -216,29 +228,29 @@ pub fn after_restore(rows: &[RowWrite], since: Timestamp) -> Result<Vec<CrossCus
     Ok(requests)
 }
 
-/// The requests that repeat a customer's merges for the other side.
+/// Returns the requests that repeat each of a customer's merges on the other side.
 pub fn repairs(id: &CustomerId, identity: &CustomerIdentity) -> impl Iterator<Item = CrossCustomerRequest> {
     let request =
         |customer: &CustomerId, task| CrossCustomerRequest { customer: customer.clone(), other: id.clone(), task };
     let seal = identity.seal.iter().filter(|seal| seal.state.is_some());
     let primary = seal.map(move |seal| request(&seal.into, CrossCustomerTask::Resume(seal.claim.clone())));
-    // The primary may be from before it had absorbed this customer's own aliases.
+    // The primary's data may predate its absorbing this customer's own aliases, so include those too.
     let aliases = identity.aliases.iter().chain(identity.handover().into_iter().flat_map(|state| &state.aliases));
     primary.chain(aliases.map(move |alias| request(&alias.secondary, CrossCustomerTask::Seal(alias.clone()))))
 }
 
-/// The cluster's settings.
-pub fn settings(records: &dyn Records) -> Result<MergeSettings, ReadError> {
+/// Reads the cluster's merge settings.
+pub fn settings(records: &dyn Records) -> Result<MergeSettings, ReadRowError> {
     let key = key::prefix(Kind::MergeSettings);
     let Some(value) = records.get(&key)? else { return Ok(MergeSettings::default()) };
     let was_never_off = value.first() != Some(&VERSION);
-    let (mode, blocked_ids) = read_row(VERSION + u8::from(was_never_off), &value)
-        .map_err(|cause| ReadError::row("merge settings", &key, cause))?;
+    let (mode, blocked_ids) = decode_row(VERSION + u8::from(was_never_off), &value)
+        .map_err(|cause| ReadRowError::row("merge settings", &key, cause))?;
     Ok(MergeSettings { mode, blocked_ids, was_never_off })
 }
 
-/// Their row.
+/// Returns the write that stores the merge settings.
 pub fn settings_write(settings: &MergeSettings) -> RowWrite {
-    let value = row(VERSION + u8::from(settings.was_never_off), &(settings.mode, settings.blocked_ids.clone()));
+    let value = encode_row(VERSION + u8::from(settings.was_never_off), &(settings.mode, settings.blocked_ids.clone()));
     RowWrite { key: key::prefix(Kind::MergeSettings).into(), value: Some(value) }
 }

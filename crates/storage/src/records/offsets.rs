@@ -1,7 +1,8 @@
-//! How far the partitions of a shard are read, and the last of their records that are no events.
+//! A shard's read progress in broker partitions (Kafka or NATS), and each partition's latest *skipped* records, which
+//! did not become events.
 //!
-//! Keys: kinds 0x3b and 0x3c, the source, 0x00, the topic, 0x00 and the partition (u32), big endian. Values, layout version 1.
-//! Progress that has a mark is version 2: version 1 followed by the mark.
+//! Keys: kind 0x3b for progress or 0x3c for skipped records, then the source, 0x00, the topic, 0x00 and the partition
+//! (u32, big endian). Values: layout version 1.
 
 use baton_model::source::{
     PartitionId, PartitionProgress, PartitionWatermark, RecordLoss, RecordStamp, ReplayPin, SkippedItem,
@@ -12,13 +13,13 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::ReadError;
+use super::ReadRowError;
 use super::cluster::{VERSION, write};
 use super::key::{self, Kind};
-use super::layout::{ByteReader, Layout, layout_enum, layout_struct, read_row, read_row_by, row_by};
+use super::layout::{ByteReader, Layout, decode_row, decode_row_with, encode_row_with, layout_enum, layout_struct};
 
-/// The layout of progress that has a mark.
-const MARKED: u8 = 2;
+/// Layout version 1 followed by a mark: the offset and time of the last record, which reveal a recreated topic.
+const VERSION_WITH_MARK: u8 = 2;
 
 layout_struct!(PartitionWatermark { last, latest_millis });
 layout_struct!(RecordStamp { offset, millis });
@@ -29,22 +30,22 @@ layout_struct!(RecordLoss { at, records });
 layout_struct!(SkippedItem { kind, at, offset, reason, excerpt });
 layout_enum!(SkippedItemKind { 1 => Unmatched, 2 => SetAside });
 
-/// How far a partition is read; `None` before it ever was.
-pub fn progress(records: &dyn Records, partition: &PartitionId) -> Result<Option<PartitionProgress>, ReadError> {
+/// Reads the progress of a partition, or `None` if it was never read.
+pub fn progress(records: &dyn Records, partition: &PartitionId) -> Result<Option<PartitionProgress>, ReadRowError> {
     let key = key_of(Kind::Progress, partition);
     records.get(&key)?.map(|value| read_progress(&key, &value)).transpose()
 }
 
-/// The same of every partition of the shard.
-pub fn all_progress(records: &dyn Records) -> Result<Vec<PartitionProgress>, ReadError> {
+/// Reads the progress of every partition of the shard.
+pub fn all_progress(records: &dyn Records) -> Result<Vec<PartitionProgress>, ReadRowError> {
     let rows = records.range(KeyRange::prefix(key::prefix(Kind::Progress)));
-    rows.map(|row| row.map_err(ReadError::from).and_then(|row| read_progress(&row.key, &row.value))).collect()
+    rows.map(|row| row.map_err(ReadRowError::from).and_then(|row| read_progress(&row.key, &row.value))).collect()
 }
 
-/// Notes how far a partition is read.
+/// Returns the write that stores a partition's progress.
 pub fn progress_write(progress: &PartitionProgress) -> RowWrite {
     let PartitionProgress { partition, next, pin, counts, loss, mark } = progress;
-    let value = row_by(if mark.is_some() { MARKED } else { VERSION }, |out| {
+    let value = encode_row_with(if mark.is_some() { VERSION_WITH_MARK } else { VERSION }, |out| {
         partition.put(out);
         next.put(out);
         pin.put(out);
@@ -57,35 +58,40 @@ pub fn progress_write(progress: &PartitionProgress) -> RowWrite {
     RowWrite { key: key_of(Kind::Progress, partition), value: Some(value) }
 }
 
-/// The last records of a partition that are no events, oldest first.
-pub fn leftovers(records: &dyn Records, partition: &PartitionId) -> Result<Vec<SkippedItem>, ReadError> {
-    let key = key_of(Kind::Leftovers, partition);
-    let read = |value: Bytes| read_row(VERSION, &value).map_err(|cause| ReadError::row("partition", &key, cause));
+/// Reads a partition's latest skipped records, oldest first.
+pub fn skipped_records(records: &dyn Records, partition: &PartitionId) -> Result<Vec<SkippedItem>, ReadRowError> {
+    let key = key_of(Kind::SkippedRecords, partition);
+    let read = |value: Bytes| decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("partition", &key, cause));
     records.get(&key)?.map_or(Ok(Vec::new()), read)
 }
 
-/// Notes them.
-pub fn leftovers_write(partition: &PartitionId, leftovers: &[SkippedItem]) -> RowWrite {
-    write(key_of(Kind::Leftovers, partition), &leftovers.to_vec())
+/// Returns the write that replaces a partition's skipped records.
+pub fn skipped_records_write(partition: &PartitionId, skipped: &[SkippedItem]) -> RowWrite {
+    write(key_of(Kind::SkippedRecords, partition), &skipped.to_vec())
 }
 
-/// The writes that remove leftovers older than `before` from at most `max` partitions, also of sources that no longer exist.
-pub fn old_leftovers(records: &dyn Records, before: Timestamp, max: usize) -> Result<Vec<RowWrite>, ReadError> {
+/// Returns the writes that remove skipped records older than `before` from up to `max` partitions, including those of
+/// deleted sources.
+pub fn skipped_records_expiry(
+    records: &dyn Records,
+    before: Timestamp,
+    max: usize,
+) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut writes = Vec::new();
-    for row in records.range(KeyRange::prefix(key::prefix(Kind::Leftovers))) {
+    for row in records.range(KeyRange::prefix(key::prefix(Kind::SkippedRecords))) {
         let Row { key, value } = row?;
         let mut kept: Vec<SkippedItem> =
-            read_row(VERSION, &value).map_err(|cause| ReadError::row("partition", &key, cause))?;
-        if writes.len() < max && kept.iter().any(|leftover| leftover.at < before) {
-            kept.retain(|leftover| leftover.at >= before);
+            decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("partition", &key, cause))?;
+        if writes.len() < max && kept.iter().any(|record| record.at < before) {
+            kept.retain(|record| record.at >= before);
             writes.push(if kept.is_empty() { RowWrite { key, value: None } } else { write(key, &kept) });
         }
     }
     Ok(writes)
 }
 
-fn read_progress(key: &[u8], value: &[u8]) -> Result<PartitionProgress, ReadError> {
-    let version = if value.first() == Some(&VERSION) { VERSION } else { MARKED };
+fn read_progress(key: &[u8], value: &[u8]) -> Result<PartitionProgress, ReadRowError> {
+    let version = if value.first() == Some(&VERSION) { VERSION } else { VERSION_WITH_MARK };
     let take = |input: &mut ByteReader<'_>| {
         Ok(PartitionProgress {
             partition: Layout::take(input)?,
@@ -93,10 +99,10 @@ fn read_progress(key: &[u8], value: &[u8]) -> Result<PartitionProgress, ReadErro
             pin: Layout::take(input)?,
             counts: Layout::take(input)?,
             loss: Layout::take(input)?,
-            mark: (version == MARKED).then(|| PartitionWatermark::take(input)).transpose()?,
+            mark: (version == VERSION_WITH_MARK).then(|| PartitionWatermark::take(input)).transpose()?,
         })
     };
-    read_row_by(version, value, take).map_err(|cause| ReadError::row("partition", key, cause))
+    decode_row_with(version, value, take).map_err(|cause| ReadRowError::row("partition", key, cause))
 }
 
 fn key_of(kind: Kind, partition: &PartitionId) -> Bytes {

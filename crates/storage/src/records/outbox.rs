@@ -1,10 +1,10 @@
-//! Released sends: the rows by which a shard finds what to attempt.
+//! A shard's outbox: one row for each message (*send*) that is released for delivery and not yet finished.
 //!
-//! Key: kind 0x21 and the send's id. As many as are released and not ended. Value, layout version 2: whose send it is, its channel and its
-//! category. Version 1 says only whose it is: it is read, and written for nodes that read no other. Version 3 is version 2 for an email with
-//! attachments.
+//! Key: kind 0x21 and the send's id. Layout version 2 stores the customer, and the channel and category that select the
+//! delivery queue. Version 1 stores only the customer, and is written for older data formats. Version 3 has the fields
+//! of version 2, and marks an email with attachments.
 //!
-//! The queue is not in the key, so a send has one key under every format, and is withdrawn by its id alone.
+//! The queue is not in the key, so a send has the same key in every format, and can be removed by its id alone.
 
 use std::collections::BTreeMap;
 
@@ -17,30 +17,32 @@ use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::record_store::{KeyRange, Records};
 use bytes::Bytes;
 
-use super::layout::{MalformedDataError, layout_struct, read_row, row};
-use super::{ReadError, key};
+use super::layout::{MalformedDataError, decode_row, encode_row, layout_struct};
+use super::{ReadRowError, key};
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 const VERSION: u8 = 2;
 
 const VERSION_ATTACHMENTS: u8 = 3;
 
 /// Released sends with their customers, by queue and then by id.
-pub type Queued = BTreeMap<QueueId, Vec<(SendId, CustomerId)>>;
+pub type QueuedSends = BTreeMap<QueueId, Vec<(SendId, CustomerId)>>;
 
-/// At most `limit` released sends with their customers, by id.
-pub fn outbox(records: &dyn Records, limit: usize) -> Result<Vec<(SendId, CustomerId)>, ReadError> {
-    released(records).take(limit).collect()
+/// Reads up to `limit` sends with their customers, ordered by id.
+pub fn outbox(records: &dyn Records, limit: usize) -> Result<Vec<(SendId, CustomerId)>, ReadRowError> {
+    released_sends(records).take(limit).collect()
 }
 
-/// Every released send with its customer, by id.
-pub fn released(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, CustomerId), ReadError>> + use<> {
+/// Reads all sends with their customers lazily, ordered by id.
+pub fn released_sends(
+    records: &dyn Records,
+) -> impl Iterator<Item = Result<(SendId, CustomerId), ReadRowError>> + use<> {
     rows(records).map(|row| row.map(|(send, customer, _)| (send, customer)))
 }
 
-/// At most `limit` sends of each queue that is wanted. It is one pass over the rows, which ends early once all those queues have so many.
-pub fn queued(records: &dyn Records, wanted: &QueueSet, limit: usize) -> Result<Queued, ReadError> {
-    let mut queued = Queued::new();
+/// Reads up to `limit` sends of each `wanted` queue in a single scan, which stops once all those queues are full.
+pub fn queued_sends(records: &dyn Records, wanted: &QueueSet, limit: usize) -> Result<QueuedSends, ReadRowError> {
+    let mut queued = QueuedSends::new();
     let mut full = 0;
     for row in rows(records) {
         let (send, customer, queue) = row?;
@@ -59,12 +61,12 @@ pub fn queued(records: &dyn Records, wanted: &QueueSet, limit: usize) -> Result<
     Ok(queued)
 }
 
-/// Whether a send has its row.
-pub fn is_released(records: &dyn Records, send: SendId) -> Result<bool, ReadError> {
+/// Returns whether a send is in the outbox.
+pub fn is_released(records: &dyn Records, send: SendId) -> Result<bool, ReadRowError> {
     Ok(records.get(&key::outbox(send))?.is_some())
 }
 
-/// The queue that the row of a customer's send names, for nodes that read that format.
+/// Returns the queue that a send's row specifies in the data format `format`.
 pub fn queue_of(customer: &Customer, decision: &Decision, send: SendId, format: DataFormat) -> QueueId {
     match customer.sections().ledger.get(send) {
         Some(send) if format >= DataFormat::ATTACHMENT_QUEUES && decision.with_attachments.contains(&send.id) => {
@@ -77,20 +79,20 @@ pub fn queue_of(customer: &Customer, decision: &Decision, send: SendId, format: 
     }
 }
 
-/// The row of a customer's send, for nodes that read that format.
+/// Encodes the value of a send's row in the data format `format`.
 pub(super) fn write(customer: &Customer, decision: &Decision, send: SendId, format: DataFormat) -> Bytes {
     match queue_of(customer, decision, send, format) {
-        QueueId::Unnamed => row(1, customer.id()),
+        QueueId::Unnamed => encode_row(1, customer.id()),
         QueueId::Attachments(category, channel) => {
-            row(VERSION_ATTACHMENTS, &OutboxRow { customer: customer.id().clone(), channel, category })
+            encode_row(VERSION_ATTACHMENTS, &OutboxRow { customer: customer.id().clone(), channel, category })
         }
         QueueId::Named(category, channel) => {
-            row(VERSION, &OutboxRow { customer: customer.id().clone(), channel, category })
+            encode_row(VERSION, &OutboxRow { customer: customer.id().clone(), channel, category })
         }
     }
 }
 
-/// The value of a row.
+/// The value of a row in layout versions 2 and 3.
 #[derive(Debug, PartialEq)]
 pub(super) struct OutboxRow {
     customer: CustomerId,
@@ -100,22 +102,22 @@ pub(super) struct OutboxRow {
 
 layout_struct!(OutboxRow { customer, channel, category });
 
-fn rows(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, CustomerId, QueueId), ReadError>> + use<> {
+fn rows(records: &dyn Records) -> impl Iterator<Item = Result<(SendId, CustomerId, QueueId), ReadRowError>> + use<> {
     records.range(KeyRange::prefix(key::prefix(key::Kind::Outbox))).map(|row| {
         let row = row?;
-        let (customer, queue) = read(&row.value).map_err(|cause| ReadError::row("outbox", &row.key, cause))?;
+        let (customer, queue) = read(&row.value).map_err(|cause| ReadRowError::row("outbox", &row.key, cause))?;
         Ok((key::read_outbox(&row.key)?, customer, queue))
     })
 }
 
 pub(super) fn read(row: &[u8]) -> Result<(CustomerId, QueueId), MalformedDataError> {
     if row.first() == Some(&1) {
-        return Ok((read_row(1, row)?, QueueId::Unnamed));
+        return Ok((decode_row(1, row)?, QueueId::Unnamed));
     }
     if row.first() == Some(&VERSION_ATTACHMENTS) {
-        let OutboxRow { customer, channel, category } = read_row(VERSION_ATTACHMENTS, row)?;
+        let OutboxRow { customer, channel, category } = decode_row(VERSION_ATTACHMENTS, row)?;
         return Ok((customer, QueueId::Attachments(category, channel)));
     }
-    let OutboxRow { customer, channel, category } = read_row(VERSION, row)?;
+    let OutboxRow { customer, channel, category } = decode_row(VERSION, row)?;
     Ok((customer, QueueId::Named(category, channel)))
 }

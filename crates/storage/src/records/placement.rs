@@ -1,7 +1,8 @@
-//! What is on its way between nodes, in the system group: operations, and what operators keep nodes from.
+//! The state of replica placement, in the system group: replica moves (*operations*), restrictions on nodes, and the
+//! balancer's settings.
 //!
-//! Keys: kind 0x44 alone for what is known of all placing; kind 0x45 and the operation (u64); kind 0x46 and the node (u64), big
-//! endian; kind 0x47 alone for the balancer. A node without a row of 0x46 does everything. Values, layout version 1.
+//! Keys, big endian: kind 0x44 alone for the cluster-wide state; kind 0x45 and the operation (u64); kind 0x46 and the
+//! node (u64); kind 0x47 alone for the balancer. A node without a 0x46 row is unrestricted. Values: layout version 1.
 
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::balancer::{Balancer, Pause};
@@ -11,11 +12,11 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::cluster::{list, one, write};
-use super::layout::{layout_enum, layout_struct, layout_words};
-use super::{ReadError, key};
+use super::cluster::{read_all, read_singleton, write};
+use super::layout::{layout_enum, layout_newtypes, layout_struct};
+use super::{ReadRowError, key};
 
-layout_words!(OperationId);
+layout_newtypes!(OperationId);
 layout_struct!(Seat { replica, node });
 layout_enum!(State {
     1 => Pending,
@@ -32,84 +33,87 @@ layout_enum!(State {
 });
 layout_struct!(Operation { id, shard, from, to, leads, state, cancelled, target_lost, by, begun_at, changed_at });
 
-/// What is known of all placing.
+/// The cluster-wide state of replica placement.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct PlacementRecord {
-    /// Grows with each change of where replicas are or may be: a plan for an older one is stale.
+    /// Increases whenever the actual or permitted locations of replicas change. A plan for an older version is stale.
     pub version: u64,
-    /// The last operation that was begun.
+    /// The id of the last operation that was started.
     pub last_operation: u64,
-    /// Shards that have other replicas than they were born with: nobody founds their groups any more.
+    /// The shards whose replicas differ from their initial ones. No node may bootstrap their Raft groups again.
     pub moved: Vec<ShardId>,
-    /// Shards for which an operator has chosen who is to lead.
-    pub pins: Vec<Pin>,
+    /// The shards whose leader an operator has chosen.
+    pub pins: Vec<LeaderPin>,
 }
 
 layout_struct!(PlacementRecord { version, last_operation, moved, pins });
 
-/// A shard that a node is to lead whenever it can.
+/// An operator's choice of the node that leads a shard whenever it can.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Pin {
+pub struct LeaderPin {
     /// The shard.
     pub shard: ShardId,
-    /// The node.
+    /// The preferred leader.
     pub node: NodeId,
 }
 
-layout_struct!(Pin { shard, node });
+layout_struct!(LeaderPin { shard, node });
 
-/// What a node is kept from.
+/// A limit on the work that a node gets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Duty {
-    /// It leads no shard.
-    Follows,
-    /// It leads no shard, and its replicas go to others.
-    Leaves,
+pub enum NodeRestriction {
+    /// The node leads no shard.
+    Maintenance,
+    /// The node leads no shard, and its replicas move to other nodes.
+    Decommissioning,
 }
 
-layout_enum!(Duty { 1 => Follows, 2 => Leaves });
+layout_enum!(NodeRestriction { 1 => Maintenance, 2 => Decommissioning });
 
-/// What an operator keeps a node from.
+/// A restriction that an operator has put on a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DutyRecord {
+pub struct NodeRestrictionRecord {
     /// The node.
     pub node: NodeId,
-    /// What it still does.
-    pub duty: Duty,
-    /// Who said so.
+    /// The restriction.
+    pub duty: NodeRestriction,
+    /// The operator who set the restriction.
     pub by: String,
-    /// Why.
+    /// The reason that the operator gave.
     pub reason: String,
-    /// Since when.
+    /// When the restriction was set.
     pub since: Timestamp,
 }
 
-layout_struct!(DutyRecord { node, duty, by, reason, since });
+layout_struct!(NodeRestrictionRecord { node, duty, by, reason, since });
 
 layout_struct!(Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second });
 layout_struct!(Pause { by, reason, until });
 
-/// The row of all placing.
+/// Returns the write that stores the placement state.
 pub fn placement_write(placement: &PlacementRecord) -> RowWrite {
     write(key::prefix(key::Kind::Placement).into(), placement)
 }
 
-/// The row of an operation.
+/// Returns the write that stores an operation.
 pub fn operation_write(operation: &Operation) -> RowWrite {
     write(key::operation(operation.id.0), operation)
 }
 
-/// Deletes the row of an operation.
-pub fn operation_forget(operation: OperationId) -> RowWrite {
+/// Returns the write that deletes an operation.
+pub fn operation_deletion(operation: OperationId) -> RowWrite {
     delete(key::operation(operation.0))
 }
 
-/// The row of what a node is kept from; `None` deletes it.
-pub fn duty_write(node: NodeId, duty: Option<&DutyRecord>) -> RowWrite {
-    duty.map_or_else(|| delete(key::duty(node)), |duty| write(key::duty(node), duty))
+/// Returns the write that stores a node's restriction. `None` deletes it.
+pub fn node_restriction_write(node: NodeId, restriction: Option<&NodeRestrictionRecord>) -> RowWrite {
+    restriction.map_or_else(
+        || delete(key::node_restriction(node)),
+        |restriction| write(key::node_restriction(node), restriction),
+    )
 }
 
-/// The row of the balancer.
+/// Returns the write that stores the balancer's settings.
 pub fn balancer_write(balancer: &Balancer) -> RowWrite {
     write(key::prefix(key::Kind::Balancer).into(), balancer)
 }
@@ -118,22 +122,22 @@ fn delete(key: Bytes) -> RowWrite {
     RowWrite { key, value: None }
 }
 
-/// What is known of all placing.
-pub fn placement(records: &dyn Records) -> Result<PlacementRecord, ReadError> {
-    Ok(one(records, key::Kind::Placement, "placement")?.unwrap_or_default())
+/// Reads the placement state.
+pub fn placement(records: &dyn Records) -> Result<PlacementRecord, ReadRowError> {
+    Ok(read_singleton(records, key::Kind::Placement, "placement")?.unwrap_or_default())
 }
 
-/// Every operation, in the order in which they were begun.
-pub fn operations(records: &dyn Records) -> Result<Vec<Operation>, ReadError> {
-    list(records, key::Kind::Operation, "operation")
+/// Reads all operations, oldest first.
+pub fn operations(records: &dyn Records) -> Result<Vec<Operation>, ReadRowError> {
+    read_all(records, key::Kind::Operation, "operation")
 }
 
-/// What nodes are kept from.
-pub fn duties(records: &dyn Records) -> Result<Vec<DutyRecord>, ReadError> {
-    list(records, key::Kind::Duty, "duty")
+/// Reads the restrictions of all nodes.
+pub fn node_restrictions(records: &dyn Records) -> Result<Vec<NodeRestrictionRecord>, ReadRowError> {
+    read_all(records, key::Kind::NodeRestriction, "duty")
 }
 
-/// How replicas move by themselves.
-pub fn balancer(records: &dyn Records) -> Result<Balancer, ReadError> {
-    Ok(one(records, key::Kind::Balancer, "balancer")?.unwrap_or_default())
+/// Reads the settings of the balancer, which moves replicas automatically.
+pub fn balancer(records: &dyn Records) -> Result<Balancer, ReadRowError> {
+    Ok(read_singleton(records, key::Kind::Balancer, "balancer")?.unwrap_or_default())
 }

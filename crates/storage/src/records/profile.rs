@@ -1,9 +1,12 @@
-//! The profile section.
+//! The profile section (number 2) of a customer's state: traits, devices, consents and subscriptions.
 //!
-//! Section 2. One per customer that has one. Layout version 2, which is version 1 and behind it when each thing was
-//! stated, and which addresses are barred. Version 1 is read, and written for nodes that read no other. Version 3 is
-//! version 2 followed by the marks of unsigned values and the times of restated addresses, and is written only for a profile that has some.
-//! Version 4 adds the authorities of consents and subscriptions, former addresses and a guest, likewise.
+//! * Layout version 1 is written only for older data formats.
+//! * Version 2 adds when each trait was set, closed tickets and barred addresses.
+//! * Version 3 adds which values came from unsigned events, and when addresses were stated again.
+//! * Version 4 adds the *authority* of consents and subscriptions (the basis that decides whether they can reverse an
+//!   opt-out), former addresses, and a *guest* (another person who used one of the customer's anonymous ids).
+//!
+//! Versions 3 and 4 are written only for profiles that need them.
 
 use baton_model::format::DataFormat;
 use baton_model::permission::StatementBasis;
@@ -15,12 +18,13 @@ use baton_model::value::EncodedFields;
 use bytes::Bytes;
 
 use super::layout::{
-    ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row, read_row_by, row, row_by,
+    ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_enum,
+    layout_struct,
 };
 
-/// The section's number within the customer.
+/// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 2;
-/// The layout this version writes.
+/// The layout version of an ordinary profile.
 pub(crate) const VERSION: u8 = 2;
 /// The layout of a profile with unsigned values or restated addresses.
 const VERSION_UNSIGNED: u8 = 3;
@@ -28,14 +32,14 @@ const VERSION_UNSIGNED: u8 = 3;
 /// The layout of a profile with authorities or former addresses.
 const VERSION_PERSONAL: u8 = 4;
 
-/// The section for nodes that read that format.
+/// Encodes the section in a layout that the data format `format` allows.
 pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
     let has_authorities =
         profile.consents.values().any(has_authority) || profile.subscriptions.values().any(has_authority);
     if format >= DataFormat::PERSONAL_OPT_OUTS
         && (has_authorities || profile.guest.is_some() || !profile.former_addresses.is_empty())
     {
-        return row_by(VERSION_PERSONAL, |out| {
+        return encode_row_with(VERSION_PERSONAL, |out| {
             put_version_3(profile, out);
             profile.consents.values().for_each(|stated| stated.authority.put(out));
             profile.subscriptions.values().for_each(|stated| stated.authority.put(out));
@@ -45,27 +49,27 @@ pub(crate) fn write(profile: &Profile, format: DataFormat) -> Bytes {
     }
     if format >= DataFormat::UNSIGNED_VALUES && !(profile.unsigned.is_empty() && profile.restated_addresses.is_empty())
     {
-        return row_by(VERSION_UNSIGNED, |out| put_version_3(profile, out));
+        return encode_row_with(VERSION_UNSIGNED, |out| put_version_3(profile, out));
     }
     if format >= DataFormat::STATED_TIMES {
-        return row(VERSION, profile);
+        return encode_row(VERSION, profile);
     }
     let mut out = vec![1];
     put_version_1(profile, &mut out);
     out.into()
 }
 
-/// Reads the section.
+/// Decodes the section from any layout version.
 pub(crate) fn read(row: &[u8]) -> Result<Profile, MalformedDataError> {
     match row.first() {
-        Some(1) => read_row_by(1, row, take_version_1),
-        Some(&VERSION) => read_row(VERSION, row),
-        Some(&VERSION_UNSIGNED) => read_row_by(VERSION_UNSIGNED, row, take_version_3),
-        _ => read_row_by(VERSION_PERSONAL, row, take_version_4),
+        Some(1) => decode_row_with(1, row, take_version_1),
+        Some(&VERSION) => decode_row(VERSION, row),
+        Some(&VERSION_UNSIGNED) => decode_row_with(VERSION_UNSIGNED, row, take_version_3),
+        _ => decode_row_with(VERSION_PERSONAL, row, take_version_4),
     }
 }
 
-/// Whether the older layouts would lose its authority.
+/// Returns whether the authority differs from the one that older layouts derive from the source.
 fn has_authority<T>(stated: &StatedFact<T>) -> bool {
     stated.authority != StatementBasis::from_source(&stated.source)
 }
@@ -107,17 +111,16 @@ impl Layout for Profile {
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
-        let known = take_version_1(input)?;
+        let profile = take_version_1(input)?;
         Ok(Self {
             trait_times: Layout::take(input)?,
             closed_tickets: Layout::take(input)?,
             barred: Layout::take(input)?,
-            ..known
+            ..profile
         })
     }
 }
 
-/// All but what version 2 adds.
 fn put_version_1(profile: &Profile, out: &mut Vec<u8>) {
     let Profile { traits, devices, last_seen, consents, subscriptions, tickets, suppressed, .. } = profile;
     traits.put(out);

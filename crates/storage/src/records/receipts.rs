@@ -1,7 +1,7 @@
 //! Tracks each erasure until a scrub has removed the customer's bytes from all disks.
 //!
-//! Key: kind 0x24, the state, the time of the erasure and its id. The value, layout version 1, depends on the state. An erasure that is
-//! repeated waits again, and may then have rows in several states. The earliest state counts.
+//! Key: kind 0x24, the state, the time of the erasure and its id. The value, layout version 1, depends on the state. An
+//! erasure that is repeated waits again, and may then have rows in several states. The earliest state counts.
 
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::Slot;
@@ -12,78 +12,80 @@ use bytes::Bytes;
 use jiff::Timestamp;
 
 use super::cluster::{VERSION, write};
-use super::key::{self, Kind, MalformedKey};
-use super::layout::{Layout, read_row};
+use super::key::{self, Kind, MalformedKeyError};
+use super::layout::{Layout, decode_row};
 use super::scrubs::ScrubId;
-use super::{ReadError, erasures};
+use super::{ReadRowError, erasures};
 
-/// `Covered` sorts first, so that a scan does not meet the rows again that it has moved there.
+/// The progress of an erasure: `Waiting`, then `Covered`, then `Removed`. `Covered` sorts first, so that a scan does
+/// not revisit the rows that it has moved there.
 #[derive(Clone, Copy)]
 #[repr(u8)]
-pub(super) enum State {
-    /// A scrub started after the erasure was complete. The value is its id.
+pub(super) enum ReceiptState {
+    /// A scrub started after the erasure was complete. The row's value is the scrub's id.
     Covered = 1,
-    /// No scrub has started since. The value is `true`.
+    /// No scrub has started since the erasure. The row's value is `true`.
     Waiting = 2,
-    /// The value is the time by which all nodes had finished that scrub.
+    /// The bytes are gone, and this row is the *receipt*. Its value is the time by which all nodes had finished the
+    /// scrub.
     Removed = 3,
 }
 
-/// The row that queues a complete erasure for the next scrub.
+/// Returns the write that queues a complete erasure for the next scrub.
 pub fn waiting_write(tombstone: &Tombstone) -> RowWrite {
-    write(key_of(State::Waiting, &suffix_of(tombstone)), &true)
+    write(key_of(ReceiptState::Waiting, &suffix_of(tombstone)), &true)
 }
 
-/// When the bytes of the erased customer were gone from all nodes, or `None` if they may still be there.
-pub fn removed_at(records: &dyn Records, tombstone: &Tombstone) -> Result<Option<Timestamp>, ReadError> {
+/// Returns when the erased customer's bytes were gone from all nodes, or `None` if they may still exist.
+pub fn removed_at(records: &dyn Records, tombstone: &Tombstone) -> Result<Option<Timestamp>, ReadRowError> {
     let suffix = suffix_of(tombstone);
-    for state in [State::Waiting, State::Covered] {
+    for state in [ReceiptState::Waiting, ReceiptState::Covered] {
         if records.get(&key_of(state, &suffix))?.is_some() {
             return Ok(None);
         }
     }
-    let key = key_of(State::Removed, &suffix);
+    let key = key_of(ReceiptState::Removed, &suffix);
     records.get(&key)?.map(|value| read(&key, &value)).transpose()
 }
 
-/// The time of the oldest erasure in that state.
-pub(super) fn oldest(records: &dyn Records, state: State) -> Result<Option<Timestamp>, ReadError> {
+/// Returns the time of the oldest erasure in `state`.
+pub(super) fn oldest(records: &dyn Records, state: ReceiptState) -> Result<Option<Timestamp>, ReadRowError> {
     let Some(Row { key, .. }) = records.range(rows(state, state)).next().transpose()? else { return Ok(None) };
-    let time = suffix(&key).first_chunk().ok_or_else(|| MalformedKey::new("receipt", &key))?;
+    let time = suffix(&key).first_chunk().ok_or_else(|| MalformedKeyError::new("receipt", &key))?;
     Ok(Some(from_millis(i64::from_be_bytes(*time) ^ i64::MIN)))
 }
 
-/// The rows from the first state through the last.
-pub(super) fn rows(first: State, last: State) -> KeyRange {
+/// Returns the key range of the states from `first` to `last`, inclusive.
+pub(super) fn rows(first: ReceiptState, last: ReceiptState) -> KeyRange {
     KeyRange { start: KeyRange::prefix(key_of(first, &[])).start, end: KeyRange::prefix(key_of(last, &[])).end }
 }
 
-/// Notes that the scrub covers the erasure of that row.
+/// Returns the writes that mark the erasure in `row` as covered by `scrub`.
 pub(super) fn cover(row: Row, scrub: ScrubId) -> Vec<RowWrite> {
-    let covered = write(key_of(State::Covered, suffix(&row.key)), &scrub);
+    let covered = write(key_of(ReceiptState::Covered, suffix(&row.key)), &scrub);
     vec![RowWrite { key: row.key, value: None }, covered]
 }
 
-/// Issues the receipt for a covered erasure, unless it has left no tombstone. One that another scrub covers has come from a backup, and
-/// waits again.
+/// Returns the writes that replace a covered erasure by its receipt. An erasure that left no tombstone gets no receipt.
+/// An erasure that a different scrub covers came from a backup, and goes back to waiting.
 pub(super) fn confirm(
     records: &dyn Records,
     row: Row,
     scrub: ScrubId,
     at: Timestamp,
-) -> Result<Vec<RowWrite>, ReadError> {
+) -> Result<Vec<RowWrite>, ReadRowError> {
     let next = if read::<ScrubId>(&row.key, &row.value)? == scrub {
         let (slot, hash) =
-            slot(&row.key).zip(row.key.last_chunk()).ok_or_else(|| MalformedKey::new("receipt", &row.key))?;
+            slot(&row.key).zip(row.key.last_chunk()).ok_or_else(|| MalformedKeyError::new("receipt", &row.key))?;
         let tombstone = erasures::tombstone(records, ErasureId { slot, hash: u128::from_be_bytes(*hash) })?;
-        tombstone.map(|_| write(key_of(State::Removed, suffix(&row.key)), &at))
+        tombstone.map(|_| write(key_of(ReceiptState::Removed, suffix(&row.key)), &at))
     } else {
-        Some(write(key_of(State::Waiting, suffix(&row.key)), &true))
+        Some(write(key_of(ReceiptState::Waiting, suffix(&row.key)), &true))
     };
     Ok([RowWrite { key: row.key, value: None }].into_iter().chain(next).collect())
 }
 
-/// The slot in the key of a row.
+/// Parses the customer's hash slot from a key.
 pub(super) fn slot(key: &[u8]) -> Option<Slot> {
     let slot = u16::from_be_bytes(*suffix(key).get(size_of::<i64>()..)?.first_chunk()?);
     (slot < Slot::COUNT).then_some(Slot(slot))
@@ -94,15 +96,15 @@ fn suffix_of(Tombstone { id, erased_at, .. }: &Tombstone) -> Vec<u8> {
         .concat()
 }
 
-/// What follows the state in a key.
+/// Returns the part of a key after the state.
 fn suffix(key: &[u8]) -> &[u8] {
     key.get(key::prefix(Kind::Receipt).len() + 1..).unwrap_or_default()
 }
 
-fn key_of(state: State, suffix: &[u8]) -> Bytes {
+fn key_of(state: ReceiptState, suffix: &[u8]) -> Bytes {
     [&key::prefix(Kind::Receipt)[..], &[state as u8], suffix].concat().into()
 }
 
-fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadError> {
-    read_row(VERSION, value).map_err(|cause| ReadError::row("receipt", key, cause))
+fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadRowError> {
+    decode_row(VERSION, value).map_err(|cause| ReadRowError::row("receipt", key, cause))
 }

@@ -1,7 +1,7 @@
-//! What the text of a send was rendered from. No decision reads these rows.
+//! The values from which the template of a message (send) was rendered. No decision reads these rows.
 //!
-//! Key: kind 0x12, the customer, 0x00 and the send (u128), big endian. Value, layout version 1. Each permit replaces the row, and the
-//! customer's retention removes it.
+//! Key: kind 0x12, the customer, 0x00 and the send (u128, big endian). Value: layout version 1. Each permit for a
+//! delivery attempt replaces the row, and the customer's retention removes it.
 
 use baton_customer::{HttpCall, RenderInputs};
 use baton_model::ids::SendId;
@@ -11,11 +11,11 @@ use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-use super::ReadError;
+use super::ReadRowError;
 use super::key::{self, Kind};
-use super::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row, row};
+use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 const VERSION: u8 = 1;
 
 layout_struct!(RenderInputs {
@@ -52,19 +52,21 @@ impl super::tests::made_up::MadeUp for Language {
     }
 }
 
-/// The row of a send; with `None`, its removal.
+/// Returns the write that stores a send's render inputs, or deletes them if `inputs` is `None`.
 pub fn render_inputs_write(customer: &CustomerId, send: SendId, inputs: Option<&RenderInputs>) -> RowWrite {
-    RowWrite { key: key_of(customer, send), value: inputs.map(|inputs| row(VERSION, inputs)) }
+    RowWrite { key: key_of(customer, send), value: inputs.map(|inputs| encode_row(VERSION, inputs)) }
 }
 
-/// What a send was rendered from; `None` if it got no permit from format 8 on, or is too old.
+/// Reads a send's render inputs. Returns `None` if they have expired, or if the send got no permit at data format 8 or
+/// later.
 pub fn render_inputs(
     records: &dyn Records,
     customer: &CustomerId,
     send: SendId,
-) -> Result<Option<RenderInputs>, ReadError> {
+) -> Result<Option<RenderInputs>, ReadRowError> {
     let key = key_of(customer, send);
-    let read = |value: Bytes| read_row(VERSION, &value).map_err(|cause| ReadError::row("render inputs", &key, cause));
+    let read =
+        |value: Bytes| decode_row(VERSION, &value).map_err(|cause| ReadRowError::row("render inputs", &key, cause));
     records.get(&key)?.map(read).transpose()
 }
 

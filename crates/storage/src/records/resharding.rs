@@ -1,14 +1,16 @@
-//! Restores the rows of a shard into a cluster that has a different number of shards.
+//! Restores the rows of a backed-up shard into a cluster with a different number of shards. The backup arrives in
+//! numbered *pieces*.
 //!
-//! | rows | go to |
+//! | rows | destination |
 //! |---|---|
-//! | of a customer, including timers, the outbox, indexes and tombstones | the customer's shard |
-//! | the offset of a partition | the shard that reads the partition |
+//! | a customer's rows, including timers, the outbox, indexes and tombstones | the customer's shard |
+//! | the offset of a broker partition | the shard that reads the partition |
 //! | statistics, tallies and event names | one shard, where they are added up; queries sum all shards |
-//! | segment sizes | nowhere: they are counted from the members that arrive |
+//! | segment sizes | none: they are counted from the members that arrive |
 //!
-//! Adding is not idempotent, so a marker row records each piece whose totals were added. Key: kind 0x38, the shard of the backup (u32) and
-//! the number of the piece (u32); the value says nothing. There is about one for each MiB of statistics, and they go into no backup.
+//! Adding is not idempotent, so a marker row records each piece whose totals were added. Key: kind 0x38, the backup's
+//! shard (u32) and the piece's number (u32). The value is unused. There is about one marker per MiB of statistics, and
+//! backups omit them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,11 +23,11 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::figures::merge_figures;
-use super::key::{self, Kind, MalformedKey};
-use super::kinds::{Inheritance, OwnerField};
-use super::layout::read_row;
-use super::{ReadError, cluster, event_names, outbox, segment_size_write, segment_sizes, tallies, tally_write};
+use super::key::{self, Kind, MalformedKeyError};
+use super::kinds::{OwnerField, SplitInheritance};
+use super::layout::decode_row;
+use super::statistics::merge_statistics;
+use super::{ReadRowError, cluster, event_names, outbox, segment_size_write, segment_sizes, tallies, tally_write};
 
 /// The shard of the backup from which a piece was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -41,22 +43,22 @@ const PREFIX_BYTES: usize = 1 + size_of::<WorkspaceId>();
 
 /// The rows of one piece that belong to one shard of this cluster.
 #[derive(Debug)]
-pub struct Share {
+pub struct PieceShare {
     /// The other shards that need the piece.
     pub other_shards: BTreeSet<ShardId>,
     rows: Vec<Row>,
     marker: Bytes,
 }
 
-impl Share {
+impl PieceShare {
     /// Selects the rows of `shard`, which is one of `shard_count`, from the piece with that number.
-    pub fn of(
+    pub fn from_piece(
         origin: PieceOrigin,
         number: u32,
         piece: Vec<RowWrite>,
         shard: ShardId,
         shard_count: u32,
-    ) -> Result<Self, ReadError> {
+    ) -> Result<Self, ReadRowError> {
         let mut rows = Vec::new();
         let mut other_shards = BTreeSet::new();
         if number == 0 {
@@ -68,11 +70,13 @@ impl Share {
         for RowWrite { key, value } in piece {
             let row = Row { key, value: value.unwrap_or_default() };
             let to = match owner(&row)? {
-                Owner::Customer(customer) => Slot::for_customer(WorkspaceId(0), &customer).initial_shard(shard_count),
-                Owner::Slot(slot) => slot.initial_shard(shard_count),
-                Owner::Partition(partition) => partition.initial_shard(shard_count),
-                Owner::Totals => ShardId(origin.shard.0 * shard_count / origin.shard_count),
-                Owner::Recounted => continue,
+                RowOwner::Customer(customer) => {
+                    Slot::for_customer(WorkspaceId(0), &customer).initial_shard(shard_count)
+                }
+                RowOwner::Slot(slot) => slot.initial_shard(shard_count),
+                RowOwner::Partition(partition) => partition.initial_shard(shard_count),
+                RowOwner::Totals => ShardId(origin.shard.0 * shard_count / origin.shard_count),
+                RowOwner::Recounted => continue,
             };
             other_shards.insert(to);
             rows.extend((to == shard).then_some(row));
@@ -82,19 +86,20 @@ impl Share {
         Ok(Self { other_shards, rows, marker: marker.into() })
     }
 
-    /// The writes that add these rows to the shard, in one batch that no other may precede. Adding them again changes nothing.
-    pub fn writes(self, records: &dyn Records) -> Result<Vec<RowWrite>, ReadError> {
+    /// Returns the writes that add these rows to the shard. They must be applied as one batch, before any other write.
+    /// Adding the same share again changes nothing.
+    pub fn writes(self, records: &dyn Records) -> Result<Vec<RowWrite>, ReadRowError> {
         let Self { mut rows, marker, .. } = self;
-        let tallies: Vec<Row> = rows.extract_if(.., |row| is(row, Kind::Tally)).collect();
-        let figures: Vec<Row> = rows.extract_if(.., |row| is(row, Kind::Figures)).collect();
+        let tallies: Vec<Row> = rows.extract_if(.., |row| has_kind(row, Kind::Tally)).collect();
+        let statistics: Vec<Row> = rows.extract_if(.., |row| has_kind(row, Kind::Statistics)).collect();
         let names: BTreeMap<Bytes, Bytes> =
-            rows.extract_if(.., |row| is(row, Kind::EventNames)).map(|row| (row.key, row.value)).collect();
+            rows.extract_if(.., |row| has_kind(row, Kind::EventNames)).map(|row| (row.key, row.value)).collect();
         let mut writes: Vec<_> =
             rows.into_iter().map(|Row { key, value }| RowWrite { key, value: Some(value) }).collect();
         writes.extend(count_members(records, &writes)?);
-        if !(tallies.is_empty() && figures.is_empty() && names.is_empty()) && records.get(&marker)?.is_none() {
+        if !(tallies.is_empty() && statistics.is_empty() && names.is_empty()) && records.get(&marker)?.is_none() {
             writes.extend(merge_tallies(records, &tallies)?);
-            writes.extend(merge_figures(records, &figures)?);
+            writes.extend(merge_statistics(records, &statistics)?);
             if !names.is_empty() {
                 let mut sum = event_names::read(records)?;
                 sum.merge(event_names::read(&names)?);
@@ -108,8 +113,8 @@ impl Share {
     }
 }
 
-/// What decides the shard of a row.
-enum Owner {
+/// Determines the destination of a row. See the table in the module documentation.
+enum RowOwner {
     Customer(CustomerId),
     Slot(Slot),
     Partition(PartitionId),
@@ -117,58 +122,58 @@ enum Owner {
     Recounted,
 }
 
-/// Whether a row of a shard is that customer's.
+/// Returns whether a shard's row belongs to `customer`.
 pub(super) fn belongs_to(row: &Row, customer: &CustomerId) -> bool {
-    matches!(owner(row), Ok(Owner::Customer(owner)) if owner == *customer)
+    matches!(owner(row), Ok(RowOwner::Customer(owner)) if owner == *customer)
 }
 
-fn owner(row: &Row) -> Result<Owner, ReadError> {
+fn owner(row: &Row) -> Result<RowOwner, ReadRowError> {
     let Row { key, value } = row;
-    let malformed = || MalformedKey::new("restored", key);
+    let malformed = || MalformedKeyError::new("restored", key);
     let rest = key.get(PREFIX_BYTES..).ok_or_else(malformed)?;
     let kind = Kind::of(key).ok_or_else(malformed)?;
     let field = match (kind.inheritance(), kind) {
-        (Inheritance::Owner(field), _) => field,
-        (_, Kind::Progress) => return Ok(Owner::Partition(partition(rest).ok_or_else(malformed)?)),
-        (_, Kind::Tally | Kind::Figures | Kind::EventNames) => return Ok(Owner::Totals),
-        (_, Kind::SegmentSize) => return Ok(Owner::Recounted),
+        (SplitInheritance::Owner(field), _) => field,
+        (_, Kind::Progress) => return Ok(RowOwner::Partition(partition(rest).ok_or_else(malformed)?)),
+        (_, Kind::Tally | Kind::Statistics | Kind::EventNames) => return Ok(RowOwner::Totals),
+        (_, Kind::SegmentSize) => return Ok(RowOwner::Recounted),
         _ => return Err(malformed().into()),
     };
-    Ok(Owner::Customer(match field {
+    Ok(RowOwner::Customer(match field {
         OwnerField::KeyStart => key::customer_of(key)?.0,
         OwnerField::KeyEnd => {
             let last = rest.rsplit(|byte| *byte == 0).next().unwrap_or_default();
             key::read_member(key, key.len() - last.len())?
         }
         OwnerField::KeySlot if kind == Kind::Receipt => {
-            return Ok(Owner::Slot(super::receipts::slot(key).ok_or_else(malformed)?));
+            return Ok(RowOwner::Slot(super::receipts::slot(key).ok_or_else(malformed)?));
         }
         OwnerField::KeySlot => {
-            return Ok(Owner::Slot(Slot(u16::from_be_bytes(*rest.first_chunk().ok_or_else(malformed)?))));
+            return Ok(RowOwner::Slot(Slot(u16::from_be_bytes(*rest.first_chunk().ok_or_else(malformed)?))));
         }
         OwnerField::TimerKey => key::read_timer(key)?.1,
-        OwnerField::OutboxValue => outbox::read(value).map_err(|cause| ReadError::row("outbox", key, cause))?.0,
+        OwnerField::OutboxValue => outbox::read(value).map_err(|cause| ReadRowError::row("outbox", key, cause))?.0,
         OwnerField::SendValue => {
-            let send = read_row::<(CustomerId, SendId)>(cluster::VERSION, value);
-            send.map_err(|cause| ReadError::row("provider id", key, cause))?.0
+            let send = decode_row::<(CustomerId, SendId)>(cluster::VERSION, value);
+            send.map_err(|cause| ReadRowError::row("provider id", key, cause))?.0
         }
     }))
 }
 
-/// The slot of a row, if it has one.
-pub(super) fn slot_of(row: &Row) -> Result<Option<Slot>, ReadError> {
+/// Returns the hash slot of the row's customer, if it has one.
+pub(super) fn slot_of(row: &Row) -> Result<Option<Slot>, ReadRowError> {
     Ok(match owner(row)? {
-        Owner::Customer(customer) => Some(Slot::for_customer(WorkspaceId(0), &customer)),
-        Owner::Slot(slot) => Some(slot),
-        Owner::Partition(_) | Owner::Totals | Owner::Recounted => None,
+        RowOwner::Customer(customer) => Some(Slot::for_customer(WorkspaceId(0), &customer)),
+        RowOwner::Slot(slot) => Some(slot),
+        RowOwner::Partition(_) | RowOwner::Totals | RowOwner::Recounted => None,
     })
 }
 
-fn is(row: &Row, kind: Kind) -> bool {
+fn has_kind(row: &Row, kind: Kind) -> bool {
     row.key.first() == Some(&(kind as u8))
 }
 
-/// The text up to the first 0x00, and the bytes after that.
+/// Splits `bytes` into the string before the first 0x00 and the bytes after it.
 fn take_text(bytes: &[u8]) -> Option<(&str, &[u8])> {
     let end = bytes.iter().position(|byte| *byte == 0)?;
     Some((str::from_utf8(&bytes[..end]).ok()?, &bytes[end + 1..]))
@@ -181,13 +186,13 @@ fn partition(rest: &[u8]) -> Option<PartitionId> {
     Some(PartitionId { source: source.parse().ok()?, topic: topic.to_owned(), number })
 }
 
-/// The sizes of the segments that gain or lose members through these writes, whose keys must differ.
-pub(super) fn count_members(records: &dyn Records, writes: &[RowWrite]) -> Result<Vec<RowWrite>, ReadError> {
+/// Returns the size updates for the segments that gain or lose members through `writes`, whose keys must be distinct.
+pub(super) fn count_members(records: &dyn Records, writes: &[RowWrite]) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut changes = BTreeMap::<SegmentId, i64>::new();
     for RowWrite { key, value } in writes.iter().filter(|row| Kind::of(&row.key) == Some(Kind::Member)) {
         if records.get(key)?.is_some() != value.is_some() {
             let segment = take_text(&key[PREFIX_BYTES..]).and_then(|(segment, _)| segment.parse().ok());
-            *changes.entry(segment.ok_or_else(|| MalformedKey::new("member", key))?).or_default() +=
+            *changes.entry(segment.ok_or_else(|| MalformedKeyError::new("member", key))?).or_default() +=
                 if value.is_some() { 1 } else { -1 };
         }
     }
@@ -199,12 +204,12 @@ pub(super) fn count_members(records: &dyn Records, writes: &[RowWrite]) -> Resul
         .collect())
 }
 
-fn merge_tallies(records: &dyn Records, rows: &[Row]) -> Result<Vec<RowWrite>, ReadError> {
+fn merge_tallies(records: &dyn Records, rows: &[Row]) -> Result<Vec<RowWrite>, ReadRowError> {
     let merge = |Row { key, value }: &Row| {
         let read = |value: &[u8]| {
-            read_row::<JourneyCounts>(tallies::VERSION, value).map_err(|cause| ReadError::row("tally", key, cause))
+            decode_row::<JourneyCounts>(tallies::VERSION, value).map_err(|cause| ReadRowError::row("tally", key, cause))
         };
-        let mut sum = records.get(key)?.map(|known| read(&known)).transpose()?.unwrap_or_default();
+        let mut sum = records.get(key)?.map(|stored| read(&stored)).transpose()?.unwrap_or_default();
         sum += read(value)?;
         let (journey, version) = key::read_tally(key)?;
         Ok(tally_write(&journey, version, &sum))
@@ -221,15 +226,15 @@ mod tests {
     use super::*;
     use crate::engine::fjall::FjallStore;
     use crate::records::erasures;
-    use crate::records::layout::row;
+    use crate::records::layout::encode_row;
     use crate::records::tests::made_up::{Choices, MadeUp};
     use crate::records::{attention_write, provider_id_write};
 
-    /// Rows that the tests of whole nodes do not have in their backups.
+    /// Covers the kinds of rows that are missing from the backups in whole-node tests.
     #[test]
     fn a_row_goes_to_the_shard_that_reads_it() {
-        let folder = tempfile::tempdir().unwrap();
-        let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
         let mut piece = Vec::new();
         let mut expected = BTreeMap::<ShardId, BTreeSet<Bytes>>::new();
         for number in 0..20 {
@@ -237,7 +242,7 @@ mod tests {
             let send = SendId(number.into());
             let partition = PartitionId { source: "orders".parse().unwrap(), topic: "shop/orders".to_owned(), number };
             let home = Slot::for_customer(WorkspaceId(0), &customer).initial_shard(5);
-            let deferred = [key::customer_prefix(Kind::Deferred, &customer), vec![0; 8]].concat();
+            let deferred = [key::customer_prefix(Kind::Backlog, &customer), vec![0; 8]].concat();
             let offset = [&key::prefix(Kind::Progress)[..], b"orders\0shop/orders\0", &number.to_be_bytes()].concat();
             let id = ErasureId { slot: Slot::for_customer(WorkspaceId(0), &customer), hash: number.into() };
             let tombstone = Tombstone { id, ..Tombstone::make_up(&mut Choices::new(&[])) };
@@ -245,7 +250,7 @@ mod tests {
                 (home, erasures::tombstone_write(&tombstone)),
                 (home, crate::records::receipts::waiting_write(&tombstone)),
                 (home, erasures::pending_write(&customer, &tombstone)),
-                (home, RowWrite { key: key::outbox(send), value: Some(row(1, &customer)) }),
+                (home, RowWrite { key: key::outbox(send), value: Some(encode_row(1, &customer)) }),
                 (home, RowWrite { key: deferred.into(), value: Some(Bytes::new()) }),
                 (home, attention_write(&customer, true)),
                 (home, provider_id_write("sms", &number.to_string(), Timestamp::UNIX_EPOCH, &(customer, send))),
@@ -257,7 +262,7 @@ mod tests {
         }
         for (shard, keys) in &expected {
             let origin = PieceOrigin { shard: ShardId(0), shard_count: 1 };
-            let share = Share::of(origin, 1, piece.clone(), *shard, 5).unwrap();
+            let share = PieceShare::from_piece(origin, 1, piece.clone(), *shard, 5).unwrap();
             assert!(share.other_shards.iter().eq(expected.keys().filter(|other| *other != shard)));
             let rows = store.open(&KeyspaceName::new(format!("s{shard}")).unwrap()).unwrap();
             rows.write(&share.writes(&*rows).unwrap()).unwrap();

@@ -1,9 +1,9 @@
-//! The incremental state of a customer's rules.
+//! The incremental state of a customer's rules. A *track* caches the events that match one event selector, so that
+//! rules need not read the history.
 //!
-//! Sections 16 and 17. Only customers with a checkpoint have them. Layout version 1, from format 8.
-//!
-//! Section 16 has the tracks, and the number of the newest event that they account for. When later events do not change the tracks, only
-//! that number is written, as section 17.
+//! Section 16 has the tracks, and the number of the newest event that they include. If later events do not change the
+//! tracks, only that number is written, as section 17. Only customers whose history has reached its first checkpoint
+//! have these sections. Layout version 1, from data format 8.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -13,19 +13,20 @@ use baton_model::encoding::timestamp_from_millis;
 use baton_model::history::InputNumber;
 use bytes::Bytes;
 
-use super::layout::{ByteReader, Layout, MalformedDataError, read_row, read_row_by, row, row_by};
+use super::layout::{ByteReader, Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with};
 
-/// The sections' numbers within the customer.
+/// The numbers of the two sections in a customer's state.
 pub(crate) const SECTION: u8 = 16;
 pub(crate) const POSITION_SECTION: u8 = 17;
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 const VERSION: u8 = 1;
 
-/// The most bytes of tracks that are stored. The largest tracks are left out, and are built again from the history after each load.
+/// The most bytes of tracks that are stored. The largest tracks are left out, and are built again from the history
+/// after each load.
 const BYTES_MAX: usize = 256 * 1024;
 
-/// Bits that say which optional parts a match has.
+/// Flags for the optional parts of a match.
 const HAS_ID: u8 = 1;
 const HAS_VALUE: u8 = 1 << 1;
 const HAS_FIELDS: u8 = 1 << 2;
@@ -44,7 +45,7 @@ pub(crate) fn write(rules: &StoredRules) -> Bytes {
         bytes += track.len();
         bytes <= BYTES_MAX
     });
-    row_by(VERSION, |out| {
+    encode_row_with(VERSION, |out| {
         (rules.through, rules.is_unsaved).put(out);
         (rules.untouched.len() as u64).put(out);
         out.extend(rules.untouched.iter().flat_map(|key| key.to_be_bytes()));
@@ -55,7 +56,7 @@ pub(crate) fn write(rules: &StoredRules) -> Bytes {
 
 pub(crate) fn read(bytes: &[u8]) -> Result<StoredRules, MalformedDataError> {
     let key = |input: &mut ByteReader<'_>| input.array().map(u64::from_be_bytes);
-    read_row_by(VERSION, bytes, |input| {
+    decode_row_with(VERSION, bytes, |input| {
         let (through, is_unsaved) = Layout::take(input)?;
         let untouched = (0..input.count()?).map(|_| key(input)).collect::<Result<_, _>>()?;
         let tracks = (0..input.count()?).map(|_| Ok((key(input)?, Arc::new(take_track(input)?))));
@@ -64,12 +65,13 @@ pub(crate) fn read(bytes: &[u8]) -> Result<StoredRules, MalformedDataError> {
 }
 
 pub(crate) fn write_position(rules: &StoredRules) -> Bytes {
-    row(VERSION, &rules.through)
+    encode_row(VERSION, &rules.through)
 }
 
-/// Applies section 17. It says nothing about unsaved tracks, which a leader has handed to the warm standby.
+/// Applies section 17 to `rules`. The position does not apply to unsaved tracks, which a leader has passed from memory
+/// to the standby cache.
 pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRules) -> Result<(), MalformedDataError> {
-    let through: InputNumber = read_row(VERSION, bytes)?;
+    let through: InputNumber = decode_row(VERSION, bytes)?;
     if !rules.is_unsaved {
         rules.through = rules.through.max(through);
     }
@@ -80,26 +82,26 @@ fn put_track(track: &Track, out: &mut Vec<u8>) {
     track.floor().put(out);
     track.refused().is_some().put(out);
     (track.matches().len() as u64).put(out);
-    let mut before = (0, 0);
-    for known in track.matches().iter().chain(track.refused()) {
-        put_match(known, &mut before, out);
+    let mut previous = (0, 0);
+    for matched in track.matches().iter().chain(track.refused()) {
+        put_match(matched, &mut previous, out);
     }
 }
 
 fn take_track(input: &mut ByteReader<'_>) -> Result<Track, MalformedDataError> {
     let (floor, has_refused) = Layout::take(input)?;
-    let mut before = (0, 0);
-    let matches = (0..input.count()?).map(|_| take_match(input, &mut before)).collect::<Result<VecDeque<_>, _>>()?;
-    let refused = if has_refused { Some(take_match(input, &mut before)?) } else { None };
+    let mut previous = (0, 0);
+    let matches = (0..input.count()?).map(|_| take_match(input, &mut previous)).collect::<Result<VecDeque<_>, _>>()?;
+    let refused = if has_refused { Some(take_match(input, &mut previous)?) } else { None };
     Ok(Track::new(floor, matches, refused))
 }
 
-/// Writes the time and the number as differences from those of the match `before`.
-fn put_match(known: &Match, before: &mut (i64, i64), out: &mut Vec<u8>) {
-    let Match { at, number, id, value, fields, is_unknown } = known;
-    let place = (at.as_millisecond(), number.0.cast_signed());
-    (place.0.wrapping_sub(before.0), place.1.wrapping_sub(before.1)).put(out);
-    *before = place;
+/// Encodes a match. Its time and number are stored as differences from `previous`, which is then updated.
+fn put_match(matched: &Match, previous: &mut (i64, i64), out: &mut Vec<u8>) {
+    let Match { at, number, id, value, fields, is_unknown } = matched;
+    let position = (at.as_millisecond(), number.0.cast_signed());
+    (position.0.wrapping_sub(previous.0), position.1.wrapping_sub(previous.1)).put(out);
+    *previous = position;
     let bits = [
         (id.is_some(), HAS_ID),
         (value.is_some(), HAS_VALUE),
@@ -119,8 +121,8 @@ fn put_match(known: &Match, before: &mut (i64, i64), out: &mut Vec<u8>) {
     }
 }
 
-fn take_match(input: &mut ByteReader<'_>, before: &mut (i64, i64)) -> Result<Match, MalformedDataError> {
-    *before = (before.0.wrapping_add(input.i64()?), before.1.wrapping_add(input.i64()?));
+fn take_match(input: &mut ByteReader<'_>, previous: &mut (i64, i64)) -> Result<Match, MalformedDataError> {
+    *previous = (previous.0.wrapping_add(input.i64()?), previous.1.wrapping_add(input.i64()?));
     let bits = input.byte()?;
     if bits >= IS_UNKNOWN << 1 {
         return Err(MalformedDataError::UnknownTag { kind: "match", tag: bits });
@@ -129,8 +131,8 @@ fn take_match(input: &mut ByteReader<'_>, before: &mut (i64, i64)) -> Result<Mat
     let value = (bits & HAS_VALUE != 0).then(|| Layout::take(input)).transpose()?;
     let fields = (bits & HAS_FIELDS != 0).then(|| Layout::take(input)).transpose()?;
     Ok(Match {
-        at: timestamp_from_millis(before.0)?,
-        number: InputNumber(before.1.cast_unsigned()),
+        at: timestamp_from_millis(previous.0)?,
+        number: InputNumber(previous.1.cast_unsigned()),
         id,
         value,
         fields: fields.map(|(properties, context)| Box::new(EventFields { properties, context })),

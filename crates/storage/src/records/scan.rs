@@ -1,4 +1,7 @@
-//! Reads the customers of a shard in the order of their ids.
+//! Scans the customers of a shard in the order of their ids.
+//!
+//! A customer's state (a base row and a delta row) and their history are different kinds of rows, so a scan merges two
+//! cursors. In the legacy layout there is no base row, and the sections of the state are stored with the history.
 
 use baton_customer::{Customer, CustomerHead};
 use baton_model::text_id::CustomerId;
@@ -6,56 +9,59 @@ use baton_ports::record_store::{KeyRange, Records, Row, Rows};
 use bytes::Bytes;
 
 use super::key::{self, CustomerPart, Kind};
-use super::layout::read_row;
-use super::loading::Reading;
-use super::state::State;
+use super::layout::decode_row;
+use super::loading::CustomerLoader;
+use super::state::EncodedState;
 use super::{
-    ReadError, attention, has_customer, load_customer_at_rest, {head, legacy},
+    ReadRowError, attention, has_customer, load_customer_lazily, {head, legacy},
 };
 
-/// A seek costs about as much as reading this many rows, so fewer are skipped by reading on.
+/// A seek costs about as much as reading this many rows, so shorter runs are skipped by reading them.
 pub(super) const ROWS_PER_SEEK: usize = 32;
 
 /// How much of each customer a scan reads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Detail {
-    /// The sections, at a cost that does not grow with the history. The head may lag, because most events do not write it.
+pub enum ScanDetail {
+    /// Only the state, at a cost that does not grow with the history. The counters in its head section may lag, because
+    /// most events do not write them.
     State,
-    /// The sections and all events.
+    /// The state and all events.
     History,
 }
 
-/// An iterator over customers. It skips aliases unless it is asked for them, and always skips what an erasure has yet to remove.
+/// An iterator over customers. It skips partly erased customers and, by default, aliases (ids that were merged into
+/// another customer).
 #[must_use]
 pub struct CustomerScan<'r> {
     records: &'r dyn Records,
-    source: Source<'r>,
+    source: IdSource<'r>,
     with_aliases: bool,
     is_spent: Box<dyn Fn() -> bool + 'r>,
     /// The last id that was read. `None` before the first and after the end.
     last: Option<CustomerId>,
 }
 
-enum Source<'r> {
-    All(Box<CustomerIds<'r>>, Detail),
-    Index(Box<dyn Iterator<Item = Result<CustomerId, ReadError>>>),
+/// Where a scan gets its ids: from all customers, or from an index.
+enum IdSource<'r> {
+    All(Box<CustomerIds<'r>>, ScanDetail),
+    Index(Box<dyn Iterator<Item = Result<CustomerId, ReadRowError>>>),
 }
 
-/// The ids of customers in either layout. It may include those of which an erasure has yet to remove rows.
+/// An iterator over customer ids in either layout. It may include partly erased customers.
 pub(super) struct CustomerIds<'r> {
     states: IdCursor<'r>,
-    /// Only if events are needed, or if some customers may have no base.
+    /// Present only if events are needed, or if some customers may have no base row.
     histories: Option<IdCursor<'r>>,
     current: Option<CustomerId>,
 }
 
-/// The ids that have rows of a kind.
+/// A cursor over the customer ids that have rows of one kind.
 pub(super) struct IdCursor<'r> {
     records: &'r dyn Records,
     kind: Kind,
     rows: Rows,
     peeked: Option<Row>,
-    /// What the keys of the current id begin with.
+    /// The key prefix of the current id.
     prefix: Option<Bytes>,
     /// The current id.
     id: Option<CustomerId>,
@@ -63,13 +69,13 @@ pub(super) struct IdCursor<'r> {
 
 impl<'r> CustomerScan<'r> {
     /// Scans the customers whose ids follow `after`.
-    pub fn new(records: &'r dyn Records, after: Option<&CustomerId>, detail: Detail) -> Self {
-        Self::over(records, Source::All(Box::new(CustomerIds::reading(records, after, detail)), detail))
+    pub fn new(records: &'r dyn Records, after: Option<&CustomerId>, detail: ScanDetail) -> Self {
+        Self::from_source(records, IdSource::All(Box::new(CustomerIds::with_detail(records, after, detail)), detail))
     }
 
-    /// Scans the state of only those who may have a dead letter or be parked.
+    /// Scans only the customers who may have a dead letter (a failed decision) or be parked (suspended).
     pub fn needing_attention(records: &'r dyn Records, after: Option<&CustomerId>) -> Self {
-        Self::over(records, Source::Index(Box::new(attention::ids(records, after))))
+        Self::from_source(records, IdSource::Index(Box::new(attention::ids(records, after))))
     }
 
     /// Includes the customers that were merged into others.
@@ -77,34 +83,34 @@ impl<'r> CustomerScan<'r> {
         Self { with_aliases: true, ..self }
     }
 
-    /// Ends early once a budget `is_spent`, but only after some progress.
-    pub fn within(self, is_spent: impl Fn() -> bool + 'r) -> Self {
+    /// Ends the scan early once `is_spent` returns `true`, but not before one id was read.
+    pub fn with_budget(self, is_spent: impl Fn() -> bool + 'r) -> Self {
         Self { is_spent: Box::new(is_spent), ..self }
     }
 
-    /// The id after which to continue, or `None` if no customer is left.
+    /// Returns the id after which to continue, or `None` if no customer is left.
     pub fn into_cursor(mut self) -> Option<CustomerId> {
         self.next_id().and(self.last)
     }
 
-    fn over(records: &'r dyn Records, source: Source<'r>) -> Self {
+    fn from_source(records: &'r dyn Records, source: IdSource<'r>) -> Self {
         Self { records, source, with_aliases: false, is_spent: Box::new(|| false), last: None }
     }
 
-    fn next_id(&mut self) -> Option<Result<CustomerId, ReadError>> {
+    fn next_id(&mut self) -> Option<Result<CustomerId, ReadRowError>> {
         match &mut self.source {
-            Source::All(ids, _) => ids.next(),
-            Source::Index(ids) => ids.next(),
+            IdSource::All(ids, _) => ids.next(),
+            IdSource::Index(ids) => ids.next(),
         }
     }
 
-    fn advance(&mut self) -> Result<Option<Customer>, ReadError> {
+    fn advance(&mut self) -> Result<Option<Customer>, ReadRowError> {
         while self.last.is_none() || !(self.is_spent)() {
             self.last = self.next_id().transpose()?;
             let Some(id) = &self.last else { break };
             let customer = match &mut self.source {
-                Source::All(ids, detail) => ids.read(id, *detail)?,
-                Source::Index(_) => load_customer_at_rest(self.records, id)?,
+                IdSource::All(ids, detail) => ids.read(id, *detail)?,
+                IdSource::Index(_) => load_customer_lazily(self.records, id)?,
             };
             if customer.as_ref().is_some_and(|customer| self.with_aliases || !customer.is_alias()) {
                 return Ok(customer);
@@ -115,7 +121,7 @@ impl<'r> CustomerScan<'r> {
 }
 
 impl Iterator for CustomerScan<'_> {
-    type Item = Result<Customer, ReadError>;
+    type Item = Result<Customer, ReadRowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.advance().transpose()
@@ -124,25 +130,25 @@ impl Iterator for CustomerScan<'_> {
 
 impl<'r> CustomerIds<'r> {
     pub(super) fn new(records: &'r dyn Records, after: Option<&CustomerId>) -> Self {
-        Self::reading(records, after, Detail::State)
+        Self::with_detail(records, after, ScanDetail::State)
     }
 
-    fn reading(records: &'r dyn Records, after: Option<&CustomerId>, detail: Detail) -> Self {
-        let states_suffice = detail == Detail::State && legacy::is_converted(records).unwrap_or(false);
+    fn with_detail(records: &'r dyn Records, after: Option<&CustomerId>, detail: ScanDetail) -> Self {
+        let states_suffice = detail == ScanDetail::State && legacy::is_converted(records).unwrap_or(false);
         let histories = (!states_suffice).then(|| IdCursor::new(records, Kind::Customer, after));
         Self { states: IdCursor::new(records, Kind::State, after), histories, current: None }
     }
 
-    /// Whether the current customer has a base row.
+    /// Returns whether the current customer has a base row.
     pub(super) fn has_base(&self) -> bool {
         self.states.id == self.current
     }
 
-    /// The head of the current customer as it was last written; `None` if there is none, or it is corrupt.
-    pub(super) fn stored_head(&mut self) -> Result<Option<CustomerHead>, ReadError> {
-        let read = |section: &[u8]| read_row(head::VERSION, section).ok();
+    /// Returns the current customer's head section as last written, or `None` if it is missing or corrupt.
+    pub(super) fn stored_head(&mut self) -> Result<Option<CustomerHead>, ReadRowError> {
+        let read = |section: &[u8]| decode_row(head::VERSION, section).ok();
         if let Some((base, delta)) = self.state_rows()? {
-            let section = State::parse(&base, delta.as_deref()).and_then(|state| state.section(head::SECTION));
+            let section = EncodedState::parse(&base, delta.as_deref()).and_then(|state| state.section(head::SECTION));
             return Ok(section.ok().flatten().as_deref().and_then(read));
         }
         let first = self.history().map(IdCursor::next_part).transpose()?.flatten();
@@ -151,7 +157,7 @@ impl<'r> CustomerIds<'r> {
             .and_then(|(_, row)| read(&row.value)))
     }
 
-    fn state_rows(&mut self) -> Result<Option<(Bytes, Option<Bytes>)>, ReadError> {
+    fn state_rows(&mut self) -> Result<Option<(Bytes, Option<Bytes>)>, ReadRowError> {
         if !self.has_base() {
             return Ok(None);
         }
@@ -163,27 +169,27 @@ impl<'r> CustomerIds<'r> {
         self.histories.as_mut().filter(|histories| histories.id == self.current)
     }
 
-    fn read(&mut self, id: &CustomerId, detail: Detail) -> Result<Option<Customer>, ReadError> {
-        let mut reading = Reading::default();
+    fn read(&mut self, id: &CustomerId, detail: ScanDetail) -> Result<Option<Customer>, ReadRowError> {
+        let mut loader = CustomerLoader::default();
         if let Some((base, delta)) = self.state_rows()? {
-            reading.take_state(id, &base, delta.as_deref())?;
+            loader.add_state(id, &base, delta.as_deref())?;
         }
         while let Some(history) = self.history()
             && let Some((part, row)) = history.next_part()?
         {
             match (detail, part) {
-                (Detail::History, _) | (_, CustomerPart::Section(_)) => reading.take_row(part, &row)?,
-                // A page stands for more inputs than are worth stepping over.
-                (_, CustomerPart::IndexPage(_) | CustomerPart::EventPage(_)) => history.seek(),
+                (ScanDetail::History, _) | (_, CustomerPart::Section(_)) => loader.add_row(part, &row)?,
+                // An index page implies so many history rows that a seek is cheaper than reading them.
+                (_, CustomerPart::IndexPage(_) | CustomerPart::EventPage(_)) => history.skip_current(),
                 _ => break,
             }
         }
-        Ok((reading.is_found() || has_customer(self.states.records, id)?).then(|| reading.finish(id.clone())))
+        Ok((loader.customer_exists() || has_customer(self.states.records, id)?).then(|| loader.finish(id.clone())))
     }
 }
 
 impl Iterator for CustomerIds<'_> {
-    type Item = Result<CustomerId, ReadError>;
+    type Item = Result<CustomerId, ReadRowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         for cursor in self.histories.iter_mut().chain([&mut self.states]).filter(|cursor| cursor.id == self.current) {
@@ -203,31 +209,31 @@ impl<'r> IdCursor<'r> {
         Self { records, kind, rows, peeked: None, prefix: None, id: None }
     }
 
-    /// The next row of the current customer. Only for [`Kind::Customer`] and [`Kind::State`].
-    fn next_part(&mut self) -> Result<Option<(CustomerPart, Row)>, ReadError> {
+    /// Returns the current customer's next row with its parsed key. Only for [`Kind::Customer`] and [`Kind::State`].
+    fn next_part(&mut self) -> Result<Option<(CustomerPart, Row)>, ReadRowError> {
         let Some(row) = self.next_row()? else { return Ok(None) };
         Ok(Some((key::customer_part(&row.key, self.prefix.as_ref().map_or(0, Bytes::len))?, row)))
     }
 
-    /// The next row of the current id. After its last one, the first row of the next id has been peeked at.
-    fn next_row(&mut self) -> Result<Option<Row>, ReadError> {
+    /// Returns the next row of the current id. Once it returns `None`, `peeked` holds the first row of the next id.
+    fn next_row(&mut self) -> Result<Option<Row>, ReadRowError> {
         if self.peeked.is_none() {
             self.peeked = self.rows.next().transpose()?;
         }
         Ok(self.peeked.take_if(|row| self.prefix.as_ref().is_some_and(|prefix| row.key.starts_with(prefix))))
     }
 
-    fn seek(&mut self) {
+    fn skip_current(&mut self) {
         self.rows = rows_after(self.records, self.kind, self.prefix.as_deref());
     }
 
-    fn advance(&mut self) -> Result<(), ReadError> {
+    fn advance(&mut self) -> Result<(), ReadRowError> {
         self.id = None;
         let mut skipped = 0;
         while self.next_row()?.is_some() {
             skipped += 1;
             if skipped == ROWS_PER_SEEK {
-                self.seek();
+                self.skip_current();
             }
         }
         let Some(first) = &self.peeked else { return Ok(()) };
@@ -239,7 +245,7 @@ impl<'r> IdCursor<'r> {
 }
 
 impl Iterator for IdCursor<'_> {
-    type Item = Result<CustomerId, ReadError>;
+    type Item = Result<CustomerId, ReadRowError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         self.advance().map(|()| self.id.clone()).transpose()

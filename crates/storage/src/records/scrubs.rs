@@ -1,4 +1,5 @@
-//! The schedule and progress of scrubs, which remove the bytes of erased customers from all disks, and what nodes report about them.
+//! The schedule and progress of scrubs, which remove the bytes of erased customers from all disks, and what nodes
+//! report about them.
 //!
 //! Key: kind 0x59 alone, in the system group. Value, layout version 1.
 
@@ -11,35 +12,37 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::{SignedDuration, Timestamp};
 
-use super::ReadError;
-use super::cluster::{VERSION, one, write};
+use super::ReadRowError;
+use super::cluster::{VERSION, read_singleton, write};
 use super::key::{self, Kind};
-use super::layout::{MalformedDataError, layout_enum, layout_struct, layout_words, read_row, row};
+use super::layout::{MalformedDataError, decode_row, encode_row, layout_enum, layout_newtypes, layout_struct};
 
-/// Identifies a scrub. It increases, and is taken from the wall clock so that it differs from the ids in a restored backup.
+/// Identifies a scrub. It increases, and is taken from the wall clock so that it differs from the ids in a restored
+/// backup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default)]
 pub struct ScrubId(pub i64);
 
-/// The cluster's scrubs. All times are customer time.
+/// The cluster's scrub settings and latest scrub. All times are customer time, the clock that development clusters can
+/// step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Scrubs {
+pub struct ScrubSchedule {
     /// The number of days within which an erased customer's bytes must be gone.
     pub erase_days: u32,
     /// The time of the oldest erasure whose bytes may still be on disk, as last reported.
     pub oldest_erasure: Option<Timestamp>,
     /// The scrub that is running or that ran last.
-    pub last: Option<Scrub>,
+    pub last: Option<ScrubRun>,
 }
 
 /// One scrub.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Scrub {
-    /// Its id.
+pub struct ScrubRun {
+    /// The scrub's id.
     pub id: ScrubId,
     /// When it started.
     pub started_at: Timestamp,
-    /// How far it is.
-    pub stage: Stage,
+    /// The current stage.
+    pub stage: ScrubStage,
     /// The nodes that have rewritten their files, each with the newest replica that had moved to it by then.
     pub rewritten: BTreeMap<NodeId, ReplicaId>,
     /// One sentence for each shard or node that has not finished the stage.
@@ -48,31 +51,31 @@ pub struct Scrub {
 
 /// The stages of a scrub, in their order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Stage {
+pub enum ScrubStage {
     /// Shard leaders delete the remaining rows that name erased customers.
     Sweeping,
     /// Each node rewrites its files.
     Rewriting,
-    /// All nodes had done so by that time. Shard leaders issue the receipts.
+    /// All nodes had rewritten their files by this time. Shard leaders now issue a receipt for each erasure.
     Confirming(Timestamp),
-    /// The receipts are issued, with that time.
+    /// The receipts are issued, and carry this time.
     Finished(Timestamp),
 }
 
-/// What a node tells the controller.
+/// A node's progress report to the controller, which coordinates the scrub.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct NodeReport {
-    /// The shards that it leads.
-    pub shards: BTreeMap<ShardId, ShardReport>,
+pub struct NodeScrubReport {
+    /// The progress of the shards that the node leads.
+    pub shards: BTreeMap<ShardId, ShardScrubReport>,
     /// The last scrub for which it has rewritten its files, and the newest replica that had moved to it by then.
     pub rewritten: Option<(ScrubId, ReplicaId)>,
-    /// Why it cannot rewrite them right now.
+    /// Why the node cannot rewrite its files at the moment.
     pub obstacle: Option<String>,
 }
 
-/// The same for one shard.
+/// The scrub progress of one shard.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct ShardReport {
+pub struct ShardScrubReport {
     /// The last scrub for which it was swept.
     pub swept: ScrubId,
     /// The time of the oldest erasure that no scrub covers.
@@ -83,67 +86,67 @@ pub struct ShardReport {
     pub obstacle: Option<String>,
 }
 
-layout_words!(ScrubId);
-layout_struct!(Scrubs { erase_days, oldest_erasure, last });
-layout_struct!(Scrub { id, started_at, stage, rewritten, waits_for });
-layout_enum!(Stage { 1 => Sweeping, 2 => Rewriting, 3 => Confirming(at), 4 => Finished(at) });
-layout_struct!(NodeReport { shards, rewritten, obstacle });
-layout_struct!(ShardReport { swept, waiting, covered, obstacle });
+layout_newtypes!(ScrubId);
+layout_struct!(ScrubSchedule { erase_days, oldest_erasure, last });
+layout_struct!(ScrubRun { id, started_at, stage, rewritten, waits_for });
+layout_enum!(ScrubStage { 1 => Sweeping, 2 => Rewriting, 3 => Confirming(at), 4 => Finished(at) });
+layout_struct!(NodeScrubReport { shards, rewritten, obstacle });
+layout_struct!(ShardScrubReport { swept, waiting, covered, obstacle });
 
-impl Default for Scrubs {
+impl Default for ScrubSchedule {
     fn default() -> Self {
         Self { erase_days: 7, oldest_erasure: None, last: None }
     }
 }
 
-impl Scrubs {
-    /// The scrub that is running.
-    pub fn running(&self) -> Option<&Scrub> {
-        self.last.as_ref().filter(|scrub| !matches!(scrub.stage, Stage::Finished(_)))
+impl ScrubSchedule {
+    /// Returns the running scrub, if any.
+    pub fn running(&self) -> Option<&ScrubRun> {
+        self.last.as_ref().filter(|scrub| !matches!(scrub.stage, ScrubStage::Finished(_)))
     }
 
     /// Starts a scrub, which replaces a running one and covers its erasures too.
     pub fn start(&mut self, now: Timestamp, wall_now: Timestamp) {
         let next = self.last.as_ref().map_or(1, |last| last.id.0 + 1);
         let id = ScrubId(wall_now.as_microsecond().max(next));
-        let stage = Stage::Sweeping;
-        self.last = Some(Scrub { id, started_at: now, stage, rewritten: BTreeMap::new(), waits_for: Vec::new() });
+        let stage = ScrubStage::Sweeping;
+        self.last = Some(ScrubRun { id, started_at: now, stage, rewritten: BTreeMap::new(), waits_for: Vec::new() });
     }
 
-    /// When a scrub starts for an erasure of that time: halfway to its deadline.
+    /// Returns when a scrub must start for an erasure at `erased_at`: halfway to its deadline.
     pub fn due(&self, erased_at: Timestamp) -> Timestamp {
         saturating_add(erased_at, SignedDuration::from_hours(12 * i64::from(self.erase_days)))
     }
 
-    /// By when the bytes of an erasure of that time must be gone.
+    /// Returns when the bytes of an erasure at `erased_at` must be gone.
     pub fn deadline(&self, erased_at: Timestamp) -> Timestamp {
         saturating_add(erased_at, SignedDuration::from_hours(24 * i64::from(self.erase_days)))
     }
 
-    /// By how much the oldest erasure has missed its deadline, if it has.
+    /// Returns by how much the oldest erasure has missed its deadline, if it has.
     pub fn overdue(&self, now: Timestamp) -> Option<SignedDuration> {
         Some(now.duration_since(self.deadline(self.oldest_erasure?))).filter(SignedDuration::is_positive)
     }
 }
 
-impl NodeReport {
-    /// The report on its way to the controller.
+impl NodeScrubReport {
+    /// Encodes the report for transfer to the controller.
     pub fn encode(&self) -> Bytes {
-        row(VERSION, self)
+        encode_row(VERSION, self)
     }
 
-    /// Reads what [`Self::encode`] wrote.
+    /// Decodes the output of [`Self::encode`].
     pub fn decode(bytes: &[u8]) -> Result<Self, MalformedDataError> {
-        read_row(VERSION, bytes)
+        decode_row(VERSION, bytes)
     }
 }
 
-/// The cluster's scrubs.
-pub fn scrubs(records: &dyn Records) -> Result<Scrubs, ReadError> {
-    Ok(one(records, Kind::Scrubs, "scrubs")?.unwrap_or_default())
+/// Reads the scrub schedule.
+pub fn scrubs(records: &dyn Records) -> Result<ScrubSchedule, ReadRowError> {
+    Ok(read_singleton(records, Kind::Scrubs, "scrubs")?.unwrap_or_default())
 }
 
-/// Their row.
-pub fn scrubs_write(scrubs: &Scrubs) -> RowWrite {
+/// Returns the write that stores the scrub schedule.
+pub fn scrubs_write(scrubs: &ScrubSchedule) -> RowWrite {
     write(key::prefix(Kind::Scrubs).into(), scrubs)
 }

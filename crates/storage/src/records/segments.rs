@@ -1,14 +1,16 @@
-//! The segments section.
+//! The segments section of a customer's state: their memberships, and when the passing of time can next change (*flip*)
+//! them.
 //!
-//! Section 3. At most one per customer. Layout version 1; from format 8, version 2 if a segment has no value.
+//! Section 3, layout version 1. From data format 8, version 2 is written if a segment is *undecided*, because its rule
+//! could not be evaluated.
 
 use baton_customer::SegmentMemberships;
 use baton_model::format::DataFormat;
 use bytes::Bytes;
 
-use super::layout::{Layout, MalformedDataError, layout_struct, read_row, row, row_by};
+use super::layout::{Layout, MalformedDataError, decode_row, encode_row, encode_row_with, layout_struct};
 
-/// The section's number within the customer.
+/// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 3;
 
 const FIRST_VERSION: u8 = 1;
@@ -18,9 +20,9 @@ layout_struct!(SegmentMemberships { members, flips, undecided });
 
 pub(crate) fn write(segments: &SegmentMemberships, format: DataFormat) -> Bytes {
     if format >= DataFormat::RULE_STATE && !segments.undecided.is_empty() {
-        return row(VERSION, segments);
+        return encode_row(VERSION, segments);
     }
-    row_by(FIRST_VERSION, |out| {
+    encode_row_with(FIRST_VERSION, |out| {
         segments.members.put(out);
         segments.flips.put(out);
     })
@@ -28,8 +30,8 @@ pub(crate) fn write(segments: &SegmentMemberships, format: DataFormat) -> Bytes 
 
 pub(crate) fn read(bytes: &[u8]) -> Result<SegmentMemberships, MalformedDataError> {
     if bytes.first() != Some(&FIRST_VERSION) {
-        return read_row(VERSION, bytes);
+        return decode_row(VERSION, bytes);
     }
-    let (members, flips) = read_row(FIRST_VERSION, bytes)?;
+    let (members, flips) = decode_row(FIRST_VERSION, bytes)?;
     Ok(SegmentMemberships { members, flips, undecided: Vec::new() })
 }

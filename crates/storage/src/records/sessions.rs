@@ -4,8 +4,8 @@
 
 use std::collections::BTreeMap;
 
-use super::ReadError;
-use super::cluster::{one, write};
+use super::ReadRowError;
+use super::cluster::{read_singleton, write};
 use super::key::{self, Kind};
 use super::layout::layout_struct;
 use baton_ports::record_store::Records;
@@ -18,16 +18,17 @@ const SESSIONS_MAX: usize = 2_000;
 /// Sessions that must no longer be accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct EndedSessions {
-    /// When each would have expired, by its id.
+    /// The original expiry time of each ended session, by session id.
     expiries: BTreeMap<u64, Timestamp>,
-    /// All sessions that expire by this time have ended. It rises when one is forgotten early, so that none becomes valid again.
+    /// All sessions that expire by this time have ended. It rises when one is forgotten early, so that none becomes
+    /// valid again.
     floor: Timestamp,
 }
 
 layout_struct!(EndedSessions { expiries, floor });
 
 impl EndedSessions {
-    /// Whether a session has ended.
+    /// Returns whether a session has ended.
     pub fn contains(&self, id: u64, expires_at: Timestamp) -> bool {
         expires_at <= self.floor || self.expiries.contains_key(&id)
     }
@@ -42,14 +43,14 @@ impl EndedSessions {
     }
 }
 
-/// Their row.
+/// Returns the write that stores the ended sessions.
 pub fn ended_sessions_write(sessions: &EndedSessions) -> RowWrite {
     write(key::prefix(Kind::EndedSessions).into(), sessions)
 }
 
-/// The sessions that have ended.
-pub fn ended_sessions(records: &dyn Records) -> Result<EndedSessions, ReadError> {
-    Ok(one(records, Kind::EndedSessions, "ended sessions")?.unwrap_or_default())
+/// Reads the ended sessions.
+pub fn ended_sessions(records: &dyn Records) -> Result<EndedSessions, ReadRowError> {
+    Ok(read_singleton(records, Kind::EndedSessions, "ended sessions")?.unwrap_or_default())
 }
 
 #[cfg(test)]

@@ -1,12 +1,14 @@
-//! The steps that copy a running shard into one of its children.
+//! Copies a running shard (the parent) into one of its two children during a split, step by step.
 //!
-//! Each step replays the parent's newest entries, and then makes the next range of keys equal to a snapshot that is no older than those
-//! entries. So every key ends with the parent's last write to it, and no snapshot is held between steps. If the log was purged, the scan
-//! starts again over the rows that are there.
+//! Each step replays the parent's newest log entries, and then makes the next range of keys equal to a snapshot that is
+//! no older than those entries. Every key thus ends with the parent's last write to it, and no snapshot is held between
+//! steps. If the log was purged, the scan starts again over the existing rows.
 //!
-//! A step depends only on stored rows. Its batch has the next number of the child's gate, so it is refused if another node wrote first.
+//! A shard's *gate* is the epoch (leadership period) and number of its last batch, and admits only the next batch. A
+//! step depends only on stored rows, so the child's gate rejects it if another node wrote first. Finally the parent is
+//! *sealed* against further writes.
 //!
-//! Key of the progress: kind 0x6e alone, in the child. Value, layout version 1.
+//! Key of the progress: kind 0x6e alone, in the child. Value: layout version 1.
 
 use std::collections::BTreeMap;
 use std::ops::{Bound, Range};
@@ -17,11 +19,11 @@ use baton_shard_protocol::entry::{Activate, Batch, Changes, Entry, RowWrite};
 use baton_shard_protocol::gate::Gate;
 use bytes::Bytes;
 
-use super::ReadError;
-use super::cluster::{one, write};
-use super::key::{self, MalformedKey};
-use super::kinds::{Inheritance, Kind, OwnerField};
-use super::layout::{layout_struct, layout_words};
+use super::ReadRowError;
+use super::cluster::{read_singleton, write};
+use super::key::{self, MalformedKeyError};
+use super::kinds::{Kind, OwnerField, SplitInheritance};
+use super::layout::{layout_newtypes, layout_struct};
 use super::resharding::{count_members, slot_of};
 
 /// How far a child has been copied.
@@ -29,35 +31,35 @@ use super::resharding::{count_members, slot_of};
 pub struct CopyProgress {
     /// The parent's last entry that was replayed.
     pub index: u64,
-    /// The parent's gate after it.
+    /// The parent's gate after that entry.
     pub gate: Gate,
-    /// The last key that was scanned. `None` once all were.
+    /// The last key that was scanned. `None` once the scan is complete.
     cursor: Option<Vec<u8>>,
 }
 
-layout_words!(Seq);
+layout_newtypes!(Seq);
 layout_struct!(Gate { epoch, seq, definitions_version, at });
 layout_struct!(CopyProgress { index, gate, cursor });
 
-/// A replica after one entry.
+/// The state of a replica after it has applied a log entry.
 #[derive(Clone, Copy)]
-pub struct Snapshot<'a> {
-    /// Its rows.
+pub struct ReplicaSnapshot<'a> {
+    /// The replica's rows.
     pub rows: &'a dyn Records,
     /// The index of the entry.
     pub index: u64,
-    /// Its gate.
+    /// The replica's gate.
     pub gate: Gate,
 }
 
-/// Copies into one child.
+/// Computes the copy steps for one child.
 #[derive(Debug, Clone)]
-pub struct Copier {
-    /// The node that does it.
+pub struct SplitCopier {
+    /// The node that runs the copy.
     pub node: NodeId,
-    /// The child's slots.
+    /// The hash slots of the customers that the child owns.
     pub slots: Range<Slot>,
-    /// Whether those are the lower half.
+    /// Whether the child has the lower half of the parent's slots.
     pub is_first: bool,
     /// About how much of the parent one step scans.
     pub scan_bytes: usize,
@@ -66,38 +68,40 @@ pub struct Copier {
 type Writes = BTreeMap<Bytes, Option<Bytes>>;
 
 impl CopyProgress {
-    /// That of a child, once its copy has begun.
-    pub fn read(records: &dyn Records) -> Result<Option<Self>, ReadError> {
-        one(records, Kind::CopyProgress, "copy progress")
+    /// Reads a child's progress, or `None` if its copy has not started.
+    pub fn read(records: &dyn Records) -> Result<Option<Self>, ReadRowError> {
+        read_singleton(records, Kind::CopyProgress, "copy progress")
     }
 
-    /// Whether only the parent's newest entries can be missing.
+    /// Returns whether the scan is complete, so that only the parent's newest entries can be missing.
     pub fn is_scanned(&self) -> bool {
         self.cursor.is_none()
     }
 }
 
-/// The entry that seals the parent, if both children are complete up to the same batch.
+/// Returns the entry that seals the parent, if both children are complete up to the same batch.
 pub fn seal([first, second]: &[Option<CopyProgress>; 2]) -> Option<Entry> {
     let (first, second) = first.as_ref().zip(second.as_ref())?;
     let is_complete = first.is_scanned() && second.is_scanned() && first.gate == second.gate;
     is_complete.then_some(Entry::Seal { epoch: first.gate.epoch, seq: first.gate.seq })
 }
 
-impl Copier {
-    /// The next entry for the child, if there is anything to do. `log` has the entries after the child's progress, unless they are purged.
-    /// It must have been read before `parent` was taken.
+impl SplitCopier {
+    /// Returns the next log entry for the child, if there is anything to do. `log` has the parent's changes after the
+    /// child's progress, or is `None` if they are purged. It must have been read before the `parent` snapshot was
+    /// taken.
     pub fn step(
         &self,
-        parent: Snapshot<'_>,
+        parent: ReplicaSnapshot<'_>,
         log: Option<Changes>,
-        child: Snapshot<'_>,
-    ) -> Result<Option<Entry>, ReadError> {
-        let known = CopyProgress::read(child.rows)?;
-        // After the seal one of these holds for every replica of the parent, so none can write to a child that is in use.
-        let has_all =
-            |known: &CopyProgress| known.index > parent.index || (known.gate == parent.gate && known.is_scanned());
-        if parent.gate.is_sealed() || known.as_ref().is_some_and(has_all) {
+        child: ReplicaSnapshot<'_>,
+    ) -> Result<Option<Entry>, ReadRowError> {
+        let stored = CopyProgress::read(child.rows)?;
+        // After the seal, one of these conditions is true on every replica of the parent, so none can write to a child
+        // that is in use.
+        let is_up_to_date =
+            |stored: &CopyProgress| stored.index > parent.index || (stored.gate == parent.gate && stored.is_scanned());
+        if parent.gate.is_sealed() || stored.as_ref().is_some_and(is_up_to_date) {
             return Ok(None);
         }
         // The rows name epochs of the parent, which the child must not use again.
@@ -109,11 +113,11 @@ impl Copier {
             })));
         }
         let mut writes = Writes::new();
-        let mut progress = match (known, log) {
-            (Some(known), _) if known.gate == parent.gate => CopyProgress { index: parent.index, ..known },
-            (Some(known), Some(log)) if log.after != known.index => return Ok(None),
-            (Some(known), Some(log)) => self.replay(known, log, &mut writes)?,
-            // Lower keys are the replica's own.
+        let mut progress = match (stored, log) {
+            (Some(stored), _) if stored.gate == parent.gate => CopyProgress { index: parent.index, ..stored },
+            (Some(stored), Some(log)) if log.after != stored.index => return Ok(None),
+            (Some(stored), Some(log)) => self.replay(stored, log, &mut writes)?,
+            // Start at the first row kind. Lower keys are the replica's own bookkeeping.
             _ => CopyProgress { index: parent.index, gate: parent.gate, cursor: Some(vec![Kind::ALL[0] as u8]) },
         };
         if let Some(cursor) = progress.cursor {
@@ -132,33 +136,33 @@ impl Copier {
         })))
     }
 
-    fn replay(&self, known: CopyProgress, log: Changes, writes: &mut Writes) -> Result<CopyProgress, ReadError> {
-        let is_scanned = |row: &RowWrite| known.cursor.as_ref().is_none_or(|cursor| row.key[..] <= cursor[..]);
+    fn replay(&self, stored: CopyProgress, log: Changes, writes: &mut Writes) -> Result<CopyProgress, ReadRowError> {
+        let is_scanned = |row: &RowWrite| stored.cursor.as_ref().is_none_or(|cursor| row.key[..] <= cursor[..]);
         for RowWrite { key, value } in log.rows.into_iter().filter(is_scanned) {
             // The key alone does not say whether this child had the row, and a merge can change its owner.
             let is_by_value =
-                matches!(inheritance(&key)?, Inheritance::Owner(OwnerField::OutboxValue | OwnerField::SendValue));
+                matches!(inheritance(&key)?, SplitInheritance::Owner(OwnerField::OutboxValue | OwnerField::SendValue));
             let row = Row { key, value: value.clone().unwrap_or_default() };
             let is_inherited = (value.is_some() || !is_by_value) && self.inherits(&row)?;
             if is_inherited || is_by_value {
                 writes.insert(row.key, value.filter(|_| is_inherited));
             }
         }
-        Ok(CopyProgress { index: log.index, gate: log.gate, ..known })
+        Ok(CopyProgress { index: log.index, gate: log.gate, ..stored })
     }
 
-    /// Returns the last key that it has covered, unless no more follow.
+    /// Copies the next range of keys after `cursor`. Returns the last key covered, or `None` if the scan is complete.
     fn scan(
         &self,
         parent: &dyn Records,
         child: &dyn Records,
         cursor: Vec<u8>,
         writes: &mut Writes,
-    ) -> Result<Option<Bytes>, ReadError> {
+    ) -> Result<Option<Bytes>, ReadRowError> {
         let mut range = KeyRange::all().after(cursor);
         let current = self.page(parent, &mut range)?;
         for outdated in self.page(child, &mut range)? {
-            if inheritance(&outdated.key)? != Inheritance::Neither {
+            if inheritance(&outdated.key)? != SplitInheritance::Neither {
                 writes.insert(outdated.key, None);
             }
         }
@@ -170,8 +174,9 @@ impl Copier {
         Ok(if let Bound::Included(last) = range.end { Some(last) } else { None })
     }
 
-    /// The first rows of a range. If there may be more, the range is cut after them.
-    fn page(&self, records: &dyn Records, range: &mut KeyRange) -> Result<Vec<Row>, ReadError> {
+    /// Reads about `scan_bytes` of rows from the start of `range`. If more may follow, shortens `range` to the rows
+    /// read.
+    fn page(&self, records: &dyn Records, range: &mut KeyRange) -> Result<Vec<Row>, ReadRowError> {
         let mut rows = Vec::new();
         let mut bytes = 0;
         for row in records.range(range.clone()) {
@@ -187,17 +192,17 @@ impl Copier {
         Ok(rows)
     }
 
-    fn inherits(&self, row: &Row) -> Result<bool, ReadError> {
+    fn inherits(&self, row: &Row) -> Result<bool, ReadRowError> {
         Ok(match inheritance(&row.key)? {
-            Inheritance::Owner(_) => slot_of(row)?.is_some_and(|slot| self.slots.contains(&slot)),
-            Inheritance::First => self.is_first,
-            Inheritance::Both => true,
-            Inheritance::Neither => false,
-            Inheritance::NotInShard => return Err(MalformedKey::new("shard", &row.key).into()),
+            SplitInheritance::Owner(_) => slot_of(row)?.is_some_and(|slot| self.slots.contains(&slot)),
+            SplitInheritance::First => self.is_first,
+            SplitInheritance::Both => true,
+            SplitInheritance::Neither => false,
+            SplitInheritance::NotInShard => return Err(MalformedKeyError::new("shard", &row.key).into()),
         })
     }
 }
 
-fn inheritance(key: &[u8]) -> Result<Inheritance, MalformedKey> {
-    Kind::of(key).map(Kind::inheritance).ok_or_else(|| MalformedKey::new("shard", key))
+fn inheritance(key: &[u8]) -> Result<SplitInheritance, MalformedKeyError> {
+    Kind::of(key).map(Kind::inheritance).ok_or_else(|| MalformedKeyError::new("shard", key))
 }

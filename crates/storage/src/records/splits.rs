@@ -1,6 +1,7 @@
-//! Splits of shards and the slot table, in the system group.
+//! Shard splits and the slot table, which maps the hash slots of customers to shards. Both are in the system group.
 //!
-//! Keys: kind 0x6c and the operation (u64, big endian); kind 0x6d alone, from the first split on. Values, layout version 1.
+//! Keys: kind 0x6c and the operation (u64, big endian) for a split; kind 0x6d alone for the table, from the first split
+//! on. Values: layout version 1.
 
 use baton_model::ids::ShardId;
 use baton_model::slots::SlotTable;
@@ -10,15 +11,15 @@ use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
-use super::cluster::{list, one, write};
-use super::key::{self, Kind, MalformedKey};
+use super::cluster::{read_all, read_singleton, write};
+use super::key::{self, Kind, MalformedKeyError};
 use super::layout::{layout_enum, layout_struct};
-use super::{ReadError, ShardRecord, cluster};
+use super::{ReadRowError, ShardRecord, cluster};
 
 /// The operation that replaces a shard by two children.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Split {
-    /// Splits and moves are numbered together.
+pub struct SplitRecord {
+    /// The operation's id. Splits and replica moves share one sequence.
     pub id: OperationId,
     /// The parent. While the split is pending, this may be a child of an earlier split that has not ended.
     pub shard: ShardId,
@@ -26,50 +27,51 @@ pub struct Split {
     pub first: ShardRecord,
     /// The other child.
     pub second: ShardRecord,
-    /// How far it is.
+    /// The progress of the split.
     pub state: SplitState,
-    /// Who requested it.
+    /// Who requested the split.
     pub by: String,
-    /// When.
+    /// When the split was requested.
     pub begun_at: Timestamp,
     /// When its state last changed.
     pub changed_at: Timestamp,
 }
 
 layout_enum!(SplitState { 1 => Pending, 2 => Copying, 3 => Sealing, 4 => Done, 5 => Failed, 6 => Cancelled });
-layout_struct!(Split { id, shard, first, second, state, by, begun_at, changed_at });
+layout_struct!(SplitRecord { id, shard, first, second, state, by, begun_at, changed_at });
 
-impl Split {
-    /// Both children.
+impl SplitRecord {
+    /// Returns both children.
     pub fn children(&self) -> [&ShardRecord; 2] {
         [&self.first, &self.second]
     }
 
-    /// Their ids.
+    /// Returns the ids of both children.
     pub fn child_ids(&self) -> [ShardId; 2] {
         self.children().map(|child| child.shard)
     }
 }
 
-/// The row of a split.
-pub fn split_write(split: &Split) -> RowWrite {
+/// Returns the write that stores a split.
+pub fn split_write(split: &SplitRecord) -> RowWrite {
     write([&key::prefix(Kind::Split)[..], &split.id.0.to_be_bytes()].concat().into(), split)
 }
 
-/// All splits, oldest first.
-pub fn splits(records: &dyn Records) -> Result<Vec<Split>, ReadError> {
-    list(records, Kind::Split, "split")
+/// Reads all splits, oldest first.
+pub fn splits(records: &dyn Records) -> Result<Vec<SplitRecord>, ReadRowError> {
+    read_all(records, Kind::Split, "split")
 }
 
-/// The row of the slot table.
+/// Returns the write that stores the slot table.
 pub fn slot_table_write(table: &SlotTable) -> RowWrite {
     write(key::prefix(Kind::SlotTable).into(), &table.starts().to_vec())
 }
 
-/// The current slot table.
-pub fn slot_table(records: &dyn Records) -> Result<SlotTable, ReadError> {
-    let Some(starts) = one(records, Kind::SlotTable, "slot table")? else {
+/// Reads the slot table. Before the first split, it is derived from the initial shard count.
+pub fn slot_table(records: &dyn Records) -> Result<SlotTable, ReadRowError> {
+    let Some(starts) = read_singleton(records, Kind::SlotTable, "slot table")? else {
         return Ok(SlotTable::initial(cluster(records)?.map_or(1, |cluster| cluster.shard_count)));
     };
-    Ok(SlotTable::from_starts(starts).ok_or_else(|| MalformedKey::new("slot table", &key::prefix(Kind::SlotTable)))?)
+    Ok(SlotTable::from_starts(starts)
+        .ok_or_else(|| MalformedKeyError::new("slot table", &key::prefix(Kind::SlotTable)))?)
 }

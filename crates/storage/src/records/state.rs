@@ -1,8 +1,9 @@
-//! A customer's state as two rows: a base with all sections, and a delta with those that have changed since.
+//! Stores a customer's state, which consists of numbered sections such as the profile, in two rows. The *base* has all
+//! sections, and the *delta* has those that have changed since.
 //!
-//! Keys: kind 0x14, the customer, 0x00, and 0 for the base or 1 for the delta. Values, layout version 1: a [`Header`], and for each section
-//! its number, length and bytes. In a delta, these bytes are the section's length and an LZ4 block whose dictionary is the section in the
-//! base; or else 0 and the section itself.
+//! Key: kind 0x14, the customer, 0x00, and 0 for the base or 1 for the delta. Value, layout version 1: a
+//! [`StateHeader`], then the number, length and bytes of each section. In a delta, those bytes are the section's length
+//! and an LZ4 block whose dictionary is the section in the base, or else 0 and the uncompressed section.
 
 mod write;
 
@@ -12,8 +13,8 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
 
 use super::key::{self};
-use super::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row_by};
-use super::{ReadError, failures, identity, legacy, marks};
+use super::layout::{ByteReader, Layout, MalformedDataError, decode_row_with, layout_struct};
+use super::{ReadRowError, failures, identity, legacy, marks};
 
 pub(super) use self::write::write;
 
@@ -28,12 +29,12 @@ const SECTION_COUNT: usize = RECENT_EVENTS as usize + 1;
 /// No LZ4 block expands by a larger factor.
 const EXPANSION_MAX: usize = 255;
 
-/// The beginning of both rows. That of the delta is the newer one.
+/// The header of both rows. The delta's header supersedes that of the base.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub(super) struct Header {
-    /// The event index has the events among the inputs below this number.
+pub(super) struct StateHeader {
+    /// The event index covers the customer's history below this input number.
     pub(super) checkpoint: u64,
-    /// There may be rows of message ids.
+    /// Whether the customer may have rows with the message ids of removed events, for deduplication.
     pub(super) has_seen: bool,
     /// The base has a sensitive value, so the next change must replace it.
     is_sensitive: bool,
@@ -43,25 +44,25 @@ pub(super) struct Header {
     delta_bytes: u64,
 }
 
-layout_struct!(Header { checkpoint, has_seen, is_sensitive, base_checksum, delta_bytes });
+layout_struct!(StateHeader { checkpoint, has_seen, is_sensitive, base_checksum, delta_bytes });
 
 /// The bytes of a row by section number.
-type Sections<'a> = [Option<&'a [u8]>; SECTION_COUNT];
+type SectionSlices<'a> = [Option<&'a [u8]>; SECTION_COUNT];
 
 /// Both rows, split into sections. A section is decompressed when it is read.
 #[derive(Default)]
-pub(super) struct State<'a> {
-    pub(super) header: Header,
-    base: Sections<'a>,
-    delta: Sections<'a>,
+pub(super) struct EncodedState<'a> {
+    pub(super) header: StateHeader,
+    base: SectionSlices<'a>,
+    delta: SectionSlices<'a>,
 }
 
-impl<'a> State<'a> {
+impl<'a> EncodedState<'a> {
     pub(super) fn parse(base: &'a [u8], delta: Option<&'a [u8]>) -> Result<Self, MalformedDataError> {
         let mut state = Self::default();
-        state.header = split(base, &mut state.base)?;
+        state.header = split_sections(base, &mut state.base)?;
         if let Some(delta) = delta {
-            let header = split(delta, &mut state.delta)?;
+            let header = split_sections(delta, &mut state.delta)?;
             if header.base_checksum != state.header.base_checksum {
                 return Err(MalformedDataError::WrongDelta);
             }
@@ -70,15 +71,15 @@ impl<'a> State<'a> {
         Ok(state)
     }
 
-    /// The sections of corrupt rows, up to the damage.
+    /// Parses possibly corrupt rows, keeping the sections that precede the damage.
     pub(super) fn salvage(base: &'a [u8], delta: &'a [u8]) -> Self {
         let mut state = Self::default();
-        let _ = split(base, &mut state.base);
-        let _ = split(delta, &mut state.delta);
+        let _ = split_sections(base, &mut state.base);
+        let _ = split_sections(delta, &mut state.delta);
         state
     }
 
-    /// The current bytes of a section; `None` if it was never written.
+    /// Returns the current bytes of a section, or `None` if it was never written.
     pub(super) fn section(&self, number: u8) -> Result<Option<Cow<'a, [u8]>>, MalformedDataError> {
         let base = self.base[usize::from(number)];
         let Some(delta) = self.delta[usize::from(number)] else { return Ok(base.map(Cow::Borrowed)) };
@@ -95,9 +96,9 @@ impl<'a> State<'a> {
     }
 }
 
-fn split<'a>(row: &'a [u8], sections: &mut Sections<'a>) -> Result<Header, MalformedDataError> {
-    read_row_by(VERSION, row, |input| {
-        let header = Header::take(input)?;
+fn split_sections<'a>(row: &'a [u8], sections: &mut SectionSlices<'a>) -> Result<StateHeader, MalformedDataError> {
+    decode_row_with(VERSION, row, |input| {
+        let header = StateHeader::take(input)?;
         while !input.rest().is_empty() {
             let tag = input.byte()?;
             let length = input.count()?;
@@ -109,21 +110,22 @@ fn split<'a>(row: &'a [u8], sections: &mut Sections<'a>) -> Result<Header, Malfo
     })
 }
 
-/// Reads one section of a customer, in either layout; `None` if it was never written.
+/// Reads one section of a customer, in this layout or the legacy one. Returns `None` if it was never written.
 pub(super) fn read_section<T>(
     records: &dyn Records,
     id: &CustomerId,
     number: u8,
     read: impl FnOnce(&[u8]) -> Result<T, MalformedDataError>,
-) -> Result<Option<T>, ReadError> {
+) -> Result<Option<T>, ReadRowError> {
     let key = key::base(id);
     let Some(base) = records.get(&key)? else { return legacy::read_section(records, id, number, read) };
     let section = if [marks::SECTION, failures::SECTION, identity::SECTION].contains(&number) {
         // These are never in a delta. An erasure needs the identity, even if other sections are corrupt.
-        State::salvage(&base, &[]).section(number).and_then(|section| section.as_deref().map(read).transpose())
+        EncodedState::salvage(&base, &[]).section(number).and_then(|section| section.as_deref().map(read).transpose())
     } else {
         let delta = records.get(&key::delta(id))?;
-        State::parse(&base, delta.as_deref()).and_then(|state| state.section(number)?.as_deref().map(read).transpose())
+        EncodedState::parse(&base, delta.as_deref())
+            .and_then(|state| state.section(number)?.as_deref().map(read).transpose())
     };
-    section.map_err(|cause| ReadError::row("customer", &key, cause))
+    section.map_err(|cause| ReadRowError::row("customer", &key, cause))
 }

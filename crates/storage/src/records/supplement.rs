@@ -1,6 +1,7 @@
-//! What a shard has learned since a backup that no service can send again: the statements of recipients, and merges.
+//! The *supplement* to a backup: the later changes that no service can send again. These are customer merges and
+//! *permission events*, such as a recipient's opt-out.
 //!
-//! They take the form of stored events and requests, which a restored shard works off like any others.
+//! The changes are expressed as stored events and merge requests, which a restored shard processes like any others.
 
 use std::collections::BTreeMap;
 
@@ -13,22 +14,30 @@ use baton_shard_protocol::entry::RowWrite;
 use jiff::Timestamp;
 
 use super::key::{self, Kind};
-use super::layout::read_row;
-use super::{Deferred, ReadError, backlog, deferred, deferred_write, history, merges};
+use super::layout::decode_row;
+use super::{BacklogEvent, ReadRowError, backlog, backlog_event_write, backlog_events, history, merges};
 
-/// The events that say whether a customer may be contacted.
-const STATEMENTS: [&str; 4] = ["Consent Changed", "Subscription Changed", "Device Removed", "Device Deleted"];
+/// The names of the events that determine whether a customer may be contacted.
+const PERMISSION_EVENTS: [&str; 4] = ["Consent Changed", "Subscription Changed", "Device Removed", "Device Deleted"];
 
-/// The rows that repeat a customer's statements and merges since a time.
-pub fn rows_of(records: &dyn Records, customer: &Customer, since: Timestamp) -> Result<Vec<RowWrite>, ReadError> {
+/// Returns the rows that replay a customer's permission events and merges from `since` on.
+pub fn rows_for_customer(
+    records: &dyn Records,
+    customer: &Customer,
+    since: Timestamp,
+) -> Result<Vec<RowWrite>, ReadRowError> {
     let id = customer.id();
-    let mut events =
-        if customer.sections().head.at < since { Vec::new() } else { applied_statements(records, customer, since)? };
+    let mut events = if customer.sections().head.at < since {
+        Vec::new()
+    } else {
+        applied_permission_events(records, customer, since)?
+    };
     if customer.needs_attention() {
-        let waiting = deferred(records, id, backlog(records, id)?)?.into_iter();
-        events.extend(waiting.filter(|waiting| STATEMENTS.contains(&waiting.event.name.as_str())));
+        let waiting = backlog_events(records, id, backlog(records, id)?)?.into_iter();
+        events.extend(waiting.filter(|waiting| PERMISSION_EVENTS.contains(&waiting.event.name.as_str())));
     }
-    let mut rows: Vec<_> = (0..).zip(&events).map(|(number, event)| deferred_write(id, number, Some(event))).collect();
+    let mut rows: Vec<_> =
+        (0..).zip(&events).map(|(number, event)| backlog_event_write(id, number, Some(event))).collect();
     let identity = customer.sections().identity;
     for claim in identity.aliases.iter().chain(&identity.claims).filter(|claim| claim.at >= since) {
         let cause = match &claim.cause {
@@ -45,63 +54,64 @@ pub fn rows_of(records: &dyn Records, customer: &Customer, since: Timestamp) -> 
     Ok(rows)
 }
 
-/// The row that repeats a statement, if this row of a shard's log has one.
-pub fn repetition_of(RowWrite { key, value }: &RowWrite) -> Result<Option<RowWrite>, ReadError> {
+/// If a write from a shard's log contains a permission event, returns the row that replays it.
+pub fn row_for_log_write(RowWrite { key, value }: &RowWrite) -> Result<Option<RowWrite>, ReadRowError> {
     let Some(value) = value else { return Ok(None) };
-    let malformed = |cause| ReadError::row("input", key, cause);
-    if Kind::of(key) == Some(Kind::Deferred) {
-        let waiting: Deferred = read_row(super::cluster::VERSION, value).map_err(malformed)?;
-        return Ok(STATEMENTS
+    let malformed = |cause| ReadRowError::row("input", key, cause);
+    if Kind::of(key) == Some(Kind::Backlog) {
+        let waiting: BacklogEvent = decode_row(super::cluster::VERSION, value).map_err(malformed)?;
+        return Ok(PERMISSION_EVENTS
             .contains(&waiting.event.name.as_str())
             .then(|| RowWrite { key: key.clone(), value: Some(value.clone()) }));
     }
     let Some((_, key::CustomerPart::Input(number))) = key::customer_row(key) else { return Ok(None) };
     let (customer, _) = key::customer_of(key)?;
-    // Above the numbers of the events that were stored anyway.
+    // Offset the number, so that it cannot collide with those of events that were already in the backlog.
     let number = number + u64::from(u32::MAX);
-    Ok(statement(read_row(history::VERSION, value).map_err(malformed)?)
-        .map(|event| deferred_write(&customer, number, Some(&event))))
+    Ok(to_permission_event(decode_row(history::VERSION, value).map_err(malformed)?)
+        .map(|event| backlog_event_write(&customer, number, Some(&event))))
 }
 
 /// Numbers the stored events among `rows` so that they follow those that their customers already have.
-pub fn append(records: &dyn Records, mut rows: Vec<RowWrite>) -> Result<Vec<RowWrite>, ReadError> {
+pub fn renumber_events(records: &dyn Records, mut rows: Vec<RowWrite>) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut next = BTreeMap::new();
-    for row in rows.iter_mut().filter(|row| Kind::of(&row.key) == Some(Kind::Deferred)) {
+    for row in rows.iter_mut().filter(|row| Kind::of(&row.key) == Some(Kind::Backlog)) {
         let (customer, _) = key::customer_of(&row.key)?;
         let number = next.entry(customer.clone()).or_insert(backlog(records, &customer)?.end);
-        row.key = deferred_write(&customer, *number, None).key;
+        row.key = backlog_event_write(&customer, *number, None).key;
         *number += 1;
     }
     Ok(rows)
 }
 
-fn applied_statements(
+fn applied_permission_events(
     records: &dyn Records,
     customer: &Customer,
     since: Timestamp,
-) -> Result<Vec<Deferred>, ReadError> {
+) -> Result<Vec<BacklogEvent>, ReadRowError> {
     let mut events = Vec::new();
     for row in records.range(KeyRange::between(key::input(customer.id(), 0), key::input(customer.id(), u64::MAX))).rev()
     {
         let row = row?;
         let input: HistoryRow =
-            read_row(history::VERSION, &row.value).map_err(|cause| ReadError::row("input", &row.key, cause))?;
+            decode_row(history::VERSION, &row.value).map_err(|cause| ReadRowError::row("input", &row.key, cause))?;
         if input.at < since {
             break;
         }
-        events.extend(statement(input));
+        events.extend(to_permission_event(input));
     }
     events.reverse();
     Ok(events)
 }
 
-fn statement(input: HistoryRow) -> Option<Deferred> {
+fn to_permission_event(input: HistoryRow) -> Option<BacklogEvent> {
     let HistoryInput::Event { event, traits, .. } = input.input else { return None };
-    // A timestamp would let an undated import reverse opt-outs.
+    // The replayed event gets a timestamp, with which an undated import could reverse opt-outs. Such imports are
+    // therefore replayed only if they are opt-outs themselves.
     let is_undated_import = event.historical && event.client_timestamp.is_none();
     let is_opt_out = matches!(event.properties.text("status"), None | Some("denied" | "unsubscribed"));
-    (STATEMENTS.contains(&event.name.as_str()) && (is_opt_out || !is_undated_import)).then(|| {
-        let again = Event {
+    (PERMISSION_EVENTS.contains(&event.name.as_str()) && (is_opt_out || !is_undated_import)).then(|| {
+        let replayed = Event {
             message_id: event.message_id.clone(),
             former_message_id: None,
             kind: event.kind,
@@ -114,6 +124,6 @@ fn statement(input: HistoryRow) -> Option<Deferred> {
             context: event.context.clone(),
             traits,
         };
-        Deferred { received_at: event.received_at, event: again }
+        BacklogEvent { received_at: event.received_at, event: replayed }
     })
 }

@@ -1,8 +1,10 @@
-//! The rows of the suppression list, the changes that nodes send to its leader, and its row in the system group.
+//! The suppression list, which holds the addresses that must not get messages, and the owners of push tokens. This file
+//! defines its rows, the changes that nodes send to the leader of its Raft group, and that group's record in the system
+//! group.
 //!
-//! Keys: kinds 0x50 to 0x53, with keyed hashes of 16 bytes in place of addresses and tokens. Values, layout version 1. The row of an address
-//! is never removed: an older opt-out may arrive late. That of a token goes when its provider says that the token has ended, or
-//! when it is old and its owner no longer has it.
+//! Keys: kinds 0x50 to 0x53, with 16-byte keyed hashes in place of addresses and tokens. Values: layout version 1. The
+//! row of an address is never removed, because an older opt-out may arrive late. The row of a token is removed when its
+//! provider reports it as invalid, or when it is old and its owner no longer has it.
 
 pub mod feed;
 mod record;
@@ -22,93 +24,93 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::cluster::{VERSION, one, write};
-use super::key::{self, Kind, MalformedKey};
-use super::kinds::Backup;
-use super::layout::{Layout, MalformedDataError, layout_enum, layout_struct, layout_words, read_row, row};
-use super::{NodeRecord, ReadError};
+use super::cluster::{VERSION, read_singleton, write};
+use super::key::{self, Kind, MalformedKeyError};
+use super::kinds::BackupInclusion;
+use super::layout::{Layout, MalformedDataError, decode_row, encode_row, layout_enum, layout_newtypes, layout_struct};
+use super::{NodeRecord, ReadRowError};
 
 /// The keyed hash of an address or a token.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ListKey(pub u128);
 
-/// How the Raft group of the list began.
+/// The bootstrap configuration of the list's Raft group.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListGroup {
-    /// Its first voters. A node's replica has the id of its replica of the system group.
+    /// The initial voters. Each node uses the same replica id as in the system group.
     pub founders: Vec<NodeRecord>,
-    /// Which of them stands for election first.
+    /// The replica that starts the first election.
     pub first: ReplicaId,
-    /// The system group has opt-outs of format 7 that are not copied yet.
+    /// Whether the system group still has opt-outs from data format 7 that are not yet copied to the list.
     pub lacks_opt_outs: bool,
 }
 
-/// Who registered a push token last.
+/// The latest registration of a push token.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TokenOwner {
-    /// The customer.
+    /// The customer who registered the token.
     pub customer: CustomerId,
-    /// When.
+    /// The time of the registration.
     pub at: Timestamp,
 }
 
-/// A change to the list. Applying one again changes nothing.
+/// An idempotent change to the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Change {
-    /// A statement about an address.
+pub enum SuppressionChange {
+    /// Suppresses an address or lifts a suppression.
     State {
-        /// Of the address.
+        /// The hash of the address.
         key: ListKey,
-        /// Of its national digits, if it is an international number.
+        /// For an international phone number, the hash of its national digits.
         national: Option<ListKey>,
-        /// What is stated.
+        /// The action, with its time and author.
         statement: SuppressionStatement,
     },
-    /// The same as `State`, from an import.
+    /// Suppresses an address or lifts a suppression as part of an import.
     Import {
-        /// Of the address.
+        /// The hash of the address.
         key: ListKey,
-        /// Of its national digits, if it is an international number.
+        /// For an international phone number, the hash of its national digits.
         national: Option<ListKey>,
-        /// What is stated.
+        /// The action, with its time and author.
         statement: SuppressionStatement,
         /// The [`ImportId`].
         import: u64,
     },
-    /// Removes the entries of an address that rest on one import alone.
+    /// Removes the entries of an address that only the import with this id supports.
     UndoImport(ListKey, u64),
     /// A customer registered a token.
     Claim(ListKey, TokenOwner),
     /// The owner of a token no longer has it. Its row is removed, unless there was another claim meanwhile.
     Release(ListKey, TokenOwner),
-    /// Removes what is readable of an address, if it is listed.
+    /// Removes the readable parts of an address's record, if it is listed.
     Conceal(ListKey),
-    /// A row is written or removed. The entries of an address are merged with those that are there.
+    /// Writes or deletes a raw row. The entries of an address are merged with the existing ones.
     Row {
-        /// Its key.
+        /// The row's key.
         key: Vec<u8>,
-        /// Its value.
+        /// The row's value. `None` deletes the row.
         value: Option<Vec<u8>>,
     },
 }
 
-/// What a change did.
+/// The result of applying a change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Effect {
-    /// Nothing that a sender would notice.
+pub enum SuppressionEffect {
+    /// Nothing changed that affects sending.
     None,
     /// An entry became active or was lifted.
-    Turned,
-    /// This customer has had the token, and another one registered it at that instant.
-    Lost(CustomerId, Timestamp),
+    Toggled,
+    /// This customer lost a push token to another customer, who registered it at this time.
+    TokenLost(CustomerId, Timestamp),
 }
 
-layout_words!(ListKey);
+layout_newtypes!(ListKey);
 layout_struct!(ListGroup { founders, first, lacks_opt_outs });
 layout_struct!(TokenOwner { customer, at });
-layout_enum!(Change { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value }, 4 => Release(key, owner), 5 => Conceal(key),
+layout_enum!(SuppressionChange { 1 => State { key, national, statement }, 2 => Claim(key, owner), 3 => Row { key, value }, 4 => Release(key, owner), 5 => Conceal(key),
     6 => Import { key, national, statement, import }, 7 => UndoImport(key, import) });
-layout_enum!(Effect { 1 => None, 2 => Turned, 3 => Lost(customer, at) });
+layout_enum!(SuppressionEffect { 1 => None, 2 => Toggled, 3 => TokenLost(customer, at) });
 layout_enum!(ChannelKind { 1 => Email, 2 => Sms, 3 => Whatsapp, 4 => Push, 5 => Chat, 6 => Inbox, 7 => Webhook, 8 => Voice });
 layout_enum!(SuppressionCause { 1 => Stop, 2 => Bounce, 3 => Complaint, 4 => Manual, 5 => Unsubscribe });
 layout_enum!(SuppressionScope { 1 => Everything, 2 => Marketing, 3 => Topic(topic) });
@@ -117,50 +119,51 @@ layout_struct!(CanonicalAddress { kind, text });
 layout_struct!(SuppressionStatement { address, action, at, id, by, detail });
 
 impl ListKey {
-    /// A short form, by which exports and syncs find the customers whom a change of the list may concern.
+    /// Returns the first 32 bits, by which exports and syncs find the customers whom a change to the list may affect.
     pub fn tag(self) -> u32 {
         (self.0 >> 96) as u32
     }
 }
 
-impl From<RowWrite> for Change {
+impl From<RowWrite> for SuppressionChange {
     fn from(RowWrite { key, value }: RowWrite) -> Self {
         Self::Row { key: key.into(), value: value.map(Vec::from) }
     }
 }
 
-/// The row of the group, in the system group.
+/// Returns the write that stores the bootstrap configuration in the system group.
 pub fn group_write(group: &ListGroup) -> RowWrite {
     write(key::prefix(Kind::ListGroup).into(), group)
 }
 
-/// The group, once it is founded.
-pub fn group(records: &dyn Records) -> Result<Option<ListGroup>, ReadError> {
-    one(records, Kind::ListGroup, "suppression list")
+/// Reads the bootstrap configuration, or `None` if the group is not yet initialised.
+pub fn group(records: &dyn Records) -> Result<Option<ListGroup>, ReadRowError> {
+    read_singleton(records, Kind::ListGroup, "suppression list")
 }
 
-/// The rows that a backup holds. Of those that say what was copied, it has only the one about all shards.
+/// Returns the key range of the list that a backup contains. Among the markers from [`copied_write`], it includes only
+/// the one for all shards.
 pub fn backed_up_rows() -> KeyRange {
     KeyRange::between(key::prefix(Kind::Suppression), copied_write(Some(ShardId(0))).key)
 }
 
-/// Those, and the other rows of the list's Raft group that a backup holds.
+/// Returns [`backed_up_rows`] and the other backed-up key ranges of the list's Raft group.
 pub fn backed_up_group_rows() -> Vec<KeyRange> {
-    let others = Kind::backed_up_in(Backup::List).skip_while(|kind| *kind != Kind::SyncedList);
+    let others = Kind::backed_up_in(BackupInclusion::List).skip_while(|kind| *kind != Kind::SyncedList);
     std::iter::once(backed_up_rows()).chain(others.map(|kind| KeyRange::prefix(key::prefix(kind)))).collect()
 }
 
-/// What the list holds for an address.
-pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<SuppressionRecord>, ReadError> {
+/// Reads the record of an address.
+pub fn record(records: &dyn Records, address: ListKey) -> Result<Option<SuppressionRecord>, ReadRowError> {
     let key = key_of(Kind::Suppression, &[address]);
     records.get(&key)?.map(|value| record::read(&key, &value)).transpose()
 }
 
-/// The records after that one, in the order of their keys.
+/// Reads the records after `after`, in key order.
 pub fn records(
     records: &dyn Records,
     after: Option<ListKey>,
-) -> impl Iterator<Item = Result<(ListKey, SuppressionRecord), ReadError>> + use<> {
+) -> impl Iterator<Item = Result<(ListKey, SuppressionRecord), ReadRowError>> + use<> {
     let all = KeyRange::prefix(key::prefix(Kind::Suppression));
     let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(Kind::Suppression, &[after])));
     records.range(range).map(|row| {
@@ -169,23 +172,23 @@ pub fn records(
     })
 }
 
-/// The addresses of the numbers with those national digits.
-pub fn with_national_digits(records: &dyn Records, national: ListKey) -> Result<Vec<ListKey>, ReadError> {
+/// Returns the hashes of the listed phone numbers whose national digits hash to `national`.
+pub fn with_national_digits(records: &dyn Records, national: ListKey) -> Result<Vec<ListKey>, ReadRowError> {
     let rows = records.range(KeyRange::prefix(key_of(Kind::NationalNumber, &[national])));
     rows.map(|row| Ok(last_hash(&row?.key)?)).collect()
 }
 
-/// Who registered a token last.
-pub fn token_owner(records: &dyn Records, token: ListKey) -> Result<Option<TokenOwner>, ReadError> {
+/// Reads the latest registration of a token.
+pub fn token_owner(records: &dyn Records, token: ListKey) -> Result<Option<TokenOwner>, ReadRowError> {
     get(records, &key_of(Kind::TokenOwner, &[token]))
 }
 
-/// At most `max` owners of tokens after that one, in the order of their keys.
+/// Reads the owners of up to `max` tokens after `after`, in key order.
 pub fn token_owners(
     records: &dyn Records,
     after: Option<ListKey>,
     max: usize,
-) -> Result<Vec<(ListKey, TokenOwner)>, ReadError> {
+) -> Result<Vec<(ListKey, TokenOwner)>, ReadRowError> {
     let all = KeyRange::prefix(key::prefix(Kind::TokenOwner));
     let range = after.map_or_else(|| all.clone(), |after| all.clone().after(key_of(Kind::TokenOwner, &[after])));
     let owners = records.range(range).take(max).map(|row| {
@@ -195,8 +198,8 @@ pub fn token_owners(
     owners.collect()
 }
 
-/// The row that names an address and suppresses nothing.
-pub fn name_write(key: ListKey, address: CanonicalAddress) -> RowWrite {
+/// Returns the write of a record that has a readable address but no entries, and so suppresses nothing.
+pub fn address_only_write(key: ListKey, address: CanonicalAddress) -> RowWrite {
     let record = SuppressionRecord { address: Some(address), ..SuppressionRecord::default() };
     RowWrite {
         key: key_of(Kind::Suppression, &[key]),
@@ -204,56 +207,56 @@ pub fn name_write(key: ListKey, address: CanonicalAddress) -> RowWrite {
     }
 }
 
-/// Forgets a token.
-pub fn token_forget(token: ListKey) -> RowWrite {
+/// Returns the write that deletes a token's owner.
+pub fn token_deletion(token: ListKey) -> RowWrite {
     RowWrite { key: key_of(Kind::TokenOwner, &[token]), value: None }
 }
 
-/// Whether the bounces and tokens of a shard's customers were copied; with `None`, those of all shards.
-pub fn is_copied(records: &dyn Records, shard: Option<ShardId>) -> Result<bool, ReadError> {
+/// Returns whether the bounces and tokens of a shard's customers were copied to the list. `None` means all shards.
+pub fn is_copied(records: &dyn Records, shard: Option<ShardId>) -> Result<bool, ReadRowError> {
     Ok(records.get(&copied_write(shard).key)?.is_some())
 }
 
-/// Notes that they were.
+/// Returns the write of the marker that [`is_copied`] checks.
 pub fn copied_write(shard: Option<ShardId>) -> RowWrite {
     let mut key = key::prefix(Kind::CopiedShard);
     key.extend(shard.into_iter().flat_map(|shard| shard.0.to_be_bytes()));
     write(key.into(), &true)
 }
 
-/// The rows that differ after the changes, made in their order at `now`, and the effect of each change.
+/// Evaluates `changes` in order at time `now`. Returns the resulting writes and the effect of each change.
 pub fn apply(
     records: &dyn Records,
-    changes: Vec<Change>,
+    changes: Vec<SuppressionChange>,
     now: Timestamp,
     format: DataFormat,
-) -> Result<(Vec<RowWrite>, Vec<Effect>), ReadError> {
+) -> Result<(Vec<RowWrite>, Vec<SuppressionEffect>), ReadRowError> {
     let mut rows = Overlay { records, format, written: BTreeMap::new() };
-    let effects = changes.into_iter().map(|change| rows.change(change, now)).collect::<Result<_, _>>()?;
+    let effects = changes.into_iter().map(|change| rows.apply_change(change, now)).collect::<Result<_, _>>()?;
     Ok((rows.written.into_iter().map(|(key, value)| RowWrite { key, value }).collect(), effects))
 }
 
-/// Changes on their way to the leader.
-pub fn encode_changes(changes: &Vec<Change>) -> Bytes {
-    row(VERSION, changes)
+/// Encodes changes for transfer to the leader.
+pub fn encode_changes(changes: &Vec<SuppressionChange>) -> Bytes {
+    encode_row(VERSION, changes)
 }
 
-/// Reads what [`encode_changes`] wrote.
-pub fn decode_changes(bytes: &[u8]) -> Result<Vec<Change>, MalformedDataError> {
-    read_row(VERSION, bytes)
+/// Decodes the output of [`encode_changes`].
+pub fn decode_changes(bytes: &[u8]) -> Result<Vec<SuppressionChange>, MalformedDataError> {
+    decode_row(VERSION, bytes)
 }
 
-/// Effects on their way back.
-pub fn encode_effects(effects: &Vec<Effect>) -> Bytes {
-    row(VERSION, effects)
+/// Encodes effects for the leader's response.
+pub fn encode_effects(effects: &Vec<SuppressionEffect>) -> Bytes {
+    encode_row(VERSION, effects)
 }
 
-/// Reads what [`encode_effects`] wrote.
-pub fn decode_effects(bytes: &[u8]) -> Result<Vec<Effect>, MalformedDataError> {
-    read_row(VERSION, bytes)
+/// Decodes the output of [`encode_effects`].
+pub fn decode_effects(bytes: &[u8]) -> Result<Vec<SuppressionEffect>, MalformedDataError> {
+    decode_row(VERSION, bytes)
 }
 
-/// The rows, with what earlier changes of the same batch wrote.
+/// A view of the stored rows that includes the writes of earlier changes in the same batch.
 struct Overlay<'r> {
     records: &'r dyn Records,
     format: DataFormat,
@@ -261,72 +264,75 @@ struct Overlay<'r> {
 }
 
 impl Overlay<'_> {
-    /// `change` returns whether it has turned an entry on or off.
-    fn state(
+    /// Changes the record of an address, and indexes a new phone number by its national digits. `change` returns
+    /// whether it activated or lifted an entry.
+    fn update_address(
         &mut self,
         key: ListKey,
         national: Option<ListKey>,
         change: impl FnOnce(&mut SuppressionRecord) -> bool,
-    ) -> Result<Effect, ReadError> {
-        let (is_turned, is_new) = self.update(key_of(Kind::Suppression, &[key]), change)?;
+    ) -> Result<SuppressionEffect, ReadRowError> {
+        let (is_toggled, is_new) = self.update(key_of(Kind::Suppression, &[key]), change)?;
         if let Some(national) = national.filter(|_| is_new) {
             self.written.insert(key_of(Kind::NationalNumber, &[national, key]), Some(Bytes::from_static(&[VERSION])));
         }
-        Ok(if is_turned { Effect::Turned } else { Effect::None })
+        Ok(if is_toggled { SuppressionEffect::Toggled } else { SuppressionEffect::None })
     }
 
-    fn change(&mut self, change: Change, now: Timestamp) -> Result<Effect, ReadError> {
+    fn apply_change(&mut self, change: SuppressionChange, now: Timestamp) -> Result<SuppressionEffect, ReadRowError> {
         match change {
-            Change::State { key, national, statement } => {
-                self.state(key, national, |record| record.apply(&statement, now))
+            SuppressionChange::State { key, national, statement } => {
+                self.update_address(key, national, |record| record.apply(&statement, now))
             }
-            Change::Import { key, national, statement, import } => {
-                self.state(key, national, |record| record.import(&statement, ImportId(import), now))
+            SuppressionChange::Import { key, national, statement, import } => {
+                self.update_address(key, national, |record| record.import(&statement, ImportId(import), now))
             }
-            Change::UndoImport(key, import) => self.state(key, None, |record| record.undo_import(ImportId(import))),
-            Change::Claim(token, claim) => {
+            SuppressionChange::UndoImport(key, import) => {
+                self.update_address(key, None, |record| record.undo_import(ImportId(import)))
+            }
+            SuppressionChange::Claim(token, claim) => {
                 let key = key_of(Kind::TokenOwner, &[token]);
                 let (owner, other) = match self.get::<TokenOwner>(&key)? {
-                    Some(known) if claim.at < known.at => (known, Some(claim.customer)),
-                    known => (claim, known.map(|known| known.customer)),
+                    Some(stored) if claim.at < stored.at => (stored, Some(claim.customer)),
+                    stored => (claim, stored.map(|stored| stored.customer)),
                 };
-                self.written.insert(key, Some(row(VERSION, &owner)));
+                self.written.insert(key, Some(encode_row(VERSION, &owner)));
                 Ok(other
                     .filter(|other| *other != owner.customer)
-                    .map_or(Effect::None, |other| Effect::Lost(other, owner.at)))
+                    .map_or(SuppressionEffect::None, |other| SuppressionEffect::TokenLost(other, owner.at)))
             }
-            Change::Release(token, owner) => {
+            SuppressionChange::Release(token, owner) => {
                 let key = key_of(Kind::TokenOwner, &[token]);
                 if self.get(&key)? == Some(owner) {
                     self.written.insert(key, None);
                 }
-                Ok(Effect::None)
+                Ok(SuppressionEffect::None)
             }
-            Change::Conceal(address) => {
+            SuppressionChange::Conceal(address) => {
                 self.update(key_of(Kind::Suppression, &[address]), SuppressionRecord::conceal)?;
-                Ok(Effect::None)
+                Ok(SuppressionEffect::None)
             }
-            Change::Row { key, value: Some(value) } if key.starts_with(&key::prefix(Kind::Suppression)) => {
+            SuppressionChange::Row { key, value: Some(value) } if key.starts_with(&key::prefix(Kind::Suppression)) => {
                 let other = record::read(&key, &value)?;
-                self.update(key.into(), |known| {
-                    let before = std::mem::replace(known, other);
-                    known.merge(before);
+                self.update(key.into(), |stored| {
+                    let before = std::mem::replace(stored, other);
+                    stored.merge(before);
                 })?;
-                Ok(Effect::None)
+                Ok(SuppressionEffect::None)
             }
-            Change::Row { key, value } => {
+            SuppressionChange::Row { key, value } => {
                 self.written.insert(key.into(), value.map(Bytes::from));
-                Ok(Effect::None)
+                Ok(SuppressionEffect::None)
             }
         }
     }
 
-    /// Changes the record of an address. Also returns whether that made its row.
+    /// Changes the record of an address. Returns the result of `change`, and whether the record got its first entries.
     fn update<T>(
         &mut self,
         key: Bytes,
         change: impl FnOnce(&mut SuppressionRecord) -> T,
-    ) -> Result<(T, bool), ReadError> {
+    ) -> Result<(T, bool), ReadRowError> {
         let before = self.value(&key)?.map(|value| record::read(&key, &value)).transpose()?.unwrap_or_default();
         let mut record = before.clone();
         let result = change(&mut record);
@@ -336,11 +342,11 @@ impl Overlay<'_> {
         Ok((result, before.entries.is_empty() && !record.entries.is_empty()))
     }
 
-    fn get<T: Layout>(&self, key: &Bytes) -> Result<Option<T>, ReadError> {
+    fn get<T: Layout>(&self, key: &Bytes) -> Result<Option<T>, ReadRowError> {
         self.value(key)?.map(|value| read(key, &value)).transpose()
     }
 
-    fn value(&self, key: &Bytes) -> Result<Option<Bytes>, ReadError> {
+    fn value(&self, key: &Bytes) -> Result<Option<Bytes>, ReadRowError> {
         match self.written.get(key) {
             Some(value) => Ok(value.clone()),
             None => Ok(self.records.get(key)?),
@@ -348,12 +354,12 @@ impl Overlay<'_> {
     }
 }
 
-fn get<T: Layout>(records: &dyn Records, key: &[u8]) -> Result<Option<T>, ReadError> {
+fn get<T: Layout>(records: &dyn Records, key: &[u8]) -> Result<Option<T>, ReadRowError> {
     records.get(key)?.map(|value| read(key, &value)).transpose()
 }
 
-fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadError> {
-    read_row(VERSION, value).map_err(|cause| ReadError::row("suppression list", key, cause))
+fn read<T: Layout>(key: &[u8], value: &[u8]) -> Result<T, ReadRowError> {
+    decode_row(VERSION, value).map_err(|cause| ReadRowError::row("suppression list", key, cause))
 }
 
 fn key_of(kind: Kind, hashes: &[ListKey]) -> Bytes {
@@ -362,8 +368,8 @@ fn key_of(kind: Kind, hashes: &[ListKey]) -> Bytes {
     key.into()
 }
 
-fn last_hash(key: &[u8]) -> Result<ListKey, MalformedKey> {
+fn last_hash(key: &[u8]) -> Result<ListKey, MalformedKeyError> {
     key.last_chunk()
         .map(|hash| ListKey(u128::from_be_bytes(*hash)))
-        .ok_or_else(|| MalformedKey::new("suppression list", key))
+        .ok_or_else(|| MalformedKeyError::new("suppression list", key))
 }

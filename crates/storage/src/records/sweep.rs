@@ -1,6 +1,7 @@
-//! A shard's part in a scrub: scans for rows that name an erased customer but cannot be found by their id, and for the receipts.
+//! The *sweep*, which is a shard's part in a scrub (the removal of erased customers from all disks). It scans for rows
+//! that name an erased customer but are not keyed by their id, and issues the receipts that confirm each erasure.
 //!
-//! A row is recognised by the customer no longer existing, so a sweep needs no list of erased ids.
+//! A row is stale if its customer no longer exists, so a sweep needs no list of erased ids.
 //!
 //! Key: kind 0x3e alone. Value, layout version 1: the last scrub for which the shard was swept.
 
@@ -12,45 +13,48 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::cluster::{VERSION, one, write};
+use super::cluster::{VERSION, read_singleton, write};
 use super::key::{self, Kind};
-use super::layout::read_row;
-use super::receipts::{self, State};
-use super::scrubs::{ScrubId, ShardReport};
-use super::{Indexed, ReadError, addresses, adoption, has_customer, indexed, inputs, is_known, load_customer_at_rest};
+use super::layout::decode_row;
+use super::receipts::{self, ReceiptState};
+use super::scrubs::{ScrubId, ShardScrubReport};
+use super::{
+    AddressIndexProgress, ReadRowError, address_index_progress, addresses, adoption, has_customer, inputs,
+    is_known_customer, load_customer_lazily,
+};
 
 /// The rows that one page reads, and so roughly the most that one batch changes.
 const PAGE_ROWS: usize = 1_000;
 
-/// One scan.
+/// One scan of a sweep.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Pass {
-    /// Notes that the scrub covers the erasures that are complete. This comes before the other passes.
+pub enum SweepPass {
+    /// Marks the complete erasures as covered by this scrub. This pass runs first.
     Cover(ScrubId),
     /// Deletes the rows of one kind that name an erased customer, or all of them if it is unknown whose they are.
     Rows(Kind),
-    /// Issues the receipts of the scrub.
+    /// Issues the receipts of the scrub, with the time at which the bytes were gone.
     Confirm(ScrubId, Timestamp),
 }
 
-/// Some rows of a pass.
+/// The result of scanning one page of rows.
 #[derive(Debug, Default)]
-pub struct Page {
-    /// What they change.
+pub struct SweepPage {
+    /// The writes to apply.
     pub writes: Vec<RowWrite>,
     /// The key after which the next page starts, unless this is the last one.
     pub next: Option<Bytes>,
 }
 
-impl Pass {
-    /// Reads the page after that key.
-    pub fn page(self, records: &dyn Records, after: Option<Bytes>) -> Result<Page, ReadError> {
+impl SweepPass {
+    /// Scans the page that follows the key `after`.
+    pub fn page(self, records: &dyn Records, after: Option<Bytes>) -> Result<SweepPage, ReadRowError> {
         let all = match self {
-            Self::Cover(_) => receipts::rows(State::Covered, State::Waiting),
+            Self::Cover(_) => receipts::rows(ReceiptState::Covered, ReceiptState::Waiting),
             Self::Rows(kind) => KeyRange::prefix(key::prefix(kind)),
-            Self::Confirm(..) => receipts::rows(State::Covered, State::Covered),
+            Self::Confirm(..) => receipts::rows(ReceiptState::Covered, ReceiptState::Covered),
         };
-        let mut page = Page::default();
+        let mut page = SweepPage::default();
         for (count, row) in (1..=PAGE_ROWS).zip(records.range(after.into_iter().fold(all, KeyRange::after))) {
             let row = row?;
             page.next = (count == PAGE_ROWS).then(|| row.key.clone());
@@ -59,43 +63,44 @@ impl Pass {
         Ok(page)
     }
 
-    /// The writes that undo those of a page where a decision has changed the customer since the page was read.
-    pub fn repairs(self, records: &dyn Records, written: &[RowWrite]) -> Result<Vec<RowWrite>, ReadError> {
+    /// Returns the writes that restore address rows which a page has deleted, but which a customer has regained since
+    /// the page was read.
+    pub fn repairs(self, records: &dyn Records, written: &[RowWrite]) -> Result<Vec<RowWrite>, ReadRowError> {
         let deleted = written.iter().filter(|_| self == Self::Rows(Kind::Address));
         deleted.filter_map(|row| addresses::confirmed_by_profile(records, &row.key).transpose()).collect()
     }
 
-    fn writes(self, records: &dyn Records, row: Row) -> Result<Vec<RowWrite>, ReadError> {
+    fn writes(self, records: &dyn Records, row: Row) -> Result<Vec<RowWrite>, ReadRowError> {
         let is_deleted = match self {
             Self::Cover(scrub) => return Ok(receipts::cover(row, scrub)),
             Self::Confirm(scrub, at) => return receipts::confirm(records, row, scrub, at),
-            Self::Rows(Kind::ProviderId) => match read_row::<(CustomerId, SendId)>(VERSION, &row.value) {
+            Self::Rows(Kind::ProviderId) => match decode_row::<(CustomerId, SendId)>(VERSION, &row.value) {
                 Ok((customer, send)) => is_erased(records, &customer, send)?,
-                // It is of no use, and may name anybody.
+                // An unreadable row is useless, and could name an erased customer.
                 Err(_) => true,
             },
-            Self::Rows(Kind::Address) => !is_known(records, &addresses::holder(&row.key)?)?,
+            Self::Rows(Kind::Address) => !is_known_customer(records, &addresses::customer_in_key(&row.key)?)?,
             Self::Rows(_) => true,
         };
         Ok(is_deleted.then_some(RowWrite { key: row.key, value: None }).into_iter().collect())
     }
 }
 
-/// Whether a message went to a customer who has been erased since, even if the id has returned.
-fn is_erased(records: &dyn Records, customer: &CustomerId, send: SendId) -> Result<bool, ReadError> {
+/// Returns whether the recipient of `send` was erased after it, even if their id is in use again.
+fn is_erased(records: &dyn Records, customer: &CustomerId, send: SendId) -> Result<bool, ReadRowError> {
     let first = inputs(records, customer, 2, 1)?.pop();
     if !first.is_some_and(|row| matches!(row.input, HistoryInput::Returned(_))) {
         return Ok(!has_customer(records, customer)?);
     }
-    Ok(load_customer_at_rest(records, customer)?.is_none_or(|returned| {
+    Ok(load_customer_lazily(records, customer)?.is_none_or(|returned| {
         let sections = returned.sections();
         sections.identity.handover().map_or(sections.ledger, |state| &state.ledger).get(send).is_none()
     }))
 }
 
-/// Whether a background scan has stored, as its position, a customer who no longer exists.
-pub fn is_in_a_cursor(records: &dyn Records) -> Result<bool, ReadError> {
-    let index = if let Some(Indexed::UpTo(last)) = indexed(records)? { last } else { None };
+/// Returns whether the stored position of a background scan is a customer who no longer exists.
+pub fn cursor_names_erased_customer(records: &dyn Records) -> Result<bool, ReadRowError> {
+    let index = if let Some(AddressIndexProgress::UpTo(last)) = address_index_progress(records)? { last } else { None };
     for customer in adoption(records)?.reached.map(|(_, last)| last).into_iter().chain(index) {
         if !has_customer(records, &customer)? {
             return Ok(true);
@@ -104,8 +109,8 @@ pub fn is_in_a_cursor(records: &dyn Records) -> Result<bool, ReadError> {
     Ok(false)
 }
 
-/// Whether a request names an erased customer, whose other ids have then not all been erased yet.
-pub fn is_in_a_request(records: &dyn Records) -> Result<bool, ReadError> {
+/// Returns whether a pending merge request names an erased customer, whose other ids are then not all erased yet.
+pub fn request_names_erased_customer(records: &dyn Records) -> Result<bool, ReadRowError> {
     for request in super::merges::requests(records)? {
         if matches!(request.task, baton_customer::CrossCustomerTask::Forget { .. })
             || !has_customer(records, &request.customer)?
@@ -116,21 +121,22 @@ pub fn is_in_a_request(records: &dyn Records) -> Result<bool, ReadError> {
     Ok(false)
 }
 
-/// The last scrub for which the shard was swept. A replica that has this row has applied every erasure that the scrub covers.
-pub fn swept(records: &dyn Records) -> Result<ScrubId, ReadError> {
-    Ok(one(records, Kind::Swept, "sweep")?.unwrap_or_default())
+/// Reads the last scrub for which the shard was swept. A replica that has this row has applied every erasure that the
+/// scrub covers.
+pub fn last_swept_scrub(records: &dyn Records) -> Result<ScrubId, ReadRowError> {
+    Ok(read_singleton(records, Kind::Swept, "sweep")?.unwrap_or_default())
 }
 
-/// The last write of a sweep.
+/// Returns the last write of a sweep, which marks it as complete.
 pub fn swept_write(scrub: ScrubId) -> RowWrite {
     write(key::prefix(Kind::Swept).into(), &scrub)
 }
 
-/// How far the shard is.
-pub fn report(records: &dyn Records) -> Result<ShardReport, ReadError> {
-    let waiting = receipts::oldest(records, State::Waiting)?;
-    let covered = receipts::oldest(records, State::Covered)?;
-    Ok(ShardReport { swept: swept(records)?, waiting, covered, obstacle: None })
+/// Reads the shard's scrub progress.
+pub fn report(records: &dyn Records) -> Result<ShardScrubReport, ReadRowError> {
+    let waiting = receipts::oldest(records, ReceiptState::Waiting)?;
+    let covered = receipts::oldest(records, ReceiptState::Covered)?;
+    Ok(ShardScrubReport { swept: last_swept_scrub(records)?, waiting, covered, obstacle: None })
 }
 
 #[cfg(test)]

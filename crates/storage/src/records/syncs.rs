@@ -1,8 +1,10 @@
-//! External lists and their members, in the Raft group of the suppression list. All values have layout version 1.
+//! The state of *syncs*, which mirror customers to lists in external tools. It is stored in the Raft group of the
+//! suppression list. All values have layout version 1.
 //!
-//! The key of a list is kind 0x62 and its three strings, each followed by 0x00. The key of a member is the same with kind 0x63, followed
-//! by the member's key. A list has its row for as long as one of its members has. Kind 0x75 is keyed like a list, and kind 0x79
-//! like a member. Kind 0x76 is a single row.
+//! The key of a list is kind 0x62, then its provider, name and key field, each followed by 0x00. The key of a member is
+//! the same with kind 0x63, followed by the member's key. A list keeps its row as long as it has members. Controls
+//! (kind 0x75) are keyed like a list, and refusals (kind 0x79) like a member. The paused syncs are the single row of
+//! kind 0x76.
 
 pub mod holders;
 
@@ -14,21 +16,22 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::ReadError;
-use super::cluster::{each, get, one, write};
+use super::ReadRowError;
+use super::cluster::{get, read_range, read_singleton, write};
 use super::key::{self, Kind};
-use super::layout::{layout_enum, layout_struct, read_row, row};
+use super::layout::{decode_row, encode_row, layout_enum, layout_struct};
 
 const VERSION: u8 = 1;
 
 /// An external list. The record outlives its sync, until all members are removed.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ListRecord {
+pub struct SyncedListRecord {
     /// The list.
     pub target: ExternalList,
     /// The latest sync that named it.
     pub sync: SyncId,
-    /// A version of the documents that has that sync. With an earlier one, the list would look like a former list.
+    /// A version of the documents that contains the sync. Under an earlier version, the list would appear to be
+    /// abandoned.
     pub version: DefinitionsVersion,
     /// That sync's `repeat_after`.
     pub repeat_after_seconds: u64,
@@ -36,92 +39,101 @@ pub struct ListRecord {
     pub behind_since: Option<Timestamp>,
 }
 
-/// What operators and the brake have decided about a list. It is stored from format 9 on.
+/// The safety and resync controls of a list. They are stored from data format 9 on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ListControl {
-    /// The brake.
+    /// The state of the brake, which holds back mass removals.
     pub brake: SyncBrake,
-    /// It is part of every member's hash, so a new one has all members sent again.
+    /// Part of every member's hash, so changing it causes all members to be sent again.
     pub generation: u64,
-    /// The cluster that knows all members. After a restore, the provider may have further ones.
+    /// The random id of the cluster whose member rows are complete. After a restore, the provider may have additional
+    /// members.
     pub incarnation: u64,
-    /// A full pass has stored the [`holders`] of its keys.
+    /// Whether a full pass has stored the [`holders`] of the list's keys.
     pub has_holders: bool,
 }
 
-layout_struct!(ListRecord { target, sync, version, repeat_after_seconds, behind_since });
+layout_struct!(SyncedListRecord { target, sync, version, repeat_after_seconds, behind_since });
 layout_struct!(ListControl { brake, generation, incarnation, has_holders });
 layout_struct!(SyncBrake { accepted, size_before, engaged });
 layout_struct!(ExternalList { provider, list, key });
 layout_struct!(MemberRequest { state, response, settles_at, repeat_at, was_never_added });
 layout_enum!(MemberResponse { 1 => Unknown, 2 => Accepted, 3 => Refused });
 
-/// All lists.
-pub fn lists(records: &dyn Records) -> Result<Vec<ListRecord>, ReadError> {
-    each(records, KeyRange::prefix(key::prefix(Kind::SyncedList)), "external list").collect()
+/// Reads all lists.
+pub fn lists(records: &dyn Records) -> Result<Vec<SyncedListRecord>, ReadRowError> {
+    read_range(records, KeyRange::prefix(key::prefix(Kind::SyncedList)), "external list").collect()
 }
 
-/// The row that stores or deletes a list.
-pub fn list_write(target: &ExternalList, record: Option<&ListRecord>) -> RowWrite {
-    RowWrite { key: prefix(Kind::SyncedList, target).into(), value: record.map(|record| row(VERSION, record)) }
+/// Returns the write that stores a list, or deletes it if `record` is `None`.
+pub fn list_write(target: &ExternalList, record: Option<&SyncedListRecord>) -> RowWrite {
+    RowWrite { key: prefix(Kind::SyncedList, target).into(), value: record.map(|record| encode_row(VERSION, record)) }
 }
 
-/// The members of a list, sorted by key.
+/// Reads the members of a list, sorted by key, each with the state that was last sent.
 pub fn members(
     records: &dyn Records,
     target: &ExternalList,
-) -> impl Iterator<Item = Result<(String, MemberRequest), ReadError>> + use<> {
+) -> impl Iterator<Item = Result<(String, MemberRequest), ReadRowError>> + use<> {
     let prefix = prefix(Kind::SyncedMember, target);
     let prefix_len = prefix.len();
     records.range(KeyRange::prefix(prefix)).map(move |row| {
         let row = row?;
-        let sent = read_row(VERSION, &row.value).map_err(|cause| ReadError::row("list member", &row.key, cause))?;
+        let sent =
+            decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row("list member", &row.key, cause))?;
         Ok((String::from_utf8_lossy(&row.key[prefix_len..]).into_owned(), sent))
     })
 }
 
-/// The row that stores or deletes a member.
+/// Returns the write that stores a member, or deletes it if `sent` is `None`.
 pub fn member_write(target: &ExternalList, member: &str, sent: Option<MemberRequest>) -> RowWrite {
     let key = key_of(Kind::SyncedMember, target, member.as_bytes());
-    RowWrite { key, value: sent.map(|sent| row(VERSION, &sent)) }
+    RowWrite { key, value: sent.map(|sent| encode_row(VERSION, &sent)) }
 }
 
-/// One member of a list.
-pub fn member(records: &dyn Records, target: &ExternalList, member: &str) -> Result<Option<MemberRequest>, ReadError> {
+/// Reads the state that was last sent for one member.
+pub fn member(
+    records: &dyn Records,
+    target: &ExternalList,
+    member: &str,
+) -> Result<Option<MemberRequest>, ReadRowError> {
     get(records, &key_of(Kind::SyncedMember, target, member.as_bytes()), "list member")
 }
 
-/// The controls of a list.
-pub fn control(records: &dyn Records, target: &ExternalList) -> Result<Option<ListControl>, ReadError> {
+/// Reads the controls of a list.
+pub fn control(records: &dyn Records, target: &ExternalList) -> Result<Option<ListControl>, ReadRowError> {
     get(records, &prefix(Kind::ListControl, target), "list control")
 }
 
-/// The row that stores or deletes them.
+/// Returns the write that stores a list's controls, or deletes them if `control` is `None`.
 pub fn control_write(target: &ExternalList, control: Option<ListControl>) -> RowWrite {
-    RowWrite { key: prefix(Kind::ListControl, target).into(), value: control.map(|control| row(VERSION, &control)) }
+    RowWrite {
+        key: prefix(Kind::ListControl, target).into(),
+        value: control.map(|control| encode_row(VERSION, &control)),
+    }
 }
 
-/// The syncs that are paused.
-pub fn paused(records: &dyn Records) -> Result<Vec<SyncId>, ReadError> {
-    Ok(one(records, Kind::PausedSyncs, "paused syncs")?.unwrap_or_default())
+/// Reads the ids of the paused syncs.
+pub fn paused(records: &dyn Records) -> Result<Vec<SyncId>, ReadRowError> {
+    Ok(read_singleton(records, Kind::PausedSyncs, "paused syncs")?.unwrap_or_default())
 }
 
-/// Their row.
+/// Returns the write that stores the ids of the paused syncs.
 pub fn paused_write(syncs: &Vec<SyncId>) -> RowWrite {
     write(key::prefix(Kind::PausedSyncs).into(), syncs)
 }
 
-/// Why the provider has refused a member's latest change.
-pub fn refusal(records: &dyn Records, target: &ExternalList, member: &str) -> Result<Option<String>, ReadError> {
+/// Reads why the provider refused a member's latest change.
+pub fn refusal(records: &dyn Records, target: &ExternalList, member: &str) -> Result<Option<String>, ReadRowError> {
     get(records, &key_of(Kind::MemberRefusal, target, member.as_bytes()), "refusal")
 }
 
-/// The keys of the refused members after that one.
+/// Returns the keys of the refused members after `after`.
 pub fn refused_members(
     records: &dyn Records,
     target: &ExternalList,
     after: &str,
-) -> impl Iterator<Item = Result<String, ReadError>> + use<> {
+) -> impl Iterator<Item = Result<String, ReadRowError>> + use<> {
     let prefix = prefix(Kind::MemberRefusal, target);
     let prefix_len = prefix.len();
     records
@@ -129,19 +141,19 @@ pub fn refused_members(
         .map(move |row| Ok(String::from_utf8_lossy(&row?.key[prefix_len..]).into_owned()))
 }
 
-/// The row that stores or deletes a refusal.
+/// Returns the write that stores a refusal, or deletes it if `reason` is `None`.
 pub fn refusal_write(target: &ExternalList, member: &str, reason: Option<&String>) -> RowWrite {
     RowWrite {
         key: key_of(Kind::MemberRefusal, target, member.as_bytes()),
-        value: reason.map(|reason| row(VERSION, reason)),
+        value: reason.map(|reason| encode_row(VERSION, reason)),
     }
 }
 
-/// The deletions of a list's members and refusals, and of tags that have lost their holders.
+/// Returns the deletions of a list's members, refusals and any remaining index rows of holders.
 pub fn member_deletions(
     records: &dyn Records,
     target: &ExternalList,
-) -> impl Iterator<Item = Result<RowWrite, ReadError>> + use<> {
+) -> impl Iterator<Item = Result<RowWrite, ReadRowError>> + use<> {
     let rows = [Kind::MemberRefusal, Kind::KeyHolderTag, Kind::SyncedMember]
         .map(|kind| records.range(KeyRange::prefix(prefix(kind, target))));
     rows.into_iter().flatten().map(|row| Ok(RowWrite { key: row?.key, value: None }))

@@ -1,6 +1,7 @@
-//! What has become of the enrolments of each journey, by the version since which it has been as it is.
+//! A shard's *tallies*: the counts of entries, messages, goals and exits for each version of a journey. A journey's
+//! version is the publish that last changed it.
 //!
-//! Keys: kind 0x33, the journey, 0x00 and the version (u64), big endian. Values, layout version 1: the counts of the shard.
+//! Key: kind 0x33, the journey, 0x00 and the version (u64, big endian). Value: layout version 1.
 
 use std::collections::BTreeMap;
 
@@ -10,10 +11,10 @@ use baton_model::text_id::JourneyId;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 
-use super::layout::{layout_struct, read_row, row};
-use super::{ReadError, key};
+use super::layout::{decode_row, encode_row, layout_struct};
+use super::{ReadRowError, key};
 
-/// The layout this version writes.
+/// The layout version that this release writes.
 pub(super) const VERSION: u8 = 1;
 
 layout_struct!(JourneyCounts { entered, sent, goals, exited });
@@ -21,18 +22,18 @@ layout_struct!(JourneyCounts { entered, sent, goals, exited });
 /// Counts by journey and version.
 pub type Tallies = BTreeMap<(JourneyId, DefinitionsVersion), JourneyCounts>;
 
-/// Everything that was counted.
-pub fn tallies(records: &dyn Records) -> Result<Tallies, ReadError> {
+/// Reads all tallies of the shard.
+pub fn tallies(records: &dyn Records) -> Result<Tallies, ReadRowError> {
     let rows = records.range(KeyRange::prefix(key::prefix(key::Kind::Tally)));
     rows.map(|row| {
         let row = row?;
-        let tally = read_row(VERSION, &row.value).map_err(|cause| ReadError::row("tally", &row.key, cause))?;
+        let tally = decode_row(VERSION, &row.value).map_err(|cause| ReadRowError::row("tally", &row.key, cause))?;
         Ok((key::read_tally(&row.key)?, tally))
     })
     .collect()
 }
 
-/// Notes what was counted for a version of a journey.
+/// Returns the write that stores the tally of a journey version.
 pub fn tally_write(journey: &JourneyId, version: DefinitionsVersion, tally: &JourneyCounts) -> RowWrite {
-    RowWrite { key: key::tally(journey, version), value: Some(row(VERSION, tally)) }
+    RowWrite { key: key::tally(journey, version), value: Some(encode_row(VERSION, tally)) }
 }

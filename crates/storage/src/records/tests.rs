@@ -1,8 +1,8 @@
-//! Rows are promises to data already written.
+//! Tests that the keys and values of rows are read back as they were written, and that malformed ones are rejected.
 
 pub(super) mod made_up;
 
 mod keys;
-mod life;
 mod malformed;
+mod persistence;
 mod round_trip;

@@ -1,7 +1,8 @@
-//! Armed timers: the section that says which are armed, and the rows by which a shard finds those that are due.
+//! Armed timers. A section of each customer's state lists their timers, and a shard-wide index finds those that are
+//! due.
 //!
-//! Section: customer rows, section 7, at most one per customer, layout version 1. Rows: kind 0x20, ordered by due instant,
-//! customer and timer; as many as are armed; the value is empty but for its version.
+//! The section has number 7 and layout version 1. The index has one row of kind 0x20 per timer, ordered by due time,
+//! customer and timer. Its value is only the version byte.
 
 use baton_customer::{ArmedTimers, TimerKey};
 use baton_model::text_id::CustomerId;
@@ -9,11 +10,11 @@ use baton_ports::record_store::{KeyRange, Records};
 use jiff::Timestamp;
 
 use super::layout::{layout_enum, layout_struct};
-use super::{ReadError, key};
+use super::{ReadRowError, key};
 
-/// The section's number within the customer.
+/// The section's number in a customer's state.
 pub(crate) const SECTION: u8 = 7;
-/// The layout this version writes.
+/// The layout version that this release writes.
 pub(crate) const VERSION: u8 = 1;
 
 layout_struct!(ArmedTimers { armed });
@@ -29,20 +30,20 @@ layout_enum!(TimerKey {
     9 => Invitations,
 });
 
-/// One armed timer: due, whose, which. Rows are ordered so.
+/// A timer's due time, customer and identity. Rows sort in the same order as this tuple.
 pub type ArmedTimer = (Timestamp, CustomerId, TimerKey);
 
-/// A place in the order of the timers.
+/// A position in the timer index.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum TimerPlace {
-    /// Behind every timer of an instant; [`Timestamp::MIN`] is before the first of all.
+pub enum TimerCursor {
+    /// After all timers that are due at this instant. As an exception, [`Timestamp::MIN`] is before every timer.
     Instant(Timestamp),
-    /// Behind that timer. Thousands of customers may share its instant.
+    /// Directly after this timer. Thousands of customers may share its due time.
     Timer(ArmedTimer),
 }
 
-impl TimerPlace {
-    /// Whether a timer lies behind it.
+impl TimerCursor {
+    /// Returns whether the cursor precedes `timer`.
     pub fn is_before(&self, timer: &ArmedTimer) -> bool {
         match self {
             Self::Instant(instant) => *instant < timer.0,
@@ -50,7 +51,7 @@ impl TimerPlace {
         }
     }
 
-    /// Whether every timer due at an instant or before lies before it.
+    /// Returns whether the cursor has passed every timer that is due at or before `instant`.
     pub fn is_past(&self, instant: Timestamp) -> bool {
         match self {
             Self::Instant(last) => instant <= *last,
@@ -58,7 +59,7 @@ impl TimerPlace {
         }
     }
 
-    /// The first key behind it.
+    /// Returns the smallest key after the cursor.
     fn next_key(&self) -> Vec<u8> {
         match self {
             Self::Instant(instant) if *instant == Timestamp::MIN => key::timers_from(i64::MIN),
@@ -72,30 +73,30 @@ impl TimerPlace {
     }
 }
 
-impl From<Timestamp> for TimerPlace {
+impl From<Timestamp> for TimerCursor {
     fn from(instant: Timestamp) -> Self {
         Self::Instant(instant)
     }
 }
 
-/// The first `limit` timers behind `after` that are due at `until` or before, in order.
+/// Reads the first `limit` timers after `after` that are due at or before `until`, in order.
 pub fn timers_between(
     records: &dyn Records,
-    after: impl Into<TimerPlace>,
+    after: impl Into<TimerCursor>,
     until: Timestamp,
     limit: usize,
-) -> Result<Vec<ArmedTimer>, ReadError> {
+) -> Result<Vec<ArmedTimer>, ReadRowError> {
     let range = KeyRange::between(after.into().next_key(), key::timers_from(until.as_millisecond() + 1));
     records.range(range).take(limit).map(|row| Ok(key::read_timer(&row?.key)?)).collect()
 }
 
-/// Every timer, in order.
-pub fn timers(records: &dyn Records) -> impl Iterator<Item = Result<ArmedTimer, ReadError>> + use<> {
+/// Reads all timers lazily, in order.
+pub fn timers(records: &dyn Records) -> impl Iterator<Item = Result<ArmedTimer, ReadRowError>> + use<> {
     let rows = records.range(KeyRange::prefix(key::prefix(key::Kind::Timer)));
     rows.map(|row| Ok(key::read_timer(&row?.key)?))
 }
 
-/// Whether a timer has its row.
-pub fn has_timer(records: &dyn Records, (due, customer, timer): &ArmedTimer) -> Result<bool, ReadError> {
+/// Returns whether a timer is in the index.
+pub fn has_timer(records: &dyn Records, (due, customer, timer): &ArmedTimer) -> Result<bool, ReadRowError> {
     Ok(records.get(&key::timer(*due, customer, *timer))?.is_some())
 }

@@ -1,7 +1,8 @@
-//! The part of a customer's history that a reader does not have yet.
+//! Reads a customer's history incrementally, from the position that a reader has reached.
 //!
-//! Inputs and decision records are numbered without gaps and never change, so two numbers say exactly what was read and
-//! what retention removed too early. Times could not: stored events are decided later, as of their arrival.
+//! Inputs (events, timers and outcomes) and decision records are numbered without gaps and never change. Two numbers
+//! therefore identify exactly what was read, and what retention removed unread. Timestamps could not, because stored
+//! events are decided later but keep their arrival time.
 
 use std::ops::Range;
 
@@ -12,26 +13,26 @@ use baton_model::text_id::CustomerId;
 use baton_ports::record_store::{KeyRange, Records};
 
 use super::key::{self};
-use super::layout::{Layout, read_row};
+use super::layout::{Layout, decode_row};
 use super::scan::CustomerIds;
 use super::state::read_section;
-use super::{ReadError, decision, erasures, has_customer, head, history, marks};
+use super::{ReadRowError, decision, erasures, has_customer, head, history, marks};
 
-/// How much of a history was read. The default is nothing.
+/// How far a history has been read. The default is its start.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Position {
+pub struct HistoryPosition {
     /// The number of the last input.
     pub input: u64,
-    /// Its time. A customer who returns after an erasure has the same numbers again, but later times.
+    /// The time of that input. A customer who returns after an erasure reuses the numbers, but with later times.
     pub input_time_ms: i64,
     /// The number of the last decision record.
     pub record: u64,
 }
 
-/// Something that is new to the reader.
-pub enum Entry<'a> {
+/// An item that the reader has not seen yet.
+pub enum UnreadEntry<'a> {
     /// The customer whose history was read up to this position has been erased.
-    Erased(Position),
+    Erased(HistoryPosition),
     /// Retention removed rows before they were read.
     Gap {
         /// The number of inputs.
@@ -45,35 +46,35 @@ pub enum Entry<'a> {
     Record(&'a DecisionRecord),
 }
 
-/// The ids after that one that have rows.
+/// Returns the customer ids after `after` that have rows.
 pub fn customers_after<'a>(
     records: &'a dyn Records,
     after: Option<&CustomerId>,
-) -> impl Iterator<Item = Result<CustomerId, ReadError>> + use<'a> {
+) -> impl Iterator<Item = Result<CustomerId, ReadRowError>> + use<'a> {
     CustomerIds::new(records, after)
 }
 
-/// Passes what follows `position` to `take`, inputs first, and returns the new position. `take` also gets the stored
-/// bytes of the entry, and returns whether it has room for another input or record.
+/// Passes the entries after `position` to `visit`, inputs first, and returns the new position. `visit` also gets the
+/// entry's stored size in bytes, and returns whether it accepts another input or record.
 pub fn read(
     records: &dyn Records,
     (id, erasure): (&CustomerId, ErasureId),
-    mut position: Position,
-    mut take: impl FnMut(Entry<'_>, usize) -> bool,
-) -> Result<Position, ReadError> {
+    mut position: HistoryPosition,
+    mut visit: impl FnMut(UnreadEntry<'_>, usize) -> bool,
+) -> Result<HistoryPosition, ReadRowError> {
     let exists = has_customer(records, id)?;
-    // Every decision that removes rows or adds records writes the head.
+    // The stored head section is recent enough: every decision that removes rows or adds records writes it.
     let head: CustomerHead =
-        read_section(records, id, head::SECTION, |section| read_row(head::VERSION, section))?.unwrap_or_default();
+        read_section(records, id, head::SECTION, |section| decode_row(head::VERSION, section))?.unwrap_or_default();
     let erased_ms = || erasures::tombstone(records, erasure).map(|it| it.map_or(0, |it| it.erased_at.as_millisecond()));
-    let is_same = || -> Result<_, ReadError> {
+    let is_same = || -> Result<_, ReadRowError> {
         Ok(match get::<HistoryRow>(records, &key::input(id, position.input), history::VERSION)? {
             Some(last) => last.at.as_millisecond() == position.input_time_ms,
             None => position.input < head.first_input.0 && erased_ms()? <= position.input_time_ms,
         })
     };
     if position.input > 0 && !(exists && is_same()?) {
-        take(Entry::Erased(std::mem::take(&mut position)), 0);
+        visit(UnreadEntry::Erased(std::mem::take(&mut position)), 0);
     }
     if !exists {
         return Ok(position);
@@ -89,13 +90,13 @@ pub fn read(
     position.record += length(&decisions);
     let gap = (count_without_cleanups(records, id, &inputs)?, length(&decisions));
     if gap != (0, 0) {
-        take(Entry::Gap { inputs: gap.0, records: gap.1 }, 0);
+        visit(UnreadEntry::Gap { inputs: gap.0, records: gap.1 }, 0);
     }
     for row in records.range(KeyRange::between(key::input(id, position.input + 1), key::input(id, u64::MAX))) {
         let row = row?;
         let input: HistoryRow = parse(&row.key, &row.value, history::VERSION)?;
         (position.input, position.input_time_ms) = (input.number.0, input.at.as_millisecond());
-        if !take(Entry::Input(&input), row.value.len()) {
+        if !visit(UnreadEntry::Input(&input), row.value.len()) {
             return Ok(position);
         }
     }
@@ -104,11 +105,11 @@ pub fn read(
     }
     for row in records.range(KeyRange::between(key::decision(id, position.record + 1), key::decision(id, u64::MAX))) {
         let row = row?;
-        let found = decision::read(&row)?;
+        let decoded = decision::read(&row)?;
         let last_read = position.record;
-        for record in found.iter().filter(|record| record.number > last_read) {
+        for record in decoded.iter().filter(|record| record.number > last_read) {
             position.record = record.number;
-            if !take(Entry::Record(record), row.value.len() / found.len()) {
+            if !visit(UnreadEntry::Record(record), row.value.len() / decoded.len()) {
                 return Ok(position);
             }
         }
@@ -116,14 +117,15 @@ pub fn read(
     Ok(position)
 }
 
-/// Counts removed inputs, except the retention timers of an idle customer. Those can be removed as soon as they are
-/// written, and lie between two equal marks and the next mark.
-fn count_without_cleanups(records: &dyn Records, id: &CustomerId, inputs: &Range<u64>) -> Result<u64, ReadError> {
+/// Counts the removed `inputs`, except for the retention timers of an idle customer, which can be removed as soon as
+/// they are written. In the customer's marks (input numbers recorded over time), those lie between a repeated mark and
+/// the next one.
+fn count_without_cleanups(records: &dyn Records, id: &CustomerId, inputs: &Range<u64>) -> Result<u64, ReadRowError> {
     if inputs.is_empty() {
         return Ok(0);
     }
     let RetentionMarks { marks } =
-        read_section(records, id, marks::SECTION, |section| read_row(marks::VERSION, section))?.unwrap_or_default();
+        read_section(records, id, marks::SECTION, |section| decode_row(marks::VERSION, section))?.unwrap_or_default();
     let cleanups = (1..marks.len()).filter(|at| marks[at - 1] == marks[*at]).map(|at| {
         let end = marks.get(at + 1).map_or(u64::MAX, |next| next.input.0);
         length(&(marks[at].input.0.max(inputs.start)..end.min(inputs.end)))
@@ -135,10 +137,10 @@ fn length(numbers: &Range<u64>) -> u64 {
     numbers.end.saturating_sub(numbers.start)
 }
 
-fn get<T: Layout>(records: &dyn Records, key: &[u8], version: u8) -> Result<Option<T>, ReadError> {
+fn get<T: Layout>(records: &dyn Records, key: &[u8], version: u8) -> Result<Option<T>, ReadRowError> {
     records.get(key)?.map(|value| parse(key, &value, version)).transpose()
 }
 
-fn parse<T: Layout>(key: &[u8], value: &[u8], version: u8) -> Result<T, ReadError> {
-    read_row(version, value).map_err(|cause| ReadError::row("customer", key, cause))
+fn parse<T: Layout>(key: &[u8], value: &[u8], version: u8) -> Result<T, ReadRowError> {
+    decode_row(version, value).map_err(|cause| ReadRowError::row("customer", key, cause))
 }

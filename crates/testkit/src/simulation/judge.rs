@@ -160,7 +160,7 @@ impl Judge {
 impl Portrait {
     /// Reads what the rows say, without the first `known` inputs.
     fn read(rows: &MemoryRows, id: &CustomerId, known: usize) -> Result<Self, String> {
-        let read = || -> Result<Option<Self>, records::ReadError> {
+        let read = || -> Result<Option<Self>, records::ReadRowError> {
             let Some(customer) = records::load_customer(rows, id)? else { return Ok(None) };
             let all = customer.sections().head.next_input.0 - 1;
             let mut inputs = records::inputs(rows, id, u64::MAX, offset(all).saturating_sub(known))?;

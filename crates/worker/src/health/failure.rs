@@ -3,8 +3,8 @@
 
 use baton_consensus::group::failure::GroupFatalError;
 use baton_control::membership::incarnations::WrongDisk;
-use baton_storage::engine::fail_stop::RecordsFailed;
-use baton_storage::log::error::LogFailed;
+use baton_storage::engine::fail_stop::StoreFailedError;
+use baton_storage::log::error::LogFailedError;
 use tokio::sync::watch;
 
 /// Why a node cannot go on.
@@ -12,10 +12,10 @@ use tokio::sync::watch;
 pub enum NodeFailure {
     /// The log cannot be written.
     #[error(transparent)]
-    Log(#[from] LogFailed),
+    Log(#[from] LogFailedError),
     /// Records cannot be written.
     #[error(transparent)]
-    Records(#[from] RecordsFailed),
+    Records(#[from] StoreFailedError),
     /// A group has stopped.
     #[error(transparent)]
     Group(#[from] GroupFatalError),
@@ -28,11 +28,11 @@ pub enum NodeFailure {
 #[derive(Clone)]
 pub struct Failures {
     /// The Raft log.
-    pub log: watch::Receiver<Option<LogFailed>>,
+    pub log: watch::Receiver<Option<LogFailedError>>,
     /// The store of the system group.
-    pub system: watch::Receiver<Option<RecordsFailed>>,
+    pub system: watch::Receiver<Option<StoreFailedError>>,
     /// The store of customer records.
-    pub customers: watch::Receiver<Option<RecordsFailed>>,
+    pub customers: watch::Receiver<Option<StoreFailedError>>,
     /// The Raft groups.
     pub groups: watch::Receiver<Option<GroupFatalError>>,
     /// The comparison of this disk with the peers' records.

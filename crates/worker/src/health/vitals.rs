@@ -167,7 +167,7 @@ fn lags_of(group: &GroupHandle) -> Vec<(NodeId, u64)> {
 pub async fn watch_disk(folder: PathBuf, looked: watch::Sender<Option<DiskSize>>) {
     loop {
         let folder = folder.clone();
-        match spawn_blocking(move || DiskSize::of(&folder)).await {
+        match spawn_blocking(move || DiskSize::for_directory(&folder)).await {
             Ok(size) => looked.send_replace(size.ok()),
             Err(_) => return,
         };

@@ -12,9 +12,11 @@ use baton_model::source::PartitionProgress;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::feed::customers::{marker_deletions, redact};
-use baton_storage::records::kinds::{Erasure, Kind};
+use baton_storage::records::kinds::{ErasureHandling, Kind};
 use baton_storage::records::scrubs::ScrubId;
-use baton_storage::records::sweep::{Page, Pass, is_in_a_cursor, is_in_a_request, swept_write};
+use baton_storage::records::sweep::{
+    SweepPage, SweepPass, cursor_names_erased_customer, request_names_erased_customer, swept_write,
+};
 use baton_storage::records::{all_progress, feed, progress_write};
 use jiff::Timestamp;
 use tokio::time::sleep;
@@ -38,9 +40,9 @@ pub(super) async fn sweep(
     scrub: ScrubId,
 ) -> Result<(), String> {
     let epoch = served.handle.status().epoch;
-    run(served, epoch, Pass::Cover(scrub)).await?;
-    for kind in Kind::erased_by(Erasure::Scan).collect::<Vec<_>>() {
-        run(served, epoch, Pass::Rows(kind)).await?;
+    run(served, epoch, SweepPass::Cover(scrub)).await?;
+    for kind in Kind::erased_by(ErasureHandling::Scan).collect::<Vec<_>>() {
+        run(served, epoch, SweepPass::Rows(kind)).await?;
     }
     redact_feed(served, epoch, list, slots).await?;
     let partitions = served.read(all_progress).await.map_err(|error| error.to_string())?;
@@ -54,10 +56,10 @@ pub(super) async fn sweep(
         }
         sleep(RETRY_AFTER).await;
     }
-    if served.read(is_in_a_request).await.map_err(|error| error.to_string())? {
+    if served.read(request_names_erased_customer).await.map_err(|error| error.to_string())? {
         return Err("waiting until the other ids of an erased customer are erased".to_owned());
     }
-    if served.read(is_in_a_cursor).await.map_err(|error| error.to_string())? {
+    if served.read(cursor_names_erased_customer).await.map_err(|error| error.to_string())? {
         return Err("waiting for a background scan to move past an erased customer".to_owned());
     }
     write(served, epoch, vec![swept_write(scrub)]).await
@@ -65,7 +67,7 @@ pub(super) async fn sweep(
 
 /// Issues the receipts of a scrub that all nodes had finished by that time.
 pub(super) async fn confirm(served: &ServedShard, scrub: ScrubId, at: Timestamp) -> Result<(), String> {
-    run(served, served.handle.status().epoch, Pass::Confirm(scrub, at)).await
+    run(served, served.handle.status().epoch, SweepPass::Confirm(scrub, at)).await
 }
 
 async fn redact_feed(
@@ -113,11 +115,11 @@ fn forget_lookups(partitions: Vec<PartitionProgress>, documents: &Definitions) -
     writes
 }
 
-async fn run(served: &ServedShard, epoch: Epoch, pass: Pass) -> Result<(), String> {
+async fn run(served: &ServedShard, epoch: Epoch, pass: SweepPass) -> Result<(), String> {
     let mut after = None;
     loop {
         let page = served.walk(move |records| pass.page(records, after)).await;
-        let Page { writes, next } = page.map_err(|error| error.to_string())?;
+        let SweepPage { writes, next } = page.map_err(|error| error.to_string())?;
         if !writes.is_empty() {
             write(served, epoch, writes.clone()).await?;
             let repairs = served.read_applied(move |records: &dyn Records| pass.repairs(records, &writes)).await;

@@ -8,7 +8,7 @@ use baton_customer::Customer;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
-use baton_storage::records::{self, Behind, CustomerScan, Deferred, Detail, ReadError};
+use baton_storage::records::{self, BacklogEvent, CustomerScan, OutdatedCustomers, ReadRowError, ScanDetail};
 
 use super::CUSTOMERS_AT_ONCE;
 
@@ -18,7 +18,7 @@ const SCANNED_MAX: usize = 4_096;
 /// One page of customers who have to catch up.
 pub(super) struct CatchUpPage {
     /// Each customer's stored events, in order of arrival.
-    pub(super) customers: BTreeMap<CustomerId, Vec<Deferred>>,
+    pub(super) customers: BTreeMap<CustomerId, Vec<BacklogEvent>>,
     /// The next page begins after this customer; `None` on the last page.
     pub(super) last: Option<CustomerId>,
 }
@@ -31,11 +31,12 @@ impl CatchUpPage {
         (after, limit): (Option<CustomerId>, Option<CustomerId>),
         stored: Vec<(CustomerId, Range<u64>)>,
         is_behind: &dyn Fn(&Customer) -> bool,
-    ) -> Result<Self, ReadError> {
-        let Behind { customers, last } = match find_overdue(rows, after.as_ref(), limit.as_ref(), is_behind) {
+    ) -> Result<Self, ReadRowError> {
+        let OutdatedCustomers { customers, last } = match find_overdue(rows, after.as_ref(), limit.as_ref(), is_behind)
+        {
             // An unreadable customer must not block the others, so include the next customers without checking them.
-            Err(ReadError::Row { .. }) => {
-                records::behind(rows, DefinitionsVersion(u64::MAX), after.as_ref(), CUSTOMERS_AT_ONCE)?
+            Err(ReadRowError::Row { .. }) => {
+                records::outdated_customers(rows, DefinitionsVersion(u64::MAX), after.as_ref(), CUSTOMERS_AT_ONCE)?
             }
             found => found?,
         };
@@ -44,7 +45,7 @@ impl CatchUpPage {
         let mut customers: BTreeMap<_, _> =
             customers.into_iter().filter(is_on_page).map(|id| (id, Vec::new())).collect();
         for (customer, numbers) in stored.into_iter().filter(|(customer, _)| is_on_page(customer)) {
-            let events = records::deferred(rows, &customer, numbers)?;
+            let events = records::backlog_events(rows, &customer, numbers)?;
             customers.insert(customer, events);
         }
         Ok(Self { customers, last })
@@ -56,10 +57,10 @@ fn find_overdue(
     after: Option<&CustomerId>,
     limit: Option<&CustomerId>,
     is_behind: &dyn Fn(&Customer) -> bool,
-) -> Result<Behind, ReadError> {
-    let mut found = Behind::default();
+) -> Result<OutdatedCustomers, ReadRowError> {
+    let mut found = OutdatedCustomers::default();
     let mut scanned = 0;
-    for customer in CustomerScan::new(rows, after, Detail::State).with_aliases() {
+    for customer in CustomerScan::new(rows, after, ScanDetail::State).with_aliases() {
         let customer = customer?;
         scanned += 1;
         found.customers.extend(is_behind(&customer).then(|| customer.id().clone()));

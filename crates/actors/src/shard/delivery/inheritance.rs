@@ -80,7 +80,7 @@ impl Handler<ListUnsettledAttempts> for ShardActor {
                 epoch: end.attempt.epoch,
                 number: end.attempt.number,
                 failed: end.attempt.failed,
-                outcome: records::outcome(&end.outcome),
+                outcome: records::encode_outcome(&end.outcome),
                 provider: end.provider_reply.provider.clone(),
                 answer: end.provider_reply.answer.clone(),
             }),
@@ -184,7 +184,7 @@ impl ShardActor {
         for HeldAttempt { send, end } in attempts {
             let Some(end) = end.filter(|_| !self.deliveries.inherited.is_attempted_elsewhere(send)) else { continue };
             let HeldEnd { customer, epoch, number, failed, outcome, provider, answer } = end;
-            match records::read_outcome(&outcome) {
+            match records::decode_outcome(&outcome) {
                 Ok(outcome) => {
                     let waiting = WaitingSend::new(send, customer, now);
                     let provider_reply = Asked { provider, answer, extra_parts: 0 };

@@ -18,7 +18,7 @@ use baton_model::send::Category;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
 use baton_ports::courier::Obstacle;
-use baton_storage::records::Queued;
+use baton_storage::records::QueuedSends;
 use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
 
@@ -275,7 +275,12 @@ impl Outbox {
     }
 
     /// Adds the rows that were read. A queue whose read hit the limit is marked as unread again.
-    pub(crate) fn finish_reading(&mut self, rows: Queued, since: MachineTime, is_attempted: impl Fn(SendId) -> bool) {
+    pub(crate) fn finish_reading(
+        &mut self,
+        rows: QueuedSends,
+        since: MachineTime,
+        is_attempted: impl Fn(SendId) -> bool,
+    ) {
         self.reading = QueueSet::default();
         for (queue, sends) in rows {
             if sends.len() >= self.queued_max {

@@ -41,10 +41,10 @@ fn truncating_drops_later_timers() {
     for armed in [timer(60, "c"), timer(50, "n"), timer(50, "l")] {
         timers.arm(armed);
     }
-    assert_eq!((timers.len(), timers.horizon()), (2, &TimerPlace::Timer(timer(50, "m"))));
+    assert_eq!((timers.len(), timers.horizon()), (2, &TimerCursor::Timer(timer(50, "m"))));
     timers.extend_to(at(50));
     timers.arm(timer(50, "n"));
-    assert_eq!((timers.len(), timers.horizon()), (3, &TimerPlace::Instant(at(50))));
+    assert_eq!((timers.len(), timers.horizon()), (3, &TimerCursor::Instant(at(50))));
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn excess_timers_move_the_horizon_back_even_within_one_instant() {
         timers.arm(armed);
     }
     timers.keep_at_most(4);
-    assert_eq!((timers.len(), timers.horizon()), (4, &TimerPlace::Instant(at(100))));
+    assert_eq!((timers.len(), timers.horizon()), (4, &TimerCursor::Instant(at(100))));
     timers.keep_at_most(2);
-    assert_eq!((timers.len(), timers.horizon()), (2, &TimerPlace::Timer(timer(20, "b"))));
+    assert_eq!((timers.len(), timers.horizon()), (2, &TimerCursor::Timer(timer(20, "b"))));
 }

@@ -12,7 +12,8 @@ use baton_model::text_id::CustomerId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::record_store::Records;
 use baton_storage::records::{
-    Deferred, ReadError, backlog, deferred, erasures, inputs, load_customer_at_rest, render_inputs, salvage,
+    BacklogEvent, ReadRowError, backlog, backlog_events, erasures, inputs, load_customer_lazily, render_inputs,
+    salvage_customer,
 };
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -50,13 +51,13 @@ impl Found {
         customer: &CustomerId,
         id: ErasureId,
         channels: &[Channel],
-    ) -> Result<Self, ReadError> {
+    ) -> Result<Self, ReadRowError> {
         let tombstone = erasures::tombstone(records, id)?;
         let is_pending = erasures::is_pending(records, customer)?;
         let mut found = Self { tombstone, is_pending, ..Self::default() };
         match found.add_rows(records, customer, channels) {
-            Err(ReadError::Row { .. }) => {
-                found.add_state(&salvage(records, customer)?, channels);
+            Err(ReadRowError::Row { .. }) => {
+                found.add_state(&salvage_customer(records, customer)?, channels);
                 found.is_corrupt = true;
                 found.response.found = true;
             }
@@ -95,8 +96,8 @@ impl Found {
         records: &dyn Records,
         customer: &CustomerId,
         channels: &[Channel],
-    ) -> Result<(), ReadError> {
-        if let Some(known) = load_customer_at_rest(records, customer)? {
+    ) -> Result<(), ReadRowError> {
+        if let Some(known) = load_customer_lazily(records, customer)? {
             self.add_state(&known, channels);
             let sections = known.sections();
             for send in sections.identity.handover().map_or(sections.ledger, |state| &state.ledger).sends().iter() {
@@ -108,11 +109,11 @@ impl Found {
         let stored = backlog(records, customer)?;
         self.response.found = self.has_customer || !stored.is_empty();
         for first in stored.step_by(EVENTS_AT_ONCE.into()) {
-            let some = deferred(records, customer, first..first + u64::from(EVENTS_AT_ONCE))?;
+            let some = backlog_events(records, customer, first..first + u64::from(EVENTS_AT_ONCE))?;
             self.opt_outs.add(&opt_outs_in(some.iter().map(|stored| (&stored.event, stored.received_at))));
             self.response.events += some.len() as u64;
             // The traits of a `group` event are a company's.
-            for Deferred { event, .. } in some.into_iter().filter(|stored| stored.event.kind != EventKind::Group) {
+            for BacklogEvent { event, .. } in some.into_iter().filter(|stored| stored.event.kind != EventKind::Group) {
                 let stated = self.note(channels, event.traits, &event.context);
                 self.current.extend(stated);
             }

@@ -8,8 +8,8 @@ use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
 use baton_ports::record_store::Records;
-use baton_storage::records::unread::{self, Entry, Position};
-use baton_storage::records::{ReadError, erasures, load_customer_at_rest};
+use baton_storage::records::unread::{self, HistoryPosition, UnreadEntry};
+use baton_storage::records::{ReadRowError, erasures, load_customer_lazily};
 use baton_wire::limits::PAGE_SIZE_MAX;
 use baton_wire::pb::peer::v1 as peer;
 use baton_wire::pb::v1 as pb;
@@ -32,7 +32,7 @@ pub(super) struct PartReader<'a> {
 }
 
 impl PartReader<'_> {
-    pub(super) fn read(&self) -> Result<Vec<peer::History>, ReadError> {
+    pub(super) fn read(&self) -> Result<Vec<peer::History>, ReadRowError> {
         let peer::HistoryQuery { after, start, known, parts, only_known, .. } = self.query;
         let parts = (*parts).max(1) as usize;
         let customers_max = (PAGE_SIZE_MAX / parts).max(PART_CUSTOMERS_MIN);
@@ -62,16 +62,16 @@ impl PartReader<'_> {
         id: &CustomerId,
         mut known: pb::HistoryPosition,
         room: &mut usize,
-    ) -> Result<peer::History, ReadError> {
+    ) -> Result<peer::History, ReadRowError> {
         let erasure = self.hasher.erasure_id(id);
-        let before = Position { input: known.input, input_time_ms: known.input_time_ms, record: known.record };
+        let before = HistoryPosition { input: known.input, input_time_ms: known.input_time_ms, record: known.record };
         let mut history = peer::History::default();
         let mut touched = TouchedMessages::default();
-        let mut take = |entry: Entry<'_>, stored_bytes: usize| {
+        let mut take = |entry: UnreadEntry<'_>, stored_bytes: usize| {
             match entry {
-                Entry::Gap { inputs, records } => history.missed_count += inputs + records,
-                Entry::Erased(_) => known = pb::HistoryPosition::default(),
-                Entry::Input(_) | Entry::Record(_) => {}
+                UnreadEntry::Gap { inputs, records } => history.missed_count += inputs + records,
+                UnreadEntry::Erased(_) => known = pb::HistoryPosition::default(),
+                UnreadEntry::Input(_) | UnreadEntry::Record(_) => {}
             }
             touched.add(&entry);
             let mut bytes = stored_bytes;
@@ -84,17 +84,17 @@ impl PartReader<'_> {
         };
         let is_since =
             |tombstone: Tombstone| before.input > 0 && tombstone.erased_at.as_millisecond() >= before.input_time_ms;
-        let Position { input, input_time_ms, record } = if !self.query.only_erasures {
+        let HistoryPosition { input, input_time_ms, record } = if !self.query.only_erasures {
             unread::read(self.records, (id, erasure), before, take)?
         } else if erasures::tombstone(self.records, erasure)?.is_some_and(is_since) {
-            take(Entry::Erased(before), 0);
-            Position::default()
+            take(UnreadEntry::Erased(before), 0);
+            HistoryPosition::default()
         } else {
             before
         };
         let mut position = pb::HistoryPosition { customer_id: id.to_string(), input, input_time_ms, record, ..known };
         if let Some(state) = self.state.as_ref().filter(|_| input > 0 && !id.is_sign_up())
-            && let Some(customer) = load_customer_at_rest(self.records, id)?
+            && let Some(customer) = load_customer_lazily(self.records, id)?
         {
             for (dataset, row) in state.rows(&customer, &touched, &mut position)? {
                 // With this time, the row of an erasure applies to it as to the history.

@@ -11,7 +11,7 @@ use baton_model::send::MessageStatus;
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
 use baton_model::value::Fields;
-use baton_storage::records::unread::Entry;
+use baton_storage::records::unread::UnreadEntry;
 use baton_wire::decision;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -23,15 +23,15 @@ type Row = (&'static str, Value);
 /// The dataset and the line of an entry. Timers, attempts and other internal inputs have none.
 pub(super) fn line(
     customer: &CustomerId,
-    entry: &Entry<'_>,
+    entry: &UnreadEntry<'_>,
     now: Timestamp,
     links: &SignedLinks,
 ) -> Option<(&'static str, String)> {
     let ((dataset, row), number, at) = match entry {
-        Entry::Erased(last) => (change("erased", "", 0, 0), last.input, from_millis(last.input_time_ms)),
-        Entry::Gap { inputs, records } => (change("gap", "", *inputs, *records), 0, now),
-        Entry::Input(row) => (of_input(row)?, row.number.0, row.at),
-        Entry::Record(record) => (of_record(record), record.number, record.at),
+        UnreadEntry::Erased(last) => (change("erased", "", 0, 0), last.input, from_millis(last.input_time_ms)),
+        UnreadEntry::Gap { inputs, records } => (change("gap", "", *inputs, *records), 0, now),
+        UnreadEntry::Input(row) => (of_input(row)?, row.number.0, row.at),
+        UnreadEntry::Record(record) => (of_record(record), record.number, record.at),
     };
     Some((dataset, finish(row, customer, number, at, links)))
 }

@@ -14,8 +14,8 @@ use baton_model::send::{Category, OutboundMessage};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_ports::record_store::Records;
-use baton_storage::records::ReadError;
-use baton_storage::records::unread::Entry;
+use baton_storage::records::ReadRowError;
+use baton_storage::records::unread::UnreadEntry;
 use baton_wire::pb::v1 as pb;
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
@@ -38,13 +38,15 @@ pub(super) struct TouchedMessages {
 }
 
 impl TouchedMessages {
-    pub(super) fn add(&mut self, entry: &Entry<'_>) {
+    pub(super) fn add(&mut self, entry: &UnreadEntry<'_>) {
         match entry {
-            Entry::Erased(_) | Entry::Gap { .. } | Entry::Input(HistoryRow { input: HistoryInput::Merge(_), .. }) => {
+            UnreadEntry::Erased(_)
+            | UnreadEntry::Gap { .. }
+            | UnreadEntry::Input(HistoryRow { input: HistoryInput::Merge(_), .. }) => {
                 self.all = true;
             }
-            Entry::Input(row) => self.ids.extend(row.input.send()),
-            Entry::Record(record) => {
+            UnreadEntry::Input(row) => self.ids.extend(row.input.send()),
+            UnreadEntry::Record(record) => {
                 if let DecisionOutcome::Send { send, .. } = record.verdict {
                     self.ids.insert(send);
                 }
@@ -60,7 +62,7 @@ impl StateReader<'_> {
         customer: &Customer,
         touched: &TouchedMessages,
         position: &mut pb::HistoryPosition,
-    ) -> Result<Vec<(&'static str, Value)>, ReadError> {
+    ) -> Result<Vec<(&'static str, Value)>, ReadRowError> {
         let mut rows = Vec::new();
         let mut add_if_changed = |dataset, known: &mut u64, current: Vec<Value>| {
             let hash = Sha256::digest(current.iter().map(Value::to_string).collect::<String>());
@@ -86,7 +88,7 @@ impl StateReader<'_> {
 
     /// One row for each channel on which the customer has an address. There is always one for email, so that a customer who loses all
     /// addresses has a row that replaces the earlier ones.
-    fn permissions(&self, customer: &Customer, tags: &mut BTreeSet<u32>) -> Result<Vec<Value>, ReadError> {
+    fn permissions(&self, customer: &Customer, tags: &mut BTreeSet<u32>) -> Result<Vec<Value>, ReadRowError> {
         let profile = customer.sections().profile;
         let pb::Customer { consents, subscriptions, .. } = baton_wire::profile::to_pb(profile);
         let stated =

@@ -12,8 +12,8 @@ use baton_rpc::forward::PeerError;
 use baton_rpc::method;
 use baton_rpc::request::{customer, wrong};
 use baton_rpc::status::Failure;
-use baton_storage::records::merges::{self, Call, Cursor, Reply};
-use baton_storage::records::{identity_of, load_customer_at_rest, merged_into};
+use baton_storage::records::merges::{self, MergeCall, MergeCursor, MergeReply};
+use baton_storage::records::{identity_of, load_customer_lazily, merged_into};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_worker::customers::no_customer;
@@ -23,35 +23,35 @@ use crate::customers::CustomerService;
 
 impl CustomerService {
     /// Sends a call to the leader of that id's shard.
-    pub(super) async fn call(&self, id: &CustomerId, call: &Call) -> Result<Reply, Failure> {
+    pub(super) async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, Failure> {
         let request = Request::new(pb::MergeCall { customer_id: id.to_string(), call: call.encode() });
         let here = |request, _| self.answer_call(request);
         let there = method!(PeerServiceClient::merge);
         let reply = self.forwarder.for_new_call().ask_leader_of(id.clone(), request, here, there).await;
         let reply = reply.map_err(|status| PeerError::Answered(Box::new(status)))?;
-        Ok(Reply::decode(&reply.get_ref().reply).map_err(AskError::internal)?)
+        Ok(MergeReply::decode(&reply.get_ref().reply).map_err(AskError::internal)?)
     }
 
     pub(crate) async fn answer_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, Failure> {
         let id = customer(&request.customer_id)?;
-        let reply = match Call::decode(&request.call).map_err(|error| wrong("call", error))? {
-            Call::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
-            Call::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
-            Call::OptOuts => self.events.opt_outs_here(id).await?,
-            Call::Repair(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await {
-                Ok(_) | Err(AskError::Merged { .. }) => Reply::Done,
+        let reply = match MergeCall::decode(&request.call).map_err(|error| wrong("call", error))? {
+            MergeCall::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
+            MergeCall::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
+            MergeCall::OptOuts => self.events.opt_outs_here(id).await?,
+            MergeCall::Repair(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await {
+                Ok(_) | Err(AskError::Merged { .. }) => MergeReply::Done,
                 Err(error) => return Err(error.into()),
             },
-            Call::Confirm => {
+            MergeCall::Confirm => {
                 self.customers.done(id, CustomerCommand::Merge(Box::new(MergeStep::Confirm))).await?;
-                Reply::Done
+                MergeReply::Done
             }
-            Call::Forget { tombstone, unless_not_of } => {
+            MergeCall::Forget { tombstone, unless_not_of } => {
                 let primary = self.primary_of(&id).await?;
                 if unless_not_of.is_none() || primary.is_none() || primary == unless_not_of {
                     self.erase_alias(id, primary, &tombstone).await?;
                 }
-                Reply::Done
+                MergeReply::Done
             }
         };
         Ok(pb::MergeReply { reply: reply.encode() })
@@ -62,12 +62,12 @@ impl CustomerService {
         id: CustomerId,
         into: CustomerId,
         claim: MergeClaim,
-        from: Option<Cursor>,
-    ) -> Result<Reply, AskError> {
+        from: Option<MergeCursor>,
+    ) -> Result<MergeReply, AskError> {
         if self.primary_of(&id).await?.as_ref() != Some(&into) {
             let visitors = Some(id.clone()).into_iter().filter(CustomerId::is_visitor).collect();
             match self.events.inherit_from_plain_ids(&*self.customers.shard_with(&id)?, visitors).await.remove(&id) {
-                Some(EventAnswer::Rejected { reason, .. }) => return Ok(Reply::Refused(reason.code)),
+                Some(EventAnswer::Rejected { reason, .. }) => return Ok(MergeReply::Refused(reason.code)),
                 Some(_) => {
                     return Err(AskError::NotYet {
                         reason: "the visitor's earlier opt-outs cannot be read".to_owned(),
@@ -78,7 +78,7 @@ impl CustomerService {
             let seal =
                 CustomerCommand::Merge(Box::new(MergeStep::Seal { into: into.clone(), claim, is_forced: false }));
             match self.customers.command(id.clone(), seal).await {
-                Ok(CommandResponse::NotMerged(reason)) => return Ok(Reply::Refused(reason)),
+                Ok(CommandResponse::NotMerged(reason)) => return Ok(MergeReply::Refused(reason)),
                 Err(AskError::Exhausted { .. }) => {
                     let reason = "the other customer has a message in flight or events waiting, or is parked";
                     return Err(AskError::NotYet { reason: reason.to_owned() });
@@ -90,19 +90,19 @@ impl CustomerService {
         let read = move |records: &dyn Records| {
             // It may have been erased since.
             let seal = identity_of(records, &id)?.seal.filter(|seal| seal.into == into);
-            seal.map(|seal| merges::piece(records, &id, seal.state.unwrap_or_default(), from)).transpose()
+            seal.map(|seal| merges::read_piece(records, &id, seal.state.unwrap_or_default(), from)).transpose()
         };
         served.read(read).await?.ok_or(AskError::Unknown)
     }
 
     /// The piece that the customer would give if it were sealed now.
-    async fn read_unsealed(&self, id: CustomerId, from: Option<Cursor>) -> Result<Reply, AskError> {
+    async fn read_unsealed(&self, id: CustomerId, from: Option<MergeCursor>) -> Result<MergeReply, AskError> {
         let served = self.customers.shard_with(&id)?;
         let now = self.clock.now();
         let missing = no_customer(&id);
-        let read = move |records: &dyn Records| match load_customer_at_rest(records, &id)? {
-            Some(known) if known.is_alias() => Ok(Some(Reply::Refused(ReasonCode::AlreadyMerged))),
-            Some(known) => merges::piece(records, &id, Arc::new(known.handover(now)), from).map(Some),
+        let read = move |records: &dyn Records| match load_customer_lazily(records, &id)? {
+            Some(known) if known.is_alias() => Ok(Some(MergeReply::Refused(ReasonCode::AlreadyMerged))),
+            Some(known) => merges::read_piece(records, &id, Arc::new(known.handover(now)), from).map(Some),
             None => Ok(None),
         };
         served.read(read).await?.ok_or(missing)

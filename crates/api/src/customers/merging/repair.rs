@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, MergeStep};
 use baton_rpc::status::Failure;
-use baton_storage::records::merges::{self, Call};
-use baton_storage::records::{CustomerScan, Detail};
+use baton_storage::records::merges::{self, MergeCall};
+use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_worker::job_runner::Job;
 use baton_worker::shards::ServedShard;
 
@@ -35,7 +35,7 @@ impl CustomerService {
         let mut after = None;
         loop {
             let page = served.walk(move |records| {
-                let mut scan = CustomerScan::new(records, after.as_ref(), Detail::State).with_aliases();
+                let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::State).with_aliases();
                 let mut requests = Vec::new();
                 for customer in scan.by_ref().take(PAGE) {
                     let customer = customer?;
@@ -77,7 +77,7 @@ impl CustomerService {
             CrossCustomerTask::Merge(_) | CrossCustomerTask::Forget { .. } => Vec::new(),
         };
         for step in steps {
-            self.call(&customer, &Call::Repair(step)).await?;
+            self.call(&customer, &MergeCall::Repair(step)).await?;
         }
         Ok(())
     }

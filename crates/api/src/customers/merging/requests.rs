@@ -15,7 +15,7 @@ use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::{AskError, ClusterError};
 use baton_rpc::status::Failure;
-use baton_storage::records::merges::{Call, Reply};
+use baton_storage::records::merges::{MergeCall, MergeReply};
 use baton_telemetry::Metrics;
 use futures::{StreamExt, stream};
 use jiff::SignedDuration;
@@ -72,8 +72,10 @@ impl Merger {
                 if tombstone.expiry.is_none() {
                     copy_tombstone(&self.service.customers, &self.service.list, customer).await?;
                 }
-                let call =
-                    Call::Forget { tombstone: Arc::clone(tombstone), unless_not_of: is_open.then(|| customer.clone()) };
+                let call = MergeCall::Forget {
+                    tombstone: Arc::clone(tombstone),
+                    unless_not_of: is_open.then(|| customer.clone()),
+                };
                 self.service.call(other, &call).await.map(drop)
             }
             CrossCustomerTask::Seal(_) => Err(AskError::internal("a shard seals its own customers").into()),
@@ -84,14 +86,16 @@ impl Merger {
         let secondary = &claim.secondary;
         let mut from = None;
         loop {
-            let call = Call::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
+            let call = MergeCall::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
             let (piece, next) = match self.service.call(secondary, &call).await? {
-                Reply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
-                Reply::Refused(reason) => {
+                MergeReply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
+                MergeReply::Refused(reason) => {
                     let step = MergeStep::Refuse { secondary: secondary.clone(), claim: Some(claim.number), reason };
                     return Ok(self.decide(primary, step).await.map(drop)?);
                 }
-                Reply::Done | Reply::OptOuts(_) => return Err(AskError::internal("a seal gave no piece").into()),
+                MergeReply::Done | MergeReply::OptOuts(_) => {
+                    return Err(AskError::internal("a seal gave no piece").into());
+                }
             };
             if let Some(state) = &piece.state {
                 let tokens = state.profile.devices.keys().cloned().collect();
@@ -102,7 +106,7 @@ impl Merger {
             let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != CommandResponse::Unknown;
             from = next.filter(|_| is_open);
             if from.is_none() {
-                return self.service.call(secondary, &Call::Confirm).await.map(drop);
+                return self.service.call(secondary, &MergeCall::Confirm).await.map(drop);
             }
         }
     }

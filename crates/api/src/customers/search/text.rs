@@ -4,7 +4,7 @@ use baton_customer::HistoryInput;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
 use baton_ports::record_store::Records;
-use baton_storage::records::{ReadError, inputs};
+use baton_storage::records::{ReadRowError, inputs};
 use unicode_normalization::UnicodeNormalization;
 
 /// A search reads at most this many of a customer's latest inputs, so that one long history does not stall it.
@@ -38,7 +38,7 @@ pub(super) fn in_events(
     records: &dyn Records,
     customer: &CustomerId,
     text: &str,
-) -> Result<Option<(String, String)>, ReadError> {
+) -> Result<Option<(String, String)>, ReadRowError> {
     Ok(inputs(records, customer, u64::MAX, INPUTS_MAX)?.into_iter().find_map(|row| {
         let HistoryInput::Event { event, .. } = row.input else { return None };
         event.properties.to_fields().iter().find_map(|(name, value)| {

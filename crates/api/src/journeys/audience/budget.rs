@@ -9,7 +9,7 @@ use baton_model::reason::ReasonCode;
 use baton_ports::errors::AskError;
 use baton_rpc::deadline::{CALL_MAX, Deadline};
 use baton_rpc::status::Failure;
-use baton_storage::records::budgets::drawn;
+use baton_storage::records::budgets::drawn_amount;
 use baton_wire::pb::v1 as pb;
 use futures::FutureExt;
 use jiff::Timestamp;
@@ -79,7 +79,8 @@ impl JourneyService {
         let zone = &world.settings.fallback_zone;
         let current = budget.account(id, world.at, zone);
         let account = current.clone();
-        let spent = self.system.read(move |records| drawn(records, &account)).await.map_err(AskError::internal)?;
+        let spent =
+            self.system.read(move |records| drawn_amount(records, &account)).await.map_err(AskError::internal)?;
         let available = |start| {
             let left =
                 if budget.account(id, start, zone) == current { budget.amount.minus(spent) } else { budget.amount };

@@ -19,7 +19,7 @@ use baton_ports::channel::{RenderRequest, Rendered};
 use baton_ports::errors::AskError;
 use baton_ports::items::ItemsError;
 use baton_ports::record_store::Records;
-use baton_storage::records::{CustomerScan, Detail};
+use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_templates::TemplateSet;
 use baton_worker::customers::World;
 use futures::future::join_all;
@@ -76,8 +76,8 @@ impl JourneyService {
         let walk = move |records: &dyn Records| {
             let is_late = page_budget(clock);
             let is_full = Cell::new(false);
-            let mut scan =
-                CustomerScan::new(records, after.as_ref(), Detail::History).within(|| is_full.get() || is_late());
+            let mut scan = CustomerScan::new(records, after.as_ref(), ScanDetail::History)
+                .with_budget(|| is_full.get() || is_late());
             let mut pending = Vec::new();
             for customer in &mut scan {
                 let forecast =

@@ -6,10 +6,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_storage::log::RaftLog;
-use baton_storage::log::config::{CHECKPOINT_BYTES, LogConfig};
-use baton_storage::log::disk::FolderDisk;
+use baton_storage::log::config::{CHECKPOINT_BYTES, RaftLogConfig};
+use baton_storage::log::disk::DirectoryDisk;
 
 use super::node::{LeaderWriter, TestDisks, copy_directory, log_config, rows, start_with};
 use crate::group::error::CreateGroupError;
@@ -19,7 +19,7 @@ use crate::state_machine::generations::GroupId;
 
 #[tokio::test]
 async fn a_clean_restart_keeps_everything() {
-    for engine in Engine::ALL {
+    for engine in StorageEngine::ALL {
         let disks = TestDisks::new(engine);
         let node = disks.start();
         let mut writer = LeaderWriter::new(node.start_group(1).await).await;
@@ -39,9 +39,9 @@ async fn a_clean_restart_keeps_everything() {
 async fn log_growth_triggers_an_early_checkpoint() {
     const ROW_BYTES: usize = 1 << 20;
     let directory = tempfile::tempdir().unwrap();
-    let disk = FolderDisk::open(directory.path()).unwrap();
-    let log = RaftLog::open(LogConfig::default(), Arc::new(disk)).unwrap();
-    let node = start_with(log, Engine::Fjall.open(&directory.path().join("records"), 8 << 20).unwrap());
+    let disk = DirectoryDisk::open(directory.path()).unwrap();
+    let log = RaftLog::open(RaftLogConfig::default(), Arc::new(disk)).unwrap();
+    let node = start_with(log, StorageEngine::Fjall.open(&directory.path().join("records"), 8 << 20).unwrap());
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     let row = "x".repeat(ROW_BYTES);
     writer.put("k", &row).await;
@@ -61,7 +61,7 @@ async fn log_growth_triggers_an_early_checkpoint() {
 
 #[tokio::test]
 async fn a_checkpoint_purges_the_log_and_nothing_is_missing_after_a_crash() {
-    for engine in Engine::ALL {
+    for engine in StorageEngine::ALL {
         let disks = TestDisks::new(engine);
         let node = disks.start();
         let mut writer = LeaderWriter::new(node.start_group(1).await).await;
@@ -87,7 +87,7 @@ async fn a_checkpoint_purges_the_log_and_nothing_is_missing_after_a_crash() {
 
 #[tokio::test]
 async fn a_log_that_fails_stops_the_group() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     writer.put("a", "1").await;
@@ -106,8 +106,8 @@ async fn a_log_that_fails_stops_the_group() {
 
 #[tokio::test]
 async fn records_older_than_the_log_are_refused() {
-    let disks = TestDisks::new(Engine::Fjall);
-    let old = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
+    let old = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     node.groups.checkpoint().await.unwrap();
@@ -125,11 +125,11 @@ async fn records_older_than_the_log_are_refused() {
 
 #[tokio::test]
 async fn records_without_their_log_are_refused() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     drop(LeaderWriter::new(node.start_group(1).await).await);
     node.shutdown().await;
-    let node = TestDisks { log: TestDisks::new(Engine::Fjall).log, ..disks }.start();
+    let node = TestDisks { log: TestDisks::new(StorageEngine::Fjall).log, ..disks }.start();
     let refused = node.try_start_group(1).await.err().unwrap();
     assert!(matches!(refused, CreateGroupError::LogLost { .. }), "{refused}");
     node.shutdown().await;
@@ -137,7 +137,7 @@ async fn records_without_their_log_are_refused() {
 
 #[tokio::test]
 async fn an_interrupted_deletion_must_finish_before_the_group_starts() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     writer.put("a", "1").await;

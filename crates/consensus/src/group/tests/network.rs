@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
 use baton_model::ids::{NodeId, ReplicaId};
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_storage::log::RaftLog;
 use baton_storage::log::power_loss::PowerLossDisk;
 use baton_wire::pb::peer::v1::raft_message::Body;
@@ -180,7 +180,7 @@ impl TestPeer {
         config: ConsensusConfig,
     ) -> Self {
         let raft_log = RaftLog::open(log_config(), Arc::new(log.clone())).unwrap();
-        let engine = Engine::Fjall.open(&directory.path().join("records"), 8 << 20).unwrap();
+        let engine = StorageEngine::Fjall.open(&directory.path().join("records"), 8 << 20).unwrap();
         let groups = RaftGroups::open(
             config.clone(),
             raft_log,
@@ -203,7 +203,7 @@ impl TestPeer {
         groups.shutdown().await;
         drop((groups, records));
         // The store stays locked until the peers have closed their streams to this node.
-        while Engine::Fjall.open(&directory.path().join("records"), 8 << 20).is_err() {
+        while StorageEngine::Fjall.open(&directory.path().join("records"), 8 << 20).is_err() {
             tokio::time::sleep(std::time::Duration::from_millis(20)).await;
         }
         let peer = Self::start_on(&net, node, log, directory, config);

@@ -12,9 +12,9 @@ use std::time::Duration;
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, ReplicaId, Seq};
 use baton_ports::record_store::{KeyRange, RecordStore, Records};
 use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_storage::log::RaftLog;
-use baton_storage::log::config::LogConfig;
+use baton_storage::log::config::RaftLogConfig;
 use baton_storage::log::power_loss::PowerLossDisk;
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -44,7 +44,7 @@ pub(super) fn replica_of(node: NodeId) -> ReplicaId {
 pub(super) struct TestDisks {
     pub(super) log: PowerLossDisk,
     pub(super) records: TempDir,
-    pub(super) engine: Engine,
+    pub(super) engine: StorageEngine,
 }
 
 /// A running node.
@@ -54,7 +54,7 @@ pub(super) struct SingleNode {
 }
 
 impl TestDisks {
-    pub(super) fn new(engine: Engine) -> Self {
+    pub(super) fn new(engine: StorageEngine) -> Self {
         Self { log: PowerLossDisk::default(), records: tempfile::tempdir().unwrap(), engine }
     }
 
@@ -72,8 +72,8 @@ impl TestDisks {
 }
 
 /// Uses small segments, because the simulated disk is copied in memory.
-pub(super) fn log_config() -> LogConfig {
-    LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() }
+pub(super) fn log_config() -> RaftLogConfig {
+    RaftLogConfig { segment_bytes: 64 << 10, ..RaftLogConfig::default() }
 }
 
 /// Starts a node on these disks.

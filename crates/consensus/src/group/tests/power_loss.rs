@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_storage::log::RaftLog;
 use baton_storage::log::power_loss::PowerLossDisk;
 use openraft::storage::RaftLogStorage;
@@ -204,7 +204,7 @@ async fn snapshot_installation_is_atomic() {
 /// Simulates a power loss for the real storage engines, with a copy of the record directory from the last checkpoint.
 #[tokio::test]
 async fn records_reverted_to_their_last_checkpoint_catch_up_from_the_log() {
-    for engine in Engine::ALL {
+    for engine in StorageEngine::ALL {
         let disks = TestDisks::new(engine);
         let node = disks.start();
         let mut writer = LeaderWriter::new(node.start_group(1).await).await;

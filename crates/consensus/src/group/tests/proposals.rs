@@ -8,7 +8,7 @@ use std::sync::Arc;
 use baton_model::ids::Seq;
 use baton_ports::replica::{self, Replica, read_rows};
 use baton_shard_protocol::entry::{Applied, Entry, RowWrite};
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use bytes::Bytes;
 use futures::StreamExt;
 
@@ -18,7 +18,7 @@ use crate::group::leadership::GroupLeadership;
 
 #[tokio::test]
 async fn a_proposal_is_applied_and_acknowledged() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     writer.put("a", "1").await;
@@ -32,7 +32,7 @@ async fn a_proposal_is_applied_and_acknowledged() {
 
 #[tokio::test]
 async fn pipelined_proposals_keep_their_order() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     let mut proposals = Vec::new();
@@ -49,7 +49,7 @@ async fn pipelined_proposals_keep_their_order() {
 
 #[tokio::test]
 async fn a_batch_of_an_older_epoch_is_refused() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     writer.put("a", "old").await;
@@ -66,7 +66,7 @@ async fn a_batch_of_an_older_epoch_is_refused() {
 
 #[tokio::test]
 async fn a_reserved_key_is_rejected_before_it_is_appended() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     let before = writer.group.status().last_log_index;
@@ -83,7 +83,7 @@ async fn a_reserved_key_is_rejected_before_it_is_appended() {
 
 #[tokio::test]
 async fn a_stopped_group_rejects_proposals_and_reads() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     let group = writer.group.clone();
@@ -98,7 +98,7 @@ async fn a_stopped_group_rejects_proposals_and_reads() {
 
 #[tokio::test]
 async fn groups_of_a_node_do_not_see_each_other() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut one = LeaderWriter::new(node.start_group(1).await).await;
     let mut two = LeaderWriter::new(node.start_group(2).await).await;
@@ -113,7 +113,7 @@ async fn groups_of_a_node_do_not_see_each_other() {
 
 #[tokio::test]
 async fn a_restarted_leader_gets_a_new_term() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let first = wait_until_leading(&node.start_group(1).await).await;
     node.shutdown().await;
@@ -127,7 +127,7 @@ async fn a_restarted_leader_gets_a_new_term() {
 /// awaited in reverse.
 #[tokio::test]
 async fn the_port_keeps_the_order_of_calls() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     let port: Arc<dyn Replica> = Arc::new(writer.group.clone());

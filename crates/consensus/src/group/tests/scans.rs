@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use baton_ports::record_store::{KeyRange, RecordError, Records};
 use baton_shard_protocol::entry::Applied;
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_storage::log::RaftLog;
 use baton_storage::log::power_loss::PowerLossDisk;
 use tokio::sync::{mpsc, oneshot};
@@ -53,7 +53,7 @@ async fn start_paused_scan(group: &GroupHandle) -> oneshot::Sender<()> {
 
 #[tokio::test]
 async fn long_scans_block_neither_reads_nor_short_scans() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     writer.put("a", "1").await;
@@ -77,7 +77,7 @@ async fn long_scans_block_neither_reads_nor_short_scans() {
 
 #[tokio::test]
 async fn a_scan_ends_when_it_is_dropped_or_its_group_stops() {
-    let disks = TestDisks::new(Engine::Fjall);
+    let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let writer = LeaderWriter::new(node.start_group(1).await).await;
     let (ended, mut ends) = mpsc::channel(2);

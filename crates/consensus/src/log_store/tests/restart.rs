@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use baton_storage::log::RaftLog;
-use baton_storage::log::config::LogConfig;
+use baton_storage::log::config::RaftLogConfig;
 use baton_storage::log::power_loss::PowerLossDisk;
 use futures::TryStreamExt;
 use openraft::entry::RaftEntry as _;
@@ -15,7 +15,7 @@ use super::super::LogStore;
 use super::{entry, log_id};
 use crate::type_config::{RaftLogEntry, TypeConfig, Vote};
 
-const SMALL_SEGMENTS: LogConfig = LogConfig { segment_bytes: 2048, cached_bytes_per_group: 0 };
+const SMALL_SEGMENTS: RaftLogConfig = RaftLogConfig { segment_bytes: 2048, cached_bytes_per_group: 0 };
 
 fn open(disk: &PowerLossDisk) -> LogStore {
     LogStore::new(RaftLog::open(SMALL_SEGMENTS, Arc::new(disk.clone())).unwrap(), 3)
@@ -123,7 +123,8 @@ async fn replacing_the_tail_survives_power_loss_at_every_step() {
 #[tokio::test]
 async fn a_long_log_is_streamed_in_batches() {
     let disk = PowerLossDisk::default();
-    let log = RaftLog::open(LogConfig { segment_bytes: 1 << 20, cached_bytes_per_group: 0 }, Arc::new(disk)).unwrap();
+    let log =
+        RaftLog::open(RaftLogConfig { segment_bytes: 1 << 20, cached_bytes_per_group: 0 }, Arc::new(disk)).unwrap();
     let mut store = LogStore::new(log, 0);
     let large = "x".repeat(300_000);
     for index in 0..12 {

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use baton_storage::log::RaftLog;
-use baton_storage::log::config::LogConfig;
-use baton_storage::log::disk::{FolderDisk, LogDisk};
+use baton_storage::log::config::RaftLogConfig;
+use baton_storage::log::disk::{DirectoryDisk, LogDisk};
 use baton_storage::log::power_loss::PowerLossDisk;
 use openraft::StorageError;
 use openraft::testing::log::{StoreBuilder, Suite};
@@ -22,7 +22,7 @@ struct SharedLogBuilder {
 }
 
 impl SharedLogBuilder {
-    fn open(disk: Arc<dyn LogDisk>, config: LogConfig) -> Self {
+    fn open(disk: Arc<dyn LogDisk>, config: RaftLogConfig) -> Self {
         Self { log: RaftLog::open(config, disk).unwrap(), next_group: AtomicU32::new(0) }
     }
 }
@@ -38,7 +38,7 @@ impl StoreBuilder<TypeConfig, LogStore, FakeStateMachine> for SharedLogBuilder {
 async fn passes_the_suite_with_entries_in_memory() {
     let groups = SharedLogBuilder::open(
         Arc::new(PowerLossDisk::default()),
-        LogConfig { segment_bytes: 64 << 10, ..LogConfig::default() },
+        RaftLogConfig { segment_bytes: 64 << 10, ..RaftLogConfig::default() },
     );
     Suite::test_all(groups).await.unwrap();
 }
@@ -46,7 +46,7 @@ async fn passes_the_suite_with_entries_in_memory() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn passes_the_suite_with_entries_on_disk_and_many_segments() {
     let directory = tempfile::tempdir().unwrap();
-    let config = LogConfig { segment_bytes: 4096, cached_bytes_per_group: 0 };
-    let groups = SharedLogBuilder::open(Arc::new(FolderDisk::open(Path::new(directory.path())).unwrap()), config);
+    let config = RaftLogConfig { segment_bytes: 4096, cached_bytes_per_group: 0 };
+    let groups = SharedLogBuilder::open(Arc::new(DirectoryDisk::open(Path::new(directory.path())).unwrap()), config);
     Suite::test_all(groups).await.unwrap();
 }

@@ -2,7 +2,7 @@
 //! amount of Raft log between two snapshots of a group.
 
 use baton_ports::record_store::Row;
-use baton_storage::chunk::{Chunk, HEADER_BYTES};
+use baton_storage::chunk::{HEADER_BYTES, RowChunk};
 
 use super::*;
 
@@ -11,7 +11,7 @@ const GROUP: GroupId = GroupId(3);
 /// Returns a snapshot of two chunks with one row each.
 fn data(value: &'static str) -> SnapshotData {
     let row = |key: &'static str| Row { key: key.into(), value: value.into() };
-    let chunks = [Chunk::of(0, false, &[row("a")]), Chunk::of(1, true, &[row("b")])];
+    let chunks = [RowChunk::from_rows(0, false, &[row("a")]), RowChunk::from_rows(1, true, &[row("b")])];
     SnapshotData::from_chunks(chunks.into_iter().map(Ok))
 }
 

@@ -1,7 +1,7 @@
 //! Golden bytes of the row that names a replica's active generation, the keyspace that holds its data. They must never
 //! change: a new encoding needs a new version.
 
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 
 use super::*;
 
@@ -11,7 +11,7 @@ fn format_1_is_written_and_read() {
     const VALUE: &[u8] = &[1, 0xac, 0x02, 1];
 
     let directory = tempfile::tempdir().unwrap();
-    let replicas = ReplicaStore::open(Engine::Fjall.open(directory.path(), 1 << 20).unwrap()).unwrap();
+    let replicas = ReplicaStore::open(StorageEngine::Fjall.open(directory.path(), 1 << 20).unwrap()).unwrap();
     let generation = replicas.claim(GroupId(7), ReplicaId(300)).unwrap();
     assert_eq!(replicas.rows.get(KEY).unwrap().as_deref(), Some(VALUE));
 

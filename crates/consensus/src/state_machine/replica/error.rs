@@ -1,7 +1,7 @@
 //! The errors of opening a replica, applying entries and installing snapshots.
 
 use baton_ports::record_store::RecordError;
-use baton_storage::entry::EntryError;
+use baton_storage::entry::DecodeEntryError;
 
 use crate::snapshot::SnapshotError;
 use crate::state_machine::generations::GenerationError;
@@ -31,7 +31,7 @@ pub enum StateMachineError {
         index: u64,
         /// What is wrong with it.
         #[source]
-        source: EntryError,
+        source: DecodeEntryError,
     },
     /// An entry writes a key that is reserved for consensus.
     #[error("the log entry at index {index} writes a row that is reserved for consensus")]

@@ -10,7 +10,7 @@ use std::time::Duration;
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_ports::record_store::{KeyRange, RecordStore};
 use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
-use baton_storage::engine::Engine;
+use baton_storage::engine::StorageEngine;
 use baton_storage::entry::encode;
 use bytes::Bytes;
 use jiff::Timestamp;
@@ -20,7 +20,7 @@ use super::*;
 use crate::group::tests::memory_store::PowerLossStore;
 use crate::snapshot::SnapshotData;
 use crate::type_config::{RaftLogEntry, RaftPayload};
-use baton_storage::chunk::Chunk;
+use baton_storage::chunk::RowChunk;
 
 const GROUP: GroupId = GroupId(1);
 const REPLICA: ReplicaId = ReplicaId(5);
@@ -30,7 +30,7 @@ fn open(store: &Arc<dyn RecordStore>) -> StoredReplica {
 }
 
 fn store(directory: &Path) -> Arc<dyn RecordStore> {
-    Engine::Fjall.open(directory, 8 << 20).unwrap()
+    StorageEngine::Fjall.open(directory, 8 << 20).unwrap()
 }
 
 fn entry(index: u64, payload: EntryPayload<RaftPayload, u64, crate::type_config::MemberLocation>) -> RaftLogEntry {
@@ -154,7 +154,7 @@ fn an_entry_that_cannot_be_applied_leaves_nothing_of_its_batch() {
 }
 
 /// Returns a snapshot of a new replica that has applied `entries`.
-fn snapshot_of(entries: &[RaftLogEntry]) -> (SnapshotMeta, Vec<Chunk>) {
+fn snapshot_of(entries: &[RaftLogEntry]) -> (SnapshotMeta, Vec<RowChunk>) {
     let directory = tempfile::tempdir().unwrap();
     let replica = open(&store(directory.path()));
     replica.apply(entries).unwrap();
@@ -162,7 +162,7 @@ fn snapshot_of(entries: &[RaftLogEntry]) -> (SnapshotMeta, Vec<Chunk>) {
     (meta, data.into_chunks().map(Result::unwrap).collect())
 }
 
-fn data(chunks: Vec<Chunk>) -> SnapshotData {
+fn data(chunks: Vec<RowChunk>) -> SnapshotData {
     SnapshotData::from_chunks(chunks.into_iter().map(Ok))
 }
 
@@ -215,7 +215,7 @@ fn the_listener_is_notified_of_applied_rows_and_snapshots() {
 #[test]
 fn an_invalid_snapshot_changes_nothing() {
     #[track_caller]
-    fn check(change: impl FnOnce(&mut SnapshotMeta, &mut Vec<Chunk>), expected: &str) {
+    fn check(change: impl FnOnce(&mut SnapshotMeta, &mut Vec<RowChunk>), expected: &str) {
         let (mut meta, mut chunks) = snapshot_of(&[blank(0), activate(1), put(2, 1, 1, b"new", b"1"), blank(3)]);
         change(&mut meta, &mut chunks);
         let directory = tempfile::tempdir().unwrap();

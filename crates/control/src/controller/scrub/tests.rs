@@ -34,7 +34,7 @@ impl Cluster {
         let nodes = [NodeId(1), NodeId(2)];
         let shards = [(SHARD, ShardRecord { shard: SHARD, replicas: Vec::new() })].into();
         let topology = Topology { nodes: nodes.map(|node| (node, record(node))).into(), shards, ..Topology::default() };
-        let mut cluster = Self { topology, reports: nodes.map(|node| (node, NodeReport::default())).into() };
+        let mut cluster = Self { topology, reports: nodes.map(|node| (node, NodeScrubReport::default())).into() };
         cluster.shard().waiting = Some(hour(0));
         cluster
     }
@@ -43,16 +43,17 @@ impl Cluster {
     fn rewriting() -> Self {
         let mut cluster = Self::with_an_erasure_at_hour_0();
         cluster.advance(84);
-        *cluster.shard() = ShardReport { swept: cluster.id(), covered: Some(hour(0)), ..ShardReport::default() };
-        assert_eq!(cluster.advance(84), Some(Stage::Rewriting));
+        *cluster.shard() =
+            ShardScrubReport { swept: cluster.id(), covered: Some(hour(0)), ..ShardScrubReport::default() };
+        assert_eq!(cluster.advance(84), Some(ScrubStage::Rewriting));
         cluster
     }
 
-    fn node(&mut self, node: u64) -> &mut NodeReport {
+    fn node(&mut self, node: u64) -> &mut NodeScrubReport {
         self.reports.entry(NodeId(node)).or_default()
     }
 
-    fn shard(&mut self) -> &mut ShardReport {
+    fn shard(&mut self) -> &mut ShardScrubReport {
         self.node(1).shards.entry(SHARD).or_default()
     }
 
@@ -64,7 +65,7 @@ impl Cluster {
         self.node(node).rewritten = Some((self.id(), ReplicaId(newest)));
     }
 
-    fn advance(&mut self, to: i64) -> Option<Stage> {
+    fn advance(&mut self, to: i64) -> Option<ScrubStage> {
         self.topology.scrubs = advance(&self.topology, &self.reports, hour(to), hour(to));
         self.topology.scrubs.last.as_ref().map(|scrub| scrub.stage)
     }
@@ -77,7 +78,7 @@ impl Cluster {
 #[test]
 fn a_scrub_starts_halfway_to_the_deadline_and_only_after_an_erasure() {
     let mut cluster = Cluster::with_an_erasure_at_hour_0();
-    assert_eq!([83, 84].map(|at| cluster.advance(at)), [None, Some(Stage::Sweeping)]);
+    assert_eq!([83, 84].map(|at| cluster.advance(at)), [None, Some(ScrubStage::Sweeping)]);
 
     let mut idle = Cluster::with_an_erasure_at_hour_0();
     idle.shard().waiting = None;
@@ -89,16 +90,16 @@ fn an_unreachable_node_holds_the_receipts_back_and_is_named() {
     let mut cluster = Cluster::rewriting();
     cluster.rewrite(1, 0);
     cluster.reports.remove(&NodeId(2));
-    assert_eq!(cluster.advance(170), Some(Stage::Rewriting));
+    assert_eq!(cluster.advance(170), Some(ScrubStage::Rewriting));
     assert!(cluster.waits_for().starts_with("node 2 is unreachable"), "{}", cluster.waits_for());
     assert_eq!(cluster.topology.scrubs.overdue(hour(170)), Some(SignedDuration::from_hours(2)));
 
     // The first node has restarted, and its work still counts.
     cluster.node(1).rewritten = None;
     cluster.rewrite(2, 0);
-    assert_eq!([171, 172].map(|at| cluster.advance(at)), [Some(Stage::Confirming(hour(171))); 2]);
+    assert_eq!([171, 172].map(|at| cluster.advance(at)), [Some(ScrubStage::Confirming(hour(171))); 2]);
     cluster.shard().covered = None;
-    assert_eq!(cluster.advance(173), Some(Stage::Finished(hour(171))));
+    assert_eq!(cluster.advance(173), Some(ScrubStage::Finished(hour(171))));
     assert_eq!(cluster.topology.scrubs.overdue(hour(173)), None);
 }
 
@@ -122,9 +123,12 @@ fn a_node_that_receives_a_replica_rewrites_its_files_again() {
     };
     cluster.topology.operations.insert(operation.id, operation);
     cluster.rewrite(1, 0);
-    assert_eq!((cluster.advance(86), &*cluster.waits_for()), (Some(Stage::Rewriting), "node 2 is rewriting its files"));
+    assert_eq!(
+        (cluster.advance(86), &*cluster.waits_for()),
+        (Some(ScrubStage::Rewriting), "node 2 is rewriting its files")
+    );
     cluster.rewrite(2, 9);
-    assert_eq!(cluster.advance(87), Some(Stage::Confirming(hour(87))));
+    assert_eq!(cluster.advance(87), Some(ScrubStage::Confirming(hour(87))));
 }
 
 #[test]
@@ -132,9 +136,9 @@ fn a_newer_erasure_replaces_a_scrub_that_is_blocked_but_not_one_that_is_slow() {
     let mut cluster = Cluster::rewriting();
     cluster.shard().waiting = Some(hour(100));
     cluster.rewrite(1, 0);
-    assert_eq!(cluster.advance(184), Some(Stage::Rewriting));
+    assert_eq!(cluster.advance(184), Some(ScrubStage::Rewriting));
     cluster.node(2).obstacle = Some("full".to_owned());
-    assert_eq!([183, 184].map(|at| cluster.advance(at)), [Some(Stage::Rewriting), Some(Stage::Sweeping)]);
+    assert_eq!([183, 184].map(|at| cluster.advance(at)), [Some(ScrubStage::Rewriting), Some(ScrubStage::Sweeping)]);
 }
 
 #[test]
@@ -142,7 +146,7 @@ fn a_shard_without_a_leader_holds_the_scrub_and_its_erasures_still_become_overdu
     let mut cluster = Cluster::with_an_erasure_at_hour_0();
     cluster.advance(84);
     cluster.node(1).shards.clear();
-    assert_eq!(cluster.advance(169), Some(Stage::Sweeping));
+    assert_eq!(cluster.advance(169), Some(ScrubStage::Sweeping));
     assert!(cluster.waits_for().starts_with("shard 0 has no leader"));
     assert!(cluster.topology.scrubs.overdue(hour(169)).is_some());
 }

@@ -7,7 +7,7 @@ use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionS
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
-use baton_storage::records::{CustomerScan, Detail, ReadError, erasures, inputs};
+use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, erasures, inputs};
 use jiff::Timestamp;
 
 use super::{AT_ONCE, BY};
@@ -25,9 +25,9 @@ pub(super) struct Stored {
 }
 
 /// The next customers of a shard.
-pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Result<Vec<Stored>, ReadError> {
+pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Result<Vec<Stored>, ReadRowError> {
     let mut page = Vec::new();
-    for customer in CustomerScan::new(records, after, Detail::State).with_aliases() {
+    for customer in CustomerScan::new(records, after, ScanDetail::State).with_aliases() {
         let customer = customer?;
         let profile = Profile::clone(customer.sections().profile);
         page.push(Stored { id: customer.id().clone(), profile, changes: Vec::new() });

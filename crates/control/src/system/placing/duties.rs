@@ -9,7 +9,9 @@ use baton_placement::operation::{Operation, State};
 use baton_placement::plan::{REPLICAS, leaders_instead, plan};
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::clock::Configured;
-use baton_storage::records::{Duty, DutyRecord, duty_write, node_forget, node_write};
+use baton_storage::records::{
+    NodeRestriction, NodeRestrictionRecord, node_deletion, node_restriction_write, node_write,
+};
 
 use super::requests::Drained;
 use super::{Placing, refused};
@@ -18,12 +20,12 @@ use crate::system::seats::fewest_zones;
 impl Placing {
     /// Has a node lead nothing, so that it can be stopped for a while, unless too many others are away.
     pub fn begin_maintenance(&mut self, node: NodeId, by: &str, reason: &str) -> Result<(), ClusterError> {
-        if self.duty(node) == Some(Duty::Leaves) {
+        if self.duty(node) == Some(NodeRestriction::Decommissioning) {
             return Err(refused(format!("node {node} is being decommissioned, so it already leads no shards")));
         }
         let observed = self.topology.complete(self.observed.clone());
         observed.may_stop(node).map_err(|risk| refused(describe(node, &risk)))?;
-        self.set_duty(node, Some(Duty::Follows), by, reason)
+        self.set_duty(node, Some(NodeRestriction::Maintenance), by, reason)
     }
 
     /// Lets a node lead again. If it came back with a new disk, its replacement has ended the maintenance already.
@@ -31,7 +33,7 @@ impl Placing {
         if self.topology.was_removed(node) || self.is_being_replaced(node) {
             return Ok(());
         }
-        if self.duty(node) == Some(Duty::Leaves) {
+        if self.duty(node) == Some(NodeRestriction::Decommissioning) {
             return Err(refused(format!(
                 "node {node} is being decommissioned, not in maintenance: run `baton cluster recommission {node}` to \
                  return it to service"
@@ -40,7 +42,7 @@ impl Placing {
         self.set_duty(node, None, "", "")
     }
 
-    pub(super) fn duty(&self, node: NodeId) -> Option<Duty> {
+    pub(super) fn duty(&self, node: NodeId) -> Option<NodeRestriction> {
         self.topology.duties.get(&node).map(|record| record.duty)
     }
 
@@ -48,7 +50,7 @@ impl Placing {
     pub(super) fn set_duty(
         &mut self,
         node: NodeId,
-        duty: Option<Duty>,
+        duty: Option<NodeRestriction>,
         by: &str,
         reason: &str,
     ) -> Result<(), ClusterError> {
@@ -57,8 +59,8 @@ impl Placing {
         }
         let by = by.to_owned();
         let reason = reason.to_owned();
-        let record = duty.map(|duty| DutyRecord { node, duty, by, reason, since: self.at });
-        self.writes.push(duty_write(node, record.as_ref()));
+        let record = duty.map(|duty| NodeRestrictionRecord { node, duty, by, reason, since: self.at });
+        self.writes.push(node_restriction_write(node, record.as_ref()));
         match record {
             Some(record) => self.topology.duties.insert(node, record),
             None => self.topology.duties.remove(&node),
@@ -115,7 +117,7 @@ impl Placing {
             return Ok(Vec::new());
         }
         let zones = fewest_zones(&self.topology.layout());
-        self.set_duty(node, Some(Duty::Leaves), by, reason)?;
+        self.set_duty(node, Some(NodeRestriction::Decommissioning), by, reason)?;
         self.cancel_early(|operation| operation.to.node == node)?;
         let layout = self.layout();
         let plan = plan(&layout);
@@ -200,13 +202,13 @@ impl Placing {
         }
         self.set_duty(node, None, "", "")?;
         self.topology.nodes.remove(&node);
-        self.writes.push(node_forget(node));
+        self.writes.push(node_deletion(node));
         Ok(())
     }
 
     /// Takes a node back, and ends what has not gone too far.
     pub fn recommission(&mut self, node: NodeId, by: &str) -> Result<(), ClusterError> {
-        if self.duty(node) == Some(Duty::Follows) {
+        if self.duty(node) == Some(NodeRestriction::Maintenance) {
             return Err(refused(format!(
                 "node {node} is in maintenance and keeps its replicas: run `baton cluster maintenance {node} --off` \
                  to return it to service"

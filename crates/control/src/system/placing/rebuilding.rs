@@ -9,7 +9,7 @@ use baton_placement::observed::RaftGroup;
 use baton_placement::operation::{Operation, Seat, State};
 use baton_placement::plan::plan;
 use baton_ports::errors::ClusterError;
-use baton_storage::records::rebuilds::{Rebuild, rebuild_write};
+use baton_storage::records::rebuilds::{RebuildRecord, rebuild_write};
 use baton_storage::records::{PlacedReplica, ShardRecord, shard_write};
 use jiff::{SignedDuration, Timestamp};
 
@@ -102,7 +102,7 @@ impl Placing {
         let latest = now.max(planned.complete_at).max(earlier.map_or(now, |earlier| earlier.catch_up.since));
         let since = saturating_add(latest, SignedDuration::from_millis(1));
         let catch_up = CatchUpPhase { backup_at: planned.complete_at, since, finish: None };
-        self.put_rebuild(Rebuild { shard, survivor: planned.survivor, replica, catch_up });
+        self.put_rebuild(RebuildRecord { shard, survivor: planned.survivor, replica, catch_up });
         for change in plan(&self.layout()).moves.into_iter().filter(|change| change.shard == shard) {
             self.begin(change, by)?;
         }
@@ -123,7 +123,7 @@ impl Placing {
         Ok(())
     }
 
-    fn put_rebuild(&mut self, rebuild: Rebuild) {
+    fn put_rebuild(&mut self, rebuild: RebuildRecord) {
         self.writes.push(rebuild_write(&rebuild));
         self.topology.rebuilds.insert(rebuild.shard, rebuild);
     }

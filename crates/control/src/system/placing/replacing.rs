@@ -8,7 +8,7 @@ use baton_model::ids::NodeId;
 use baton_placement::plan::plan;
 use baton_ports::errors::ClusterError;
 use baton_rpc::actor::Actor;
-use baton_storage::records::Duty;
+use baton_storage::records::NodeRestriction;
 
 use super::Placing;
 use crate::system::SystemGroup;
@@ -50,7 +50,10 @@ impl SystemGroup {
 impl Placing {
     /// Whether a node was decommissioned because another one took its address.
     pub(super) fn is_being_replaced(&self, node: NodeId) -> bool {
-        self.topology.duties.get(&node).is_some_and(|record| record.duty == Duty::Leaves && record.by == NAME)
+        self.topology
+            .duties
+            .get(&node)
+            .is_some_and(|record| record.duty == NodeRestriction::Decommissioning && record.by == NAME)
     }
 
     /// Unlike `decommission` this accepts the loss of a zone, and moves what it can: the old replicas protect nothing any more.
@@ -61,8 +64,13 @@ impl Placing {
         if self.is_being_replaced(new) {
             self.recommission(new, NAME)?;
         }
-        if self.duty(old) != Some(Duty::Leaves) {
-            self.set_duty(old, Some(Duty::Leaves), NAME, &format!("replaced by node {new} at the same address"))?;
+        if self.duty(old) != Some(NodeRestriction::Decommissioning) {
+            self.set_duty(
+                old,
+                Some(NodeRestriction::Decommissioning),
+                NAME,
+                &format!("replaced by node {new} at the same address"),
+            )?;
         }
         self.cancel_early(|operation| operation.to.node == old)?;
         let layout = self.layout();

@@ -11,8 +11,8 @@ use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::job_runs::job_run_write;
-use baton_storage::records::splits::{Split, slot_table_write, split_write};
-use baton_storage::records::{Pin, PlacedReplica, ShardRecord, shard_write};
+use baton_storage::records::splits::{SplitRecord, slot_table_write, split_write};
+use baton_storage::records::{LeaderPin, PlacedReplica, ShardRecord, shard_write};
 
 use super::{ENDED_MAX, Placing, no_such_shard, refused};
 use crate::system::topology::Topology;
@@ -28,7 +28,7 @@ pub enum SplitTarget {
 
 impl Topology {
     /// Says what a pending split waits for, if anything.
-    pub(crate) fn may_begin_split(&self, split: &Split, observed: &ObservedState) -> Result<(), String> {
+    pub(crate) fn may_begin_split(&self, split: &SplitRecord, observed: &ObservedState) -> Result<(), String> {
         let shard = split.shard;
         let parent = self.shards.get(&shard).ok_or_else(|| format!("shard {shard} is still being created"))?;
         let has_node = |placed: &PlacedReplica| self.replica_on(shard, placed.node).is_some();
@@ -58,7 +58,7 @@ impl Topology {
 
 impl Placing {
     /// Queues splits. Those that are already queued count, so the request can be repeated. Returns all that it needs.
-    pub fn request_splits(&mut self, target: SplitTarget, by: &str) -> Result<Vec<Split>, ClusterError> {
+    pub fn request_splits(&mut self, target: SplitTarget, by: &str) -> Result<Vec<SplitRecord>, ClusterError> {
         if self.topology.format() < Some(DataFormat::SPLITS) || self.topology.shards.is_empty() {
             return Err(refused(
                 "a shard cannot be split before all nodes have joined and are upgraded: see `baton cluster status`"
@@ -95,7 +95,7 @@ impl Placing {
         Ok(open)
     }
 
-    fn queue_split(&mut self, table: &mut SlotTable, shard: ShardId, by: &str) -> Result<Split, ClusterError> {
+    fn queue_split(&mut self, table: &mut SlotTable, shard: ShardId, by: &str) -> Result<SplitRecord, ClusterError> {
         if let Some(done) =
             self.topology.splits.values().find(|split| split.shard == shard && split.state == SplitState::Done)
         {
@@ -113,7 +113,7 @@ impl Placing {
         let id = self.topology.splits.values().next_back().map_or(table.count(), |newest| newest.second.shard.0 + 1);
         let [first, second] = [id, id + 1].map(|id| ShardRecord { shard: ShardId(id), replicas: Vec::new() });
         self.topology.placement.last_operation += 1;
-        let split = Split {
+        let split = SplitRecord {
             id: OperationId(self.topology.placement.last_operation),
             shard,
             first,
@@ -128,7 +128,7 @@ impl Placing {
     }
 
     /// Takes a split to its next state, unless it has changed since the caller saw it.
-    pub(crate) fn advance_split(&mut self, known: &Split, state: SplitState) -> Result<(), ClusterError> {
+    pub(crate) fn advance_split(&mut self, known: &SplitRecord, state: SplitState) -> Result<(), ClusterError> {
         if self.topology.splits.get(&known.id) != Some(known) {
             return Ok(());
         }
@@ -148,13 +148,13 @@ impl Placing {
         Ok(())
     }
 
-    fn replace_by_children(&mut self, parent: &ShardRecord, split: &Split) {
+    fn replace_by_children(&mut self, parent: &ShardRecord, split: &SplitRecord) {
         let Topology { shards, slots, placement, job_runs, .. } = &mut self.topology;
         let pin = placement.pins.extract_if(.., |pin| pin.shard == parent.shard).next();
         for mut child in split.children().map(Clone::clone) {
             // The preferred leader may have changed during the copy.
             child.replicas.sort_by_key(|own| parent.replicas.iter().position(|placed| placed.node == own.node));
-            placement.pins.extend(pin.map(|pin| Pin { shard: child.shard, ..pin }));
+            placement.pins.extend(pin.map(|pin| LeaderPin { shard: child.shard, ..pin }));
             self.writes.push(shard_write(&child));
             shards.insert(child.shard, child);
         }
@@ -168,7 +168,7 @@ impl Placing {
     }
 
     /// Cancels a split and those of its children. `None` if the operation is no split.
-    pub fn cancel_split(&mut self, id: OperationId) -> Result<Option<Split>, ClusterError> {
+    pub fn cancel_split(&mut self, id: OperationId) -> Result<Option<SplitRecord>, ClusterError> {
         let Some(split) = self.topology.splits.get(&id).cloned() else { return Ok(None) };
         match split.state {
             SplitState::Cancelled => Ok(Some(split)),
@@ -199,7 +199,7 @@ impl Placing {
         }
     }
 
-    fn end_split(&mut self, split: Split, state: SplitState) -> Split {
+    fn end_split(&mut self, split: SplitRecord, state: SplitState) -> SplitRecord {
         let dependent = self
             .topology
             .splits
@@ -211,8 +211,8 @@ impl Placing {
         self.put_split(split, state)
     }
 
-    fn put_split(&mut self, split: Split, state: SplitState) -> Split {
-        let split = Split { state, changed_at: self.at, ..split };
+    fn put_split(&mut self, split: SplitRecord, state: SplitState) -> SplitRecord {
+        let split = SplitRecord { state, changed_at: self.at, ..split };
         self.writes.push(split_write(&split));
         self.topology.splits.insert(split.id, split.clone());
         let oldest =

@@ -449,10 +449,10 @@ fn a_node_that_returns_swaps_roles_with_its_replacement() {
     placing.observed.unreachable = [NodeId(1)].into();
     placing.replace(NodeId(1), NodeId(4)).unwrap();
     placing.end_maintenance(NodeId(1)).unwrap();
-    assert_eq!(placing.duty(NodeId(1)), Some(Duty::Leaves));
+    assert_eq!(placing.duty(NodeId(1)), Some(NodeRestriction::Decommissioning));
     placing.observed.unreachable = [NodeId(4)].into();
     placing.replace(NodeId(4), NodeId(1)).unwrap();
-    assert_eq!([1, 4].map(|node| placing.duty(NodeId(node))), [None, Some(Duty::Leaves)]);
+    assert_eq!([1, 4].map(|node| placing.duty(NodeId(node))), [None, Some(NodeRestriction::Decommissioning)]);
 }
 
 #[test]

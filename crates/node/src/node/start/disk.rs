@@ -9,11 +9,11 @@ use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::state_machine::generations::ReplicaStore;
 use baton_control::membership::incarnations::{Incarnations, Start};
 use baton_ports::clock::Clock;
-use baton_storage::engine::Engine;
-use baton_storage::engine::fail_stop::{FailStop, RecordsFailed};
+use baton_storage::engine::StorageEngine;
+use baton_storage::engine::fail_stop::{FailStopStore, StoreFailedError};
 use baton_storage::log::RaftLog;
-use baton_storage::log::config::LogConfig;
-use baton_storage::log::disk::FolderDisk;
+use baton_storage::log::config::RaftLogConfig;
+use baton_storage::log::disk::DirectoryDisk;
 use baton_storage::log::disk_guard::{DiskGuard, DiskGuardConfig};
 use baton_telemetry::{Metrics, memory_limit};
 use baton_worker::health::failure::Failures;
@@ -38,8 +38,8 @@ pub(super) struct Disk {
     pub(super) readiness: Arc<NodeReadiness>,
     /// What this node remembers of its disk and of others'.
     pub(super) incarnations: Arc<Incarnations>,
-    system_failed: watch::Receiver<Option<RecordsFailed>>,
-    customers_failed: watch::Receiver<Option<RecordsFailed>>,
+    system_failed: watch::Receiver<Option<StoreFailedError>>,
+    customers_failed: watch::Receiver<Option<StoreFailedError>>,
 }
 
 impl Disk {
@@ -93,32 +93,32 @@ async fn open_log(folder: &Path, clock: Arc<dyn Clock>, metrics: Arc<Metrics>) -
     let open = move || {
         let failed = |source| StartError::Folder { folder: folder.clone(), source };
         std::fs::create_dir_all(&folder).map_err(failed)?;
-        let disk = FolderDisk::open(&folder).map_err(failed)?;
-        Ok(RaftLog::open(LogConfig::default(), Arc::new(TimedDisk::new(disk, clock, metrics)))?)
+        let disk = DirectoryDisk::open(&folder).map_err(failed)?;
+        Ok(RaftLog::open(RaftLogConfig::default(), Arc::new(TimedDisk::new(disk, clock, metrics)))?)
     };
     blocking(open).await
 }
 
 /// A record store, and whether it failed.
-type Records = (Arc<ReplicaStore>, watch::Receiver<Option<RecordsFailed>>);
+type Records = (Arc<ReplicaStore>, watch::Receiver<Option<StoreFailedError>>);
 
 /// The record stores of the system group and of the customers.
 async fn open_records(config: &StorageConfig) -> Result<(Records, Records), StartError> {
     let engine = match config.customers {
-        RecordEngine::Fjall => Engine::Fjall,
-        RecordEngine::Sled => Engine::Sled,
+        RecordEngine::Fjall => StorageEngine::Fjall,
+        RecordEngine::Sled => StorageEngine::Sled,
     };
-    let open = |engine: Engine, name: &str, cache_bytes| {
+    let open = |engine: StorageEngine, name: &str, cache_bytes| {
         let folder = config.dir.join(name);
         blocking(move || {
-            let store = FailStop::over(engine.open(&folder, cache_bytes)?);
+            let store = FailStopStore::new(engine.open(&folder, cache_bytes)?);
             let failed = store.failed();
             Ok((Arc::new(ReplicaStore::open(Arc::new(store))?), failed))
         })
     };
     // Both replay their journals after a crash, so they open in parallel.
     let (system, customers) = tokio::join!(
-        open(Engine::Sled, "system", SYSTEM_CACHE_BYTES),
+        open(StorageEngine::Sled, "system", SYSTEM_CACHE_BYTES),
         open(engine, "customers", config.cache_bytes(memory_limit()))
     );
     Ok((system?, customers?))

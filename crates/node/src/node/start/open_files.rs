@@ -12,7 +12,7 @@ const ADVISED: u64 = 4_096;
 
 /// Raises the limit as far as it goes. Refuses one with which the node would fail.
 pub(super) fn allow() -> Result<(), StartError> {
-    let files = open_files::raise();
+    let files = open_files::raise_limit();
     check(files)?;
     if files < ADVISED {
         tracing::warn!(files, "the open file limit is low: set `ulimit -n 65536`, or LimitNOFILE=65536 in systemd");

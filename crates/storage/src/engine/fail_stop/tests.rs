@@ -1,18 +1,18 @@
-//! A disk that fails once and then seems well again, as a disk does after a sync that failed.
+//! Tests the fail-stop wrapper over a store that fails one sync and then appears healthy, as a real disk does.
 
 use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::*;
-use crate::engine::Engine;
+use crate::engine::StorageEngine;
 
-/// A store whose next sync fails, if that is wanted.
-struct FailingOnce {
+/// A store whose next sync fails once `fails` is set.
+struct FlakyStore {
     store: Arc<dyn RecordStore>,
     fails: Arc<AtomicBool>,
 }
 
-impl RecordStore for FailingOnce {
+impl RecordStore for FlakyStore {
     fn open(&self, name: &KeyspaceName) -> Result<Arc<dyn Keyspace>, RecordError> {
         self.store.open(name)
     }
@@ -35,12 +35,12 @@ impl RecordStore for FailingOnce {
 }
 
 #[test]
-fn a_sync_that_failed_is_the_last_one_and_nothing_is_written_after_it() {
-    for engine in Engine::ALL {
-        let folder = tempfile::tempdir().unwrap();
+fn failed_sync_makes_the_store_read_only() {
+    for engine in StorageEngine::ALL {
+        let directory = tempfile::tempdir().unwrap();
         let fails = Arc::new(AtomicBool::new(false));
-        let store = engine.open(folder.path(), 1 << 20).unwrap();
-        let store = FailStop::over(Arc::new(FailingOnce { store, fails: Arc::clone(&fails) }));
+        let store = engine.open(directory.path(), 1 << 20).unwrap();
+        let store = FailStopStore::new(Arc::new(FlakyStore { store, fails: Arc::clone(&fails) }));
         let failed = store.failed();
         let rows = store.open(&KeyspaceName::new("rows").unwrap()).unwrap();
         let row = |key: &'static str| RowWrite { key: key.into(), value: Some("value".into()) };
@@ -52,14 +52,14 @@ fn a_sync_that_failed_is_the_last_one_and_nothing_is_written_after_it() {
 
         fails.store(true, Ordering::Relaxed);
         store.persist().unwrap_err();
-        let told = failed.borrow().clone().unwrap();
-        assert!(told.reason.starts_with("disk error while trying to make records durable: "), "{told}");
-        // The disk itself would do it.
+        let failure = failed.borrow().clone().unwrap();
+        assert!(failure.reason.starts_with("disk error while trying to make records durable: "), "{failure}");
+        // The inner store would accept these calls, so the errors come from the wrapper.
         store.persist().unwrap_err();
         rows.write(&[row("after")]).unwrap_err();
         store.drop_keyspace(&KeyspaceName::new("rows").unwrap()).unwrap_err();
         assert_eq!(rows.get(b"before").unwrap().as_deref(), Some(&b"value"[..]), "{engine:?}: it can still be read");
         assert_eq!(rows.get(b"after").unwrap(), None, "{engine:?}");
-        assert_eq!(*failed.borrow(), Some(told), "the first reason stays");
+        assert_eq!(*failed.borrow(), Some(failure), "the first reason stays");
     }
 }

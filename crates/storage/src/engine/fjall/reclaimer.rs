@@ -1,7 +1,8 @@
-//! Drops memtables and SSTables where nobody waits for it.
+//! Frees memtables and deletes SSTables on a background thread.
 //!
-//! fjall lets go of them under a lock that every write needs. To free a memtable takes milliseconds for each MiB, and to delete the files of
-//! SSTables that were compacted can take a tenth of a second. Unless somebody else holds them, too: then it is that one who frees them.
+//! fjall drops its references to them under a lock that every write needs. Freeing a memtable takes milliseconds per
+//! MiB, and deleting compacted SSTables can take a tenth of a second. The reclaimer keeps an extra reference, so that
+//! the last and expensive drop happens on its thread.
 
 use std::io;
 use std::ops::Deref;
@@ -9,27 +10,32 @@ use std::sync::mpsc::{SyncSender, sync_channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-/// What waits to be held here. What does not fit is freed by fjall.
-const WAITING_MAX: usize = 64;
-/// If nothing comes for so long, nothing is held, so that a node at rest has no more in memory and on its disk than it needs.
-const REST: Duration = Duration::from_secs(10);
+/// If the queue is full, fjall frees the tables itself.
+const QUEUE_CAPACITY: usize = 64;
+/// After this long without new work, the thread drops all its references, so that an idle node pins no memory or files.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Holds memtables and SSTables until nobody else does, on a thread that ends with the last copy of this.
+/// A handle to the thread that keeps tables alive until they have no other user. The thread ends when the last clone is
+/// dropped.
 #[derive(Clone)]
-pub(super) struct Reclaimer(SyncSender<Box<dyn Held>>);
+pub(super) struct Reclaimer(SyncSender<Box<dyn Reclaimable>>);
 
-trait Held: Send {
+/// A type-erased reference to tables. Its `address` identifies duplicates.
+trait Reclaimable: Send {
     fn address(&self) -> usize;
     fn is_used(&self) -> bool;
 }
 
-/// Dropped in this order: the question may hold what keeps others from the files, also once the store is closed.
+/// A reference to tables, and the check whether they are still in use.
+///
+/// The fields must be dropped in this order, because `are_used` may own the lock that protects the files, even after
+/// the store is closed.
 struct Tables<T, F> {
     tables: T,
     are_used: F,
 }
 
-impl<T: Deref<Target: Sized> + Send, F: Fn(&T) -> bool + Send> Held for Tables<T, F> {
+impl<T: Deref<Target: Sized> + Send, F: Fn(&T) -> bool + Send> Reclaimable for Tables<T, F> {
     fn address(&self) -> usize {
         std::ptr::from_ref(&*self.tables).addr()
     }
@@ -40,23 +46,23 @@ impl<T: Deref<Target: Sized> + Send, F: Fn(&T) -> bool + Send> Held for Tables<T
 }
 
 impl Reclaimer {
-    /// The thread has the priority of whoever calls this.
+    /// Starts the thread, which inherits the caller's priority.
     pub(super) fn start() -> io::Result<(Self, JoinHandle<()>)> {
-        let (given, tables) = sync_channel::<Box<dyn Held>>(WAITING_MAX);
+        let (sender, tables) = sync_channel::<Box<dyn Reclaimable>>(QUEUE_CAPACITY);
         let thread = thread::Builder::new().name("reclaim-tables".to_owned()).spawn(move || {
             while let Ok(first) = tables.recv() {
                 let mut held = vec![first];
-                while let Ok(next) = tables.recv_timeout(REST) {
+                while let Ok(next) = tables.recv_timeout(IDLE_TIMEOUT) {
                     held.retain(|tables| tables.address() != next.address() && tables.is_used());
                     held.push(next);
                 }
             }
         })?;
-        Ok((Self(given), thread))
+        Ok((Self(sender), thread))
     }
 
-    /// Holds these until nobody else uses them, so that whoever else has them lets go of them without freeing them. They may be given more
-    /// than once.
+    /// Keeps `tables` alive until `are_used` returns `false`, so that their other users do not pay for freeing them.
+    /// The same tables may be passed more than once.
     pub(super) fn drop_later<T: Deref<Target: Sized> + Send + 'static>(
         &self,
         tables: T,
@@ -72,7 +78,7 @@ mod tests {
 
     use super::*;
 
-    /// Tells who frees it.
+    /// A fake memtable that reports the name of the thread that drops it.
     struct Memtable(SyncSender<Option<String>>);
 
     impl Drop for Memtable {
@@ -82,9 +88,9 @@ mod tests {
     }
 
     #[test]
-    fn a_memtable_is_freed_by_another_thread_than_the_last_who_used_it() {
-        let (tell, freed_by) = sync_channel(2);
-        let memtable = || Arc::new(Memtable(tell.clone()));
+    fn memtables_are_freed_on_the_reclaimer_thread() {
+        let (sender, freed_by) = sync_channel(2);
+        let memtable = || Arc::new(Memtable(sender.clone()));
         let (reclaimer, thread) = Reclaimer::start().unwrap();
         let drop_later =
             |memtable: &Arc<Memtable>| reclaimer.drop_later(Arc::clone(memtable), |held| Arc::strong_count(held) > 1);

@@ -1,9 +1,9 @@
-//! Brings fjall's journal to the disk while it is written, so that nobody waits for much of it at once.
+//! Syncs fjall's journal in the background, so that fjall's own syncs have little left to write.
 //!
-//! fjall syncs its journal under the lock that every write needs: when it is told to persist, and when a journal is full.
-//! What is not on the disk by then stops all writes of the node for as long as the disk takes. A sync through a handle of our
-//! own needs no lock, and whatever it brings to the disk is there for fjall's sync, too. It promises nothing: should it fail,
-//! fjall's own sync finds the same error and says so.
+//! fjall syncs its journal under the lock that every write needs, both on `persist` and when a journal is full.
+//! Unsynced data then blocks all writes of the node until the disk has taken it. A sync through a separate file handle
+//! needs no lock, and shortens fjall's sync. It is only an optimisation: if it fails, fjall's sync hits the same error
+//! and reports it.
 
 use std::fs::File;
 use std::io;
@@ -14,49 +14,49 @@ use std::thread;
 
 use super::journals;
 
-/// So much is written before the next sync: a disk takes it within some milliseconds, and a node under full load syncs a few
-/// times a second.
+/// The bytes written between background syncs. A disk writes this much in a few milliseconds, and a fully loaded node
+/// syncs a few times a second.
 const UNSYNCED_BYTES_MAX: u64 = 8 << 20;
 
-/// Syncs the journal of one store on a thread of its own, which ends with this.
+/// Syncs the journal of one store on a thread that ends when this value is dropped.
 pub(super) struct WriteBehind {
-    folder: PathBuf,
+    directory: PathBuf,
     unsynced_bytes: AtomicU64,
-    due: SyncSender<()>,
+    sync_requests: SyncSender<()>,
 }
 
 impl WriteBehind {
-    /// For the store in `folder`.
-    pub(super) fn start(folder: &Path) -> io::Result<Self> {
-        let (due, dues) = sync_channel(1);
-        let journals = folder.to_owned();
+    /// Starts the thread for the store in `directory`.
+    pub(super) fn start(directory: &Path) -> io::Result<Self> {
+        let (sync_requests, receiver) = sync_channel(1);
+        let journals = directory.to_owned();
         thread::Builder::new().name("write-behind".to_owned()).spawn(move || {
-            while let Ok(()) = dues.recv() {
+            while let Ok(()) = receiver.recv() {
                 sync(&journals);
             }
         })?;
-        Ok(Self { folder: folder.to_owned(), unsynced_bytes: AtomicU64::new(0), due })
+        Ok(Self { directory: directory.to_owned(), unsynced_bytes: AtomicU64::new(0), sync_requests })
     }
 
-    /// So many bytes were written.
-    pub(super) fn wrote(&self, bytes: usize) {
+    /// Counts written bytes, and requests a background sync when they reach the limit.
+    pub(super) fn record_write(&self, bytes: usize) {
         let bytes = bytes as u64;
         if self.unsynced_bytes.fetch_add(bytes, Ordering::Relaxed) + bytes >= UNSYNCED_BYTES_MAX {
             self.unsynced_bytes.store(0, Ordering::Relaxed);
-            // Full when a sync is due already.
-            let _ = self.due.try_send(());
+            // A full channel means that a sync is already requested.
+            let _ = self.sync_requests.try_send(());
         }
     }
 
-    /// Syncs now, before fjall does.
-    pub(super) fn catch_up(&self) {
-        sync(&self.folder);
+    /// Syncs on the calling thread. Call this just before fjall syncs.
+    pub(super) fn sync_now(&self) {
+        sync(&self.directory);
     }
 }
 
-fn sync(folder: &Path) {
+fn sync(directory: &Path) {
     let synced =
-        journals::newest(folder).and_then(|journal| journal.map_or(Ok(()), |path| File::open(path)?.sync_data()));
+        journals::newest(directory).and_then(|journal| journal.map_or(Ok(()), |path| File::open(path)?.sync_data()));
     if let Err(error) = synced {
         tracing::debug!(%error, "cannot sync a journal in the background");
     }

@@ -1,8 +1,8 @@
-//! Snapshots over a sled tree, which has none of its own.
+//! Adds snapshots to a sled tree, which has none of its own.
 //!
-//! Each open snapshot keeps the rows that were changed under it, as they were before their first change. A reader looks
-//! there first and into the tree for the rest. A write notes the old rows and changes the tree under one lock, so that a
-//! reader sees a batch whole or not at all. Without an open snapshot a write costs nothing more.
+//! Each open snapshot keeps the original value of every row that has changed since it was taken. A reader checks those
+//! first, and then the tree. A write saves the originals and changes the tree under one lock, so readers see a batch
+//! entirely or not at all. Without an open snapshot, a write has no extra cost.
 
 use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
@@ -14,27 +14,27 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use sled::IVec;
 
-use super::failed;
+use super::to_record_error;
 
-/// Rows that a range reads under one hold of the lock: enough to pay for it, few enough not to hold a writer up.
+/// The rows that a range reads per lock acquisition: enough to amortise the lock, and few enough not to stall writers.
 const PAGE_ROWS: usize = 128;
 
-/// Rows as they were before they changed under a snapshot; `None` for one that did not exist.
-type Before = BTreeMap<Bytes, Option<Bytes>>;
+/// The values that changed rows had when a snapshot was taken. `None` means that the row did not exist.
+type OriginalRows = BTreeMap<Bytes, Option<Bytes>>;
 
 /// A tree and the snapshots that are open on it.
-pub(super) struct Versioned {
+pub(super) struct VersionedTree {
     tree: sled::Tree,
-    snapshots: RwLock<Vec<Weak<RwLock<Before>>>>,
+    snapshots: RwLock<Vec<Weak<RwLock<OriginalRows>>>>,
 }
 
-impl Versioned {
+impl VersionedTree {
     pub(super) fn new(tree: sled::Tree) -> Self {
         Self { tree, snapshots: RwLock::default() }
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
-        let value = self.tree.get(key).map_err(|e| failed("read a record", e))?;
+        let value = self.tree.get(key).map_err(|e| to_record_error("read a record", e))?;
         Ok(value.map(|value| copied(&value)))
     }
 
@@ -42,11 +42,11 @@ impl Versioned {
         check_keys(writes)?;
         let mut snapshots = self.snapshots.write().unwrap_or_else(PoisonError::into_inner);
         snapshots.retain(|snapshot| snapshot.strong_count() > 0);
-        for before in snapshots.iter().filter_map(Weak::upgrade) {
-            let mut before = before.write().unwrap_or_else(PoisonError::into_inner);
+        for originals in snapshots.iter().filter_map(Weak::upgrade) {
+            let mut originals = originals.write().unwrap_or_else(PoisonError::into_inner);
             for row in writes {
-                if !before.contains_key(&row.key) {
-                    before.insert(row.key.clone(), self.get(&row.key)?);
+                if !originals.contains_key(&row.key) {
+                    originals.insert(row.key.clone(), self.get(&row.key)?);
                 }
             }
         }
@@ -57,70 +57,75 @@ impl Versioned {
                 None => batch.remove(row.key.as_ref()),
             }
         }
-        self.tree.apply_batch(batch).map_err(|e| failed("write records", e))
+        self.tree.apply_batch(batch).map_err(|e| to_record_error("write records", e))
     }
 
-    pub(super) fn snapshot(self: &Arc<Self>) -> Snapshot {
-        let before = Arc::new(RwLock::new(Before::new()));
+    pub(super) fn snapshot(self: &Arc<Self>) -> SledSnapshot {
+        let originals = Arc::new(RwLock::new(OriginalRows::new()));
         let mut snapshots = self.snapshots.write().unwrap_or_else(PoisonError::into_inner);
-        // Here as well as in a write, or a keyspace that is only read would remember every reader.
+        // Prune here as well as in `write`, or the list of a keyspace that is only read would grow without bound.
         snapshots.retain(|snapshot| snapshot.strong_count() > 0);
-        snapshots.push(Arc::downgrade(&before));
+        snapshots.push(Arc::downgrade(&originals));
         drop(snapshots);
-        Snapshot { versioned: self.clone(), before }
+        SledSnapshot { versioned: self.clone(), originals }
     }
 
-    /// Keeps writers out while a reader looks at a snapshot's rows and at the tree.
-    fn still(&self) -> RwLockReadGuard<'_, Vec<Weak<RwLock<Before>>>> {
+    /// Returns a guard that blocks writers while a reader combines a snapshot's original rows with the tree.
+    fn block_writers(&self) -> RwLockReadGuard<'_, Vec<Weak<RwLock<OriginalRows>>>> {
         self.snapshots.read().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// The rows of a tree at one instant.
 #[derive(Clone)]
-pub(super) struct Snapshot {
-    versioned: Arc<Versioned>,
-    before: Arc<RwLock<Before>>,
+pub(super) struct SledSnapshot {
+    versioned: Arc<VersionedTree>,
+    originals: Arc<RwLock<OriginalRows>>,
 }
 
-impl Records for Snapshot {
+impl Records for SledSnapshot {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError> {
-        let _still = self.versioned.still();
-        let before = self.before.read().unwrap_or_else(PoisonError::into_inner);
-        before.get(key).map_or_else(|| self.versioned.get(key), |value| Ok(value.clone()))
+        let _guard = self.versioned.block_writers();
+        let originals = self.originals.read().unwrap_or_else(PoisonError::into_inner);
+        originals.get(key).map_or_else(|| self.versioned.get(key), |value| Ok(value.clone()))
     }
 
     fn range(&self, range: KeyRange) -> Rows {
-        until_error(Pages { snapshot: self.clone(), rest: Some(range), first: VecDeque::new(), last: VecDeque::new() })
+        until_error(PagedRange {
+            snapshot: self.clone(),
+            rest: Some(range),
+            first: VecDeque::new(),
+            last: VecDeque::new(),
+        })
     }
 }
 
-impl Snapshot {
-    /// Reads up to [`PAGE_ROWS`] rows from one end of `range`, that one first.
-    fn page(&self, range: &KeyRange, from: End) -> Result<VecDeque<Row>, RecordError> {
+impl SledSnapshot {
+    /// Reads up to [`PAGE_ROWS`] rows from one end of `range`, outermost first.
+    fn page(&self, range: &KeyRange, from: RangeEnd) -> Result<VecDeque<Row>, RecordError> {
         let bounds = (range.start.clone(), range.end.clone());
-        let _still = self.versioned.still();
-        let before = self.before.read().unwrap_or_else(PoisonError::into_inner);
-        let changed = before.range::<Bytes, _>(bounds.clone());
+        let _guard = self.versioned.block_writers();
+        let originals = self.originals.read().unwrap_or_else(PoisonError::into_inner);
+        let changed = originals.range::<Bytes, _>(bounds.clone());
         let stored = self.versioned.tree.range::<Bytes, _>(bounds);
         match from {
-            End::First => merge(changed, stored, Ordering::Less),
-            End::Last => merge(changed.rev(), stored.rev(), Ordering::Greater),
+            RangeEnd::First => merge(changed, stored, Ordering::Less),
+            RangeEnd::Last => merge(changed.rev(), stored.rev(), Ordering::Greater),
         }
     }
 }
 
-/// An end of a range.
+/// The end from which a range is read.
 #[derive(Debug, Clone, Copy)]
-enum End {
-    /// That of the smallest key.
+enum RangeEnd {
+    /// The smallest key.
     First,
-    /// That of the greatest.
+    /// The greatest key.
     Last,
 }
 
-/// Merges rows as they were before their change with rows of the tree. A key that both have is the changed one's.
-/// `earlier` is how a key that comes first compares with one that comes later.
+/// Merges the original values of `changed` rows with the tree's `stored` rows into one page. If both have a key, the
+/// original wins. `earlier` is `Less` for ascending order and `Greater` for descending order.
 fn merge<'a>(
     changed: impl Iterator<Item = (&'a Bytes, &'a Option<Bytes>)>,
     stored: impl Iterator<Item = sled::Result<(IVec, IVec)>>,
@@ -138,7 +143,7 @@ fn merge<'a>(
         };
         if order == earlier.reverse() {
             let Some(row) = stored.next() else { break };
-            let (key, value) = row.map_err(|e| failed("read records in order", e))?;
+            let (key, value) = row.map_err(|e| to_record_error("read records in order", e))?;
             page.push_back(Row { key: copied(&key), value: copied(&value) });
             continue;
         }
@@ -153,37 +158,37 @@ fn merge<'a>(
 }
 
 /// A range, read page by page from both ends.
-struct Pages {
-    snapshot: Snapshot,
-    /// What is still to be read; `None` after the last page or an error.
+struct PagedRange {
+    snapshot: SledSnapshot,
+    /// The unread part of the range; `None` after the last page or an error.
     rest: Option<KeyRange>,
-    /// What was read before it.
+    /// Buffered rows that precede `rest`, in ascending order.
     first: VecDeque<Row>,
-    /// What was read behind it, the last row first.
+    /// Buffered rows that follow `rest`, in descending order.
     last: VecDeque<Row>,
 }
 
-impl Pages {
-    fn read(&mut self, from: End) -> Result<VecDeque<Row>, RecordError> {
+impl PagedRange {
+    fn read(&mut self, from: RangeEnd) -> Result<VecDeque<Row>, RecordError> {
         let Some(range) = self.rest.take().filter(|range| !range.is_empty()) else { return Ok(VecDeque::new()) };
         let page = self.snapshot.page(&range, from)?;
         if let Some(read) = page.back().filter(|_| page.len() == PAGE_ROWS) {
             let cut = Bound::Excluded(read.key.clone());
             self.rest = Some(match from {
-                End::First => KeyRange { start: cut, end: range.end },
-                End::Last => KeyRange { start: range.start, end: cut },
+                RangeEnd::First => KeyRange { start: cut, end: range.end },
+                RangeEnd::Last => KeyRange { start: range.start, end: cut },
             });
         }
         Ok(page)
     }
 }
 
-impl Iterator for Pages {
+impl Iterator for PagedRange {
     type Item = Result<Row, RecordError>;
 
     fn next(&mut self) -> Option<Self::Item> {
         if self.first.is_empty() {
-            match self.read(End::First) {
+            match self.read(RangeEnd::First) {
                 Ok(page) => self.first = page,
                 Err(error) => return Some(Err(error)),
             }
@@ -192,10 +197,10 @@ impl Iterator for Pages {
     }
 }
 
-impl DoubleEndedIterator for Pages {
+impl DoubleEndedIterator for PagedRange {
     fn next_back(&mut self) -> Option<Self::Item> {
         if self.last.is_empty() {
-            match self.read(End::Last) {
+            match self.read(RangeEnd::Last) {
                 Ok(page) => self.last = page,
                 Err(error) => return Some(Err(error)),
             }

@@ -1,7 +1,7 @@
-//! Which files of a sled folder still have to be synced.
+//! Makes the files of a sled directory durable.
 //!
-//! sled writes one growing file and, for each large value, a file of its own that never changes after it was written.
-//! So the first kind is synced each time and the second kind once.
+//! sled writes one growing file, which needs a sync every time. It also writes an immutable file (a blob) for each
+//! large value, which needs only one.
 
 use std::collections::BTreeSet;
 use std::ffi::OsString;
@@ -9,43 +9,42 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The folder of the large values.
-const BLOBS: &str = "blobs";
+const BLOB_DIRECTORY: &str = "blobs";
 
-/// A sled folder, and the large values in it that are on the disk.
+/// A sled directory, and the names of the blobs in it that are already synced.
 pub(super) struct SyncedFiles {
-    folder: PathBuf,
+    directory: PathBuf,
     blobs: BTreeSet<OsString>,
 }
 
 impl SyncedFiles {
-    pub(super) fn of(folder: &Path) -> Self {
-        Self { folder: folder.to_owned(), blobs: BTreeSet::new() }
+    pub(super) fn new(directory: &Path) -> Self {
+        Self { directory: directory.to_owned(), blobs: BTreeSet::new() }
     }
 
-    /// Syncs what may not be on the disk: files first, then the folders that name them.
+    /// Syncs everything that may not be durable: files first, then the directories that list them.
     pub(super) fn sync(&mut self) -> io::Result<()> {
         self.sync_with(|path| File::open(path)?.sync_data())
     }
 
     fn sync_with(&mut self, mut sync: impl FnMut(&Path) -> io::Result<()>) -> io::Result<()> {
-        for entry in fs::read_dir(&self.folder)? {
+        for entry in fs::read_dir(&self.directory)? {
             let path = entry?.path();
             if path.is_file() {
                 vanished(sync(&path))?;
             }
         }
-        let blob_folder = self.folder.join(BLOBS);
-        if blob_folder.is_dir() {
-            self.sync_blobs(&blob_folder, &mut sync)?;
+        let blob_directory = self.directory.join(BLOB_DIRECTORY);
+        if blob_directory.is_dir() {
+            self.sync_blobs(&blob_directory, &mut sync)?;
         }
-        sync(&self.folder)
+        sync(&self.directory)
     }
 
-    fn sync_blobs(&mut self, folder: &Path, sync: &mut impl FnMut(&Path) -> io::Result<()>) -> io::Result<()> {
-        let mut found = BTreeSet::new();
+    fn sync_blobs(&mut self, directory: &Path, sync: &mut impl FnMut(&Path) -> io::Result<()>) -> io::Result<()> {
+        let mut synced = BTreeSet::new();
         let mut any_new = false;
-        for entry in fs::read_dir(folder)? {
+        for entry in fs::read_dir(directory)? {
             let entry = entry?;
             let name = entry.file_name();
             if !self.blobs.contains(&name) {
@@ -54,18 +53,18 @@ impl SyncedFiles {
                     continue;
                 }
             }
-            found.insert(name);
+            synced.insert(name);
         }
         if any_new {
-            sync(folder)?;
+            sync(directory)?;
         }
-        // Names of values that were deleted leave with the old set, so it stays as small as the folder.
-        self.blobs = found;
+        // Replacing the set forgets deleted blobs, so it never outgrows the directory.
+        self.blobs = synced;
         Ok(())
     }
 }
 
-/// Whether a file was deleted between listing and syncing it, as sled does with what it no longer needs.
+/// Returns `true` if a sync failed only because sled deleted the file after it was listed.
 fn vanished(synced: io::Result<()>) -> io::Result<bool> {
     match synced {
         Ok(()) => Ok(false),

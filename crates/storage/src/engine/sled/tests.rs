@@ -1,17 +1,17 @@
-//! A store that is opened right after another one of the same folder was closed.
+//! Tests opening a sled store while the file lock of a just-closed store is still held.
 
 use super::*;
 
 #[test]
-fn a_store_opens_once_the_one_before_it_has_let_go() {
-    let folder = tempfile::tempdir().unwrap();
-    drop(SledStore::open(folder.path(), 1 << 20).unwrap());
-    let held = File::open(folder.path().join("db")).unwrap();
-    held.lock().unwrap();
-    let letting_go = std::thread::spawn(move || {
+fn open_waits_for_the_previous_lock() {
+    let directory = tempfile::tempdir().unwrap();
+    drop(SledStore::open(directory.path(), 1 << 20).unwrap());
+    let locked_file = File::open(directory.path().join("db")).unwrap();
+    locked_file.lock().unwrap();
+    let unlocker = std::thread::spawn(move || {
         std::thread::sleep(Duration::from_millis(200));
-        drop(held);
+        drop(locked_file);
     });
-    SledStore::open(folder.path(), 1 << 20).unwrap();
-    letting_go.join().unwrap();
+    SledStore::open(directory.path(), 1 << 20).unwrap();
+    unlocker.join().unwrap();
 }

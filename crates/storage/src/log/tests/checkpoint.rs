@@ -1,22 +1,23 @@
-//! Segments go when nobody needs them, and what an idle group knows stays.
+//! Tests how the Raft log frees disk space. A checkpoint removes or reuses (as *spares*) the segment files that no
+//! group needs, and keeps the metadata of idle groups. The log runs on an in-memory disk with 2 KiB segments.
 
 use bytes::Bytes;
 
 use super::super::disk::LogDisk;
 use super::super::disk_guard::{DiskGuard, DiskGuardConfig, DiskSpace};
 use super::super::power_loss::PowerLossDisk;
-use super::super::{Checkpointed, Purged, Row};
-use super::{append, open, segment_names, texts};
+use super::super::{CheckpointOutcome, MetadataRow, PurgePoint};
+use super::{append, open, read_strings, segment_names};
 
-fn purged(through: u64) -> Purged {
-    Purged { through, mark: Bytes::from(format!("mark {through}")) }
+fn purged(through: u64) -> PurgePoint {
+    PurgePoint { through, mark: Bytes::from(format!("mark {through}")) }
 }
 
 #[tokio::test]
 async fn a_group_pins_segments_until_it_is_purged() {
     let disk = PowerLossDisk::default();
     let log = open(&disk);
-    log.put_row(3, Row::Vote, Bytes::from_static(b"idle")).await.unwrap();
+    log.put_row(3, MetadataRow::Vote, Bytes::from_static(b"idle")).await.unwrap();
     append(&log, 1, 0, &["pins"]).await;
     let text = "x".repeat(500);
     for index in 0..20 {
@@ -24,7 +25,7 @@ async fn a_group_pins_segments_until_it_is_purged() {
     }
     log.purge(2, purged(19)).await.unwrap();
     append(&log, 2, 20, &[&text]).await;
-    assert_eq!(log.checkpoint().await.unwrap(), Checkpointed { segments_removed: 0 });
+    assert_eq!(log.checkpoint().await.unwrap(), CheckpointOutcome { segments_removed: 0 });
 
     log.purge(1, purged(0)).await.unwrap();
     let checkpointed = log.checkpoint().await.unwrap();
@@ -32,13 +33,17 @@ async fn a_group_pins_segments_until_it_is_purged() {
     drop(log);
 
     let log = open(&disk);
-    assert_eq!(log.row(3, Row::Vote), Some(Bytes::from_static(b"idle")), "its segment is gone, its vote is not");
+    assert_eq!(
+        log.row(3, MetadataRow::Vote),
+        Some(Bytes::from_static(b"idle")),
+        "its segment is gone, its vote is not"
+    );
     assert_eq!(log.span(1).purged, Some(purged(0)));
-    assert_eq!(texts(&log, 2).await, [(20, text)]);
+    assert_eq!(read_strings(&log, 2).await, [(20, text)]);
 }
 
 #[tokio::test]
-async fn removed_segments_are_written_again() {
+async fn removed_segment_files_are_reused() {
     let disk = PowerLossDisk::default();
     let log = open(&disk);
     let text = "x".repeat(700);
@@ -54,7 +59,7 @@ async fn removed_segments_are_written_again() {
     assert!(names.iter().any(|name| name.starts_with("spare-")), "{names:?}");
     drop(log);
     let log = open(&disk);
-    assert_eq!(texts(&log, 1).await, [(59, text)]);
+    assert_eq!(read_strings(&log, 1).await, [(59, text)]);
     assert!(segment_names(&disk).len() <= 2);
 }
 
@@ -76,7 +81,7 @@ async fn after_a_new_file_neither_a_spare_nor_a_reused_segment_keeps_purged_entr
     log.purge(1, purged(19)).await.unwrap();
     log.checkpoint().await.unwrap();
     assert!(log.oldest_segment() == first && !has_text());
-    assert_eq!(texts(&open(&disk.after_power_loss(1)), 1).await, [(20, "kept".to_owned())]);
+    assert_eq!(read_strings(&open(&disk.after_power_loss(1)), 1).await, [(20, "kept".to_owned())]);
 }
 
 #[tokio::test]
@@ -94,7 +99,7 @@ async fn a_segment_that_is_being_read_keeps_its_bytes() {
     for index in 9..30 {
         append(&log, 1, index, &[&text]).await;
     }
-    // Whatever the reader found, it is what was written.
+    // The read races with the purge, but every entry that it returns must be intact.
     for entry in read.await.unwrap().unwrap() {
         assert_eq!(entry.bytes, text);
     }
@@ -105,40 +110,40 @@ async fn a_dropped_group_leaves_nothing() {
     let disk = PowerLossDisk::default();
     let log = open(&disk);
     append(&log, 1, 0, &["old"]).await;
-    log.put_row(1, Row::Vote, Bytes::from_static(b"old")).await.unwrap();
+    log.put_row(1, MetadataRow::Vote, Bytes::from_static(b"old")).await.unwrap();
     let mut durable = log.durable(1);
     log.drop_group(1).await.unwrap();
-    assert!(durable.reached(5).await.is_err());
+    assert!(durable.wait_for_index(5).await.is_err());
     append(&log, 1, 40, &["new"]).await;
     drop(log);
     let log = open(&disk);
-    assert_eq!(texts(&log, 1).await, [(40, "new".to_owned())]);
-    assert_eq!(log.row(1, Row::Vote), None);
+    assert_eq!(read_strings(&log, 1).await, [(40, "new".to_owned())]);
+    assert_eq!(log.row(1, MetadataRow::Vote), None);
 }
 
 #[test]
-fn the_reserve_is_let_go_when_space_is_low_and_comes_back() {
+fn reserve_file_is_deleted_when_space_is_low_and_recreated_later() {
     const RESERVE_BYTES: u64 = 1 << 20;
-    let folder = tempfile::tempdir().unwrap();
-    let reserve = folder.path().join("reserve");
+    let directory = tempfile::tempdir().unwrap();
+    let reserve = directory.path().join("reserve");
     let config =
-        DiskGuardConfig { folder: folder.path().to_owned(), watermark_bytes: 100, reserve_bytes: RESERVE_BYTES };
+        DiskGuardConfig { directory: directory.path().to_owned(), watermark_bytes: 100, reserve_bytes: RESERVE_BYTES };
     let guard = DiskGuard::new(config).unwrap();
-    // A disk of its own: on that of the machine others come and go.
+    // Simulate the free space, because other processes change that of the real disk.
     let check = |disk_bytes: u64| {
-        guard.check_by(|| Ok(disk_bytes - reserve.metadata().map_or(0, |reserve| reserve.len()))).unwrap()
+        guard.check_with(|| Ok(disk_bytes - reserve.metadata().map_or(0, |reserve| reserve.len()))).unwrap()
     };
-    let roomy = RESERVE_BYTES + 100;
-    assert_eq!(check(roomy), DiskSpace::Enough { free_bytes: 100 });
+    let sufficient = RESERVE_BYTES + 100;
+    assert_eq!(check(sufficient), DiskSpace::Enough { free_bytes: 100 });
     assert_eq!(reserve.metadata().unwrap().len(), RESERVE_BYTES);
-    assert_eq!(check(roomy - 1), DiskSpace::Low { free_bytes: roomy - 1, missing_bytes: 1 });
+    assert_eq!(check(sufficient - 1), DiskSpace::Low { free_bytes: sufficient - 1, missing_bytes: 1 });
     assert!(!reserve.exists());
     assert_eq!(
-        check(roomy - 1),
-        DiskSpace::Low { free_bytes: roomy - 1, missing_bytes: 1 },
+        check(sufficient - 1),
+        DiskSpace::Low { free_bytes: sufficient - 1, missing_bytes: 1 },
         "the reserve is no room for new work"
     );
-    assert_eq!(check(roomy), DiskSpace::Enough { free_bytes: 100 });
+    assert_eq!(check(sufficient), DiskSpace::Enough { free_bytes: 100 });
     assert!(reserve.exists());
     assert!(matches!(guard.check().unwrap(), DiskSpace::Enough { free_bytes: 101.. }), "the machine's own disk");
 }
@@ -161,13 +166,13 @@ async fn a_start_reads_a_checkpointed_segment_only_if_its_index_is_damaged() {
     log.checkpoint().await.unwrap();
     drop(log);
 
-    // A start that read this segment would refuse its header.
+    // Corrupt the segment's header, so that opening the log fails if it reads the segment.
     disk.open(&crate::log::segment::name(2)).unwrap().write_at(b"damaged", 0).unwrap();
     let log = open(&disk);
-    assert_eq!(texts(&log, 1).await, (0..30).map(|index| (index, text.clone())).collect::<Vec<_>>());
-    assert_eq!(texts(&log, 2).await, [(0, "new".to_owned())]);
+    assert_eq!(read_strings(&log, 1).await, (0..30).map(|index| (index, text.clone())).collect::<Vec<_>>());
+    assert_eq!(read_strings(&log, 2).await, [(0, "new".to_owned())]);
     drop(log);
 
     disk.open(&crate::log::index::name(2)).unwrap().write_at(b"damaged", 20).unwrap();
-    assert!(crate::log::RaftLog::open(super::SMALL, std::sync::Arc::new(disk)).is_err());
+    assert!(crate::log::RaftLog::open(super::SMALL_CONFIG, std::sync::Arc::new(disk)).is_err());
 }

@@ -1,13 +1,14 @@
-//! After a write or a sync that failed, the log stops: everyone is told, and the disk is not touched again.
+//! Tests that the Raft log stops after a failed write or sync: every caller gets an error, and the disk is not touched
+//! again. An in-memory disk injects the failures.
 
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
 
-use super::super::disk::{FolderDisk, LogDisk};
+use super::super::disk::{DirectoryDisk, LogDisk};
 use super::super::error::AppendError;
 use super::super::power_loss::PowerLossDisk;
-use super::super::{Done, Row};
+use super::super::{MetadataRow, WriteCallback};
 use super::{append, open};
 
 #[tokio::test]
@@ -17,57 +18,57 @@ async fn a_failed_sync_stops_the_log() {
     append(&log, 1, 0, &["durable"]).await;
     let mut durable = log.durable(1);
     let mut failed = log.failed();
-    durable.reached(0).await.unwrap();
+    durable.wait_for_index(0).await.unwrap();
 
     disk.fail_syncs();
-    let (answer, answered) = tokio::sync::oneshot::channel();
-    let done: Done = Box::new(move |result| answer.send(result).unwrap());
+    let (reply, response) = tokio::sync::oneshot::channel();
+    let done: WriteCallback = Box::new(move |result| reply.send(result).unwrap());
     log.append(1, 1, vec![Bytes::from_static(b"lost")], done).await.unwrap();
 
-    assert!(answered.await.unwrap().unwrap_err().to_string().contains("the disk does not sync"));
+    assert!(response.await.unwrap().unwrap_err().to_string().contains("the disk does not sync"));
     assert!(failed.wait_for(Option::is_some).await.is_ok());
-    assert!(durable.reached(1).await.is_err());
+    assert!(durable.wait_for_index(1).await.is_err());
     let operations = disk.operations();
-    let done: Done = Box::new(|_| panic!("the append was refused, not begun"));
+    let done: WriteCallback = Box::new(|_| panic!("the append was refused, not begun"));
     assert!(matches!(log.append(1, 2, vec![Bytes::new()], done).await, Err(AppendError::Failed(_))));
-    assert!(log.put_row(2, Row::Vote, Bytes::new()).await.is_err());
+    assert!(log.put_row(2, MetadataRow::Vote, Bytes::new()).await.is_err());
     assert!(log.truncate(1, 0).await.is_err());
     assert!(log.checkpoint().await.is_err());
     assert!(log.entries(1, 0..9, usize::MAX).await.is_err());
-    assert!(log.durable(5).reached(0).await.is_err(), "also a group that is new");
+    assert!(log.durable(5).wait_for_index(0).await.is_err(), "also a group that is new");
     assert_eq!(disk.operations(), operations);
 }
 
 #[tokio::test]
-async fn what_waits_behind_a_failure_fails_in_order() {
+async fn queued_writes_fail_in_order_after_a_failure() {
     let disk = PowerLossDisk::default();
     let log = open(&disk);
     disk.fail_syncs();
-    let seen = Arc::new(Mutex::new(Vec::new()));
-    let mut begun = 0;
+    let completions = Arc::new(Mutex::new(Vec::new()));
+    let mut submitted = 0;
     for index in 0..100 {
-        let seen = seen.clone();
-        let done: Done = Box::new(move |result| seen.lock().unwrap().push((index, result.is_ok())));
+        let completions = completions.clone();
+        let done: WriteCallback = Box::new(move |result| completions.lock().unwrap().push((index, result.is_ok())));
         if log.append(3, index, vec![Bytes::from_static(b"entry")], done).await.is_err() {
             break;
         }
-        begun += 1;
+        submitted += 1;
     }
     drop(log);
-    let expected: Vec<(u64, bool)> = (0..begun).map(|index| (index, false)).collect();
-    assert_eq!(*seen.lock().unwrap(), expected);
+    let expected: Vec<(u64, bool)> = (0..submitted).map(|index| (index, false)).collect();
+    assert_eq!(*completions.lock().unwrap(), expected);
 }
 
 #[test]
-fn a_folder_is_used_by_one_process() {
+fn log_directory_is_locked_exclusively() {
     let parent = tempfile::tempdir().unwrap();
-    let folder = parent.path().join("new/raft");
-    let first = FolderDisk::open(&folder).unwrap();
-    let second = FolderDisk::open(&folder).unwrap_err();
+    let directory = parent.path().join("new/raft");
+    let first = DirectoryDisk::open(&directory).unwrap();
+    let second = DirectoryDisk::open(&directory).unwrap_err();
     assert!(second.to_string().contains("is in use by another process"), "{second}");
-    assert_eq!(first.describe(), folder.display().to_string());
+    assert_eq!(first.describe(), directory.display().to_string());
     drop(first);
-    FolderDisk::open(&folder).unwrap();
+    DirectoryDisk::open(&directory).unwrap();
 }
 
 #[tokio::test]
@@ -76,6 +77,6 @@ async fn a_callback_that_panics_stops_the_log() {
     let mut durable = log.durable(1);
     log.append(1, 0, vec![Bytes::new()], Box::new(|_| panic!("in a callback"))).await.unwrap();
     assert!(log.failed().wait_for(Option::is_some).await.is_ok());
-    assert!(durable.reached(1).await.is_err());
-    assert!(log.put_row(1, Row::Vote, Bytes::new()).await.is_err());
+    assert!(durable.wait_for_index(1).await.is_err());
+    assert!(log.put_row(1, MetadataRow::Vote, Bytes::new()).await.is_err());
 }

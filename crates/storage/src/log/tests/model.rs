@@ -1,4 +1,5 @@
-//! What a log must hold after a list of operations, written as plainly as possible.
+//! A simple reference model of the Raft log. Crash tests run the same operations on the model and the real log, and
+//! compare the results.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,56 +7,58 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use bytes::Bytes;
 
-use super::super::{Done, Purged, RaftLog, Row};
+use super::super::{MetadataRow, PurgePoint, RaftLog, WriteCallback};
 
 /// One operation on the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Op {
-    /// Appends this many entries, not waiting until they are durable.
+    /// Appends `count` entries, without waiting until they are durable.
     Append { group: u32, count: u64 },
-    /// Removes this many entries from the end.
-    CutBack { group: u32, count: u64 },
-    /// Purges through the first index plus this.
+    /// Removes the last `count` entries.
+    Truncate { group: u32, count: u64 },
+    /// Purges the first entry and the `ahead` indexes after it.
     Purge { group: u32, ahead: u64 },
     /// Saves a vote.
     Vote { group: u32 },
-    /// Forgets the group.
+    /// Deletes the group.
     Drop { group: u32 },
     /// Checkpoints the log.
     Checkpoint,
 }
 
+/// The expected content of the log, by Raft group.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Model {
-    groups: BTreeMap<u32, Group>,
-    /// Makes the bytes of each operation its own, so that a replaced entry is told from the one before.
+pub(super) struct LogModel {
+    groups: BTreeMap<u32, GroupModel>,
+    /// The number of operations so far. It makes each payload unique, so that a rewritten entry differs from the
+    /// original.
     operations: u64,
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-struct Group {
+struct GroupModel {
     entries: BTreeMap<u64, Bytes>,
     purged: Option<u64>,
     vote: Option<Bytes>,
 }
 
-/// The model after each operation, and how many operations the log acknowledged.
-pub(super) struct Played {
-    pub history: Vec<Model>,
+/// The model at the start and after each attempted operation, and the number of operations that the log acknowledged.
+pub(super) struct RunOutcome {
+    pub history: Vec<LogModel>,
     pub acknowledged: usize,
 }
 
-impl Model {
+impl LogModel {
     fn next_bytes(&self) -> Bytes {
         Bytes::from(format!("{:-<1$}", self.operations, 20 + usize::try_from(self.operations * 37 % 300).unwrap()))
     }
 
-    fn group(&self, group: u32) -> Group {
+    fn group(&self, group: u32) -> GroupModel {
         self.groups.get(&group).cloned().unwrap_or_default()
     }
 
-    /// Plays operations until the log fails or they are over.
-    pub(super) async fn play(self, log: &RaftLog, ops: &[Op]) -> Played {
+    /// Runs `ops` on the model and on `log`, stopping at the first failure.
+    pub(super) async fn run(self, log: &RaftLog, ops: &[Op]) -> RunOutcome {
         let acknowledged = Arc::new(AtomicUsize::new(0));
         let mut history = vec![self];
         for (at, op) in ops.iter().enumerate() {
@@ -63,7 +66,7 @@ impl Model {
             model.operations += 1;
             let bytes = model.next_bytes();
             let counter = acknowledged.clone();
-            let done: Done = Box::new(move |result| {
+            let done: WriteCallback = Box::new(move |result| {
                 if result.is_ok() {
                     assert!(counter.fetch_max(at + 1, Ordering::SeqCst) <= at, "callbacks out of order");
                 }
@@ -76,43 +79,44 @@ impl Model {
                 Err(_) => break,
             }
         }
-        // The queue is in order: when this is answered, so is everything before it.
-        if log.put_row(u32::MAX, Row::Checkpoint, Bytes::new()).await.is_ok() {
+        // Writes complete in order, so the success of this one acknowledges all earlier ones.
+        if log.put_row(u32::MAX, MetadataRow::Checkpoint, Bytes::new()).await.is_ok() {
             acknowledged.fetch_max(ops.len(), Ordering::SeqCst);
         }
-        Played { history, acknowledged: acknowledged.load(Ordering::SeqCst) }
+        RunOutcome { history, acknowledged: acknowledged.load(Ordering::SeqCst) }
     }
 
-    /// Does one operation to the model and asks the log for the same. `true` if it is durable when this returns.
-    async fn step(&mut self, log: &RaftLog, op: &Op, bytes: Bytes, done: Done) -> Result<bool, String> {
+    /// Applies one operation to both the model and the log. Returns `true` if it is already durable, and `false` if
+    /// `done` will report that.
+    async fn step(&mut self, log: &RaftLog, op: &Op, bytes: Bytes, done: WriteCallback) -> Result<bool, String> {
         let before = self.clone();
-        self.follow(op, &bytes);
+        self.apply(op, &bytes);
         let result = match *op {
             Op::Append { group, count } => {
                 let entries = vec![bytes; usize::try_from(count).unwrap()];
                 let appended = log.append(group, before.group(group).end(), entries, done).await;
                 return appended.map(|()| false).map_err(|e| e.to_string());
             }
-            Op::CutBack { group, .. } => log.truncate(group, self.group(group).end()).await,
+            Op::Truncate { group, .. } => log.truncate(group, self.group(group).end()).await,
             Op::Purge { group, .. } => {
                 let through = self.group(group).purged.unwrap();
-                log.purge(group, Purged { through, mark: Bytes::from(through.to_string()) }).await
+                log.purge(group, PurgePoint { through, mark: Bytes::from(through.to_string()) }).await
             }
-            Op::Vote { group } => log.put_row(group, Row::Vote, bytes).await,
+            Op::Vote { group } => log.put_row(group, MetadataRow::Vote, bytes).await,
             Op::Drop { group } => log.drop_group(group).await,
             Op::Checkpoint => log.checkpoint().await.map(drop),
         };
         result.map(|()| true).map_err(|e| e.to_string())
     }
 
-    fn follow(&mut self, op: &Op, bytes: &Bytes) {
+    fn apply(&mut self, op: &Op, bytes: &Bytes) {
         match *op {
             Op::Append { group, count } => {
                 let group = self.groups.entry(group).or_default();
                 let first = group.end();
                 group.entries.extend((first..first + count).map(|index| (index, bytes.clone())));
             }
-            Op::CutBack { group, count } => {
+            Op::Truncate { group, count } => {
                 let group = self.groups.entry(group).or_default();
                 let end = group.end().saturating_sub(count);
                 group.entries.split_off(&end);
@@ -129,8 +133,8 @@ impl Model {
         }
     }
 
-    /// What a log holds.
-    pub(super) async fn observe(log: &RaftLog) -> Self {
+    /// Reads the content of a real log into a normalised model.
+    pub(super) async fn from_log(log: &RaftLog) -> Self {
         let mut groups = BTreeMap::new();
         for id in log.groups() {
             let span = log.span(id);
@@ -139,22 +143,22 @@ impl Model {
             assert_eq!(log.durable(id).end(), span.end);
             let entries = read.into_iter().map(|entry| (entry.index, entry.bytes)).collect();
             let purged = span.purged.map(|purged| purged.through);
-            groups.insert(id, Group { entries, purged, vote: log.row(id, Row::Vote) });
+            groups.insert(id, GroupModel { entries, purged, vote: log.row(id, MetadataRow::Vote) });
         }
-        Self { groups, operations: 0 }.comparable()
+        Self { groups, operations: 0 }.normalised()
     }
 
-    /// Without what a reader cannot tell.
-    pub(super) fn comparable(mut self) -> Self {
+    /// Removes the details that cannot be read from a log: the operation count and empty groups.
+    pub(super) fn normalised(mut self) -> Self {
         self.operations = 0;
-        self.groups.retain(|_, group| *group != Group::default());
+        self.groups.retain(|_, group| *group != GroupModel::default());
         self
     }
 }
 
-impl Group {
+impl GroupModel {
     fn end(&self) -> u64 {
-        let behind_purged = self.purged.map_or(0, |purged| purged + 1);
-        self.entries.keys().next_back().map_or(behind_purged, |last| last + 1)
+        let after_purged = self.purged.map_or(0, |purged| purged + 1);
+        self.entries.keys().next_back().map_or(after_purged, |last| last + 1)
     }
 }

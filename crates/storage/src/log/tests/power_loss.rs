@@ -1,31 +1,32 @@
-//! Nothing that was acknowledged is lost when the power goes, and nothing appears that was never written.
+//! Tests that a power loss neither loses acknowledged Raft log writes nor invents any, using a simulated disk and a
+//! reference model.
 //!
-//! The log that is found afterwards must be the one after some number of operations: at least those acknowledged, at
-//! most those begun.
+//! The recovered log must equal the model after some prefix of the operations: at least the acknowledged ones, and at
+//! most the submitted ones.
 
 use bytes::Bytes;
 
-use super::super::power_loss::{Dice, PowerLossDisk};
-use super::super::{RaftLog, Row};
-use super::model::{Model, Op};
+use super::super::power_loss::{PowerLossDisk, SeededRng};
+use super::super::{MetadataRow, RaftLog};
+use super::model::{LogModel, Op};
 use super::open;
 
-/// Seeds of the random test. Each plays several lives of a log.
+/// The number of random runs.
 const SEEDS: u64 = 50;
-/// Lives of one log: each ends with a power loss, the next begins with what is left.
-const LIVES: u64 = 4;
+/// The number of power losses in each run. After each one, the run continues on the recovered log.
+const CRASHES_PER_SEED: u64 = 4;
 
 #[tokio::test]
 async fn no_acknowledged_operation_is_lost() {
     for seed in 0..SEEDS {
-        let mut dice = Dice(seed);
+        let mut rng = SeededRng(seed);
         let mut disk = PowerLossDisk::default();
-        let mut model = Model::default();
-        for life in 0..LIVES {
-            let ops = random_ops(&mut dice);
-            disk.cut_power_after(dice.below(120));
-            let context = format!("seed {seed}, life {life}, operations {ops:?}");
-            (disk, model) = crash(&disk, model, &ops, dice.below(u64::MAX), &context).await;
+        let mut model = LogModel::default();
+        for round in 0..CRASHES_PER_SEED {
+            let ops = random_ops(&mut rng);
+            disk.cut_power_after(rng.below(120));
+            let context = format!("seed {seed}, life {round}, operations {ops:?}");
+            (disk, model) = crash_and_verify(&disk, model, &ops, rng.below(u64::MAX), &context).await;
         }
         open(&disk);
     }
@@ -33,16 +34,16 @@ async fn no_acknowledged_operation_is_lost() {
 
 #[tokio::test]
 async fn a_replaced_tail_survives_a_crash_at_each_step() {
-    use Op::{Append, Checkpoint, CutBack, Vote};
+    use Op::{Append, Checkpoint, Truncate, Vote};
 
     let ops = [
         Vote { group: 1 },
         Append { group: 1, count: 10 },
         Append { group: 2, count: 3 },
-        CutBack { group: 1, count: 5 },
+        Truncate { group: 1, count: 5 },
         Vote { group: 1 },
         Append { group: 1, count: 3 },
-        CutBack { group: 1, count: 8 },
+        Truncate { group: 1, count: 8 },
         Append { group: 1, count: 9 },
         Checkpoint,
     ];
@@ -51,11 +52,11 @@ async fn a_replaced_tail_survives_a_crash_at_each_step() {
 
 #[tokio::test]
 async fn a_log_purged_beyond_its_end_survives_a_crash_at_each_step() {
-    use Op::{Append, Checkpoint, CutBack, Drop, Purge};
+    use Op::{Append, Checkpoint, Drop, Purge, Truncate};
 
     let ops = [
         Append { group: 1, count: 6 },
-        CutBack { group: 1, count: 2 },
+        Truncate { group: 1, count: 2 },
         Purge { group: 1, ahead: 30 },
         Append { group: 1, count: 4 },
         Checkpoint,
@@ -69,102 +70,113 @@ async fn a_log_purged_beyond_its_end_survives_a_crash_at_each_step() {
 }
 
 #[tokio::test]
-async fn what_a_killed_process_left_is_durable_once_it_was_read() {
+async fn opening_makes_unsynced_data_of_a_killed_process_durable() {
     let ops = [Op::Append { group: 1, count: 3 }, Op::Vote { group: 1 }, Op::Append { group: 1, count: 2 }];
-    let steps = steps_of(&ops).await;
+    let steps = count_disk_operations(&ops).await;
     for cut in 0..steps {
         let disk = PowerLossDisk::default();
         disk.cut_power_after(cut);
-        let _ = play(&disk, Model::default(), &ops).await;
+        let _ = run_ops(&disk, LogModel::default(), &ops).await;
         let killed = disk.after_kill();
-        let Ok(log) = RaftLog::open(super::SMALL, std::sync::Arc::new(killed.clone())) else { panic!("cut {cut}") };
-        let seen = Model::observe(&log).await;
+        let Ok(log) = RaftLog::open(super::SMALL_CONFIG, std::sync::Arc::new(killed.clone())) else {
+            panic!("cut {cut}")
+        };
+        let observed = LogModel::from_log(&log).await;
         for seed in 0..8 {
-            let found = Model::observe(&open(&killed.after_power_loss(seed))).await;
-            assert_eq!(found, seen, "cut {cut}, seed {seed}");
+            let recovered = LogModel::from_log(&open(&killed.after_power_loss(seed))).await;
+            assert_eq!(recovered, observed, "cut {cut}, seed {seed}");
         }
     }
 }
 
 #[tokio::test]
 async fn a_torn_batch_is_never_completed_by_a_later_one() {
-    // Both batches hold the same bytes in the same place; only what comes before them differs.
+    // Both batches put the same payload bytes at the same offsets. Only the headers before them differ.
     let vote = Bytes::from(vec![b'x'; 1200]);
     let entry = Bytes::from(vec![b'x'; 1300]);
     for seed in 0..400 {
         let disk = PowerLossDisk::default();
         let log = open(&disk);
         disk.cut_power_after(1);
-        assert!(log.put_row(1, Row::Vote, vote.clone()).await.is_err());
+        assert!(log.put_row(1, MetadataRow::Vote, vote.clone()).await.is_err());
 
         let disk = disk.after_power_loss(seed);
         let log = open(&disk);
-        let found = log.row(1, Row::Vote);
+        let recovered = log.row(1, MetadataRow::Vote);
         disk.cut_power_after(1);
         log.append(2, 0, vec![entry.clone()], Box::new(|result| assert!(result.is_err()))).await.unwrap();
-        assert!(log.put_row(3, Row::Vote, Bytes::new()).await.is_err());
+        assert!(log.put_row(3, MetadataRow::Vote, Bytes::new()).await.is_err());
 
         let log = open(&disk.after_power_loss(seed + 7));
-        assert_eq!(log.row(1, Row::Vote), found, "seed {seed}");
+        assert_eq!(log.row(1, MetadataRow::Vote), recovered, "seed {seed}");
     }
 }
 
 async fn crash_at_each_step(ops: &[Op]) {
-    for cut in 0..=steps_of(ops).await {
+    for cut in 0..=count_disk_operations(ops).await {
         for seed in 0..6 {
             let disk = PowerLossDisk::default();
             disk.cut_power_after(cut);
             let context = format!("power cut after {cut}, seed {seed}");
-            let (disk, model) = crash(&disk, Model::default(), ops, seed, &context).await;
-            // The replica not only starts, it goes on.
+            let (disk, model) = crash_and_verify(&disk, LogModel::default(), ops, seed, &context).await;
+            // The recovered log must also accept further writes.
             let more = [Op::Append { group: 1, count: 2 }, Op::Vote { group: 1 }];
             disk.cut_power_after(u64::MAX / 2);
-            let (_, went_on) = crash(&disk, model, &more, seed, &context).await;
-            assert_ne!(went_on, Model::default());
+            let (_, continued) = crash_and_verify(&disk, model, &more, seed, &context).await;
+            assert_ne!(continued, LogModel::default());
         }
     }
 }
 
-/// Plays operations until the power goes, and checks what is found when it is back.
-async fn crash(disk: &PowerLossDisk, model: Model, ops: &[Op], seed: u64, context: &str) -> (PowerLossDisk, Model) {
-    let (history, acknowledged) = play(disk, model, ops).await;
-    let left = disk.after_power_loss(seed);
-    let log = match RaftLog::open(super::SMALL, std::sync::Arc::new(left.clone())) {
+/// Runs `ops` until the power fails, and checks the recovered log. Returns the recovered disk and the matching model.
+async fn crash_and_verify(
+    disk: &PowerLossDisk,
+    model: LogModel,
+    ops: &[Op],
+    seed: u64,
+    context: &str,
+) -> (PowerLossDisk, LogModel) {
+    let (history, acknowledged) = run_ops(disk, model, ops).await;
+    let recovered_disk = disk.after_power_loss(seed);
+    let log = match RaftLog::open(super::SMALL_CONFIG, std::sync::Arc::new(recovered_disk.clone())) {
         Ok(log) => log,
         Err(e) => panic!("{context}: {e}"),
     };
-    let found = Model::observe(&log).await;
+    let recovered = LogModel::from_log(&log).await;
     let possible = &history[acknowledged..];
-    let Some(which) = possible.iter().position(|model| model.clone().comparable() == found) else {
-        panic!("{context}: {acknowledged} acknowledged, found {found:#?}, possible {possible:#?}");
+    let Some(index) = possible.iter().position(|model| model.clone().normalised() == recovered) else {
+        panic!("{context}: {acknowledged} acknowledged, found {recovered:#?}, possible {possible:#?}");
     };
     drop(log);
-    (left, possible[which].clone())
+    (recovered_disk, possible[index].clone())
 }
 
-/// Plays operations. The log may not even open, if the power goes so early.
-async fn play(disk: &PowerLossDisk, model: Model, ops: &[Op]) -> (Vec<Model>, usize) {
-    let Ok(log) = RaftLog::open(super::SMALL, std::sync::Arc::new(disk.clone())) else { return (vec![model], 0) };
-    let played = model.play(&log, ops).await;
+/// Runs `ops`, and returns the successive states of the model and the number of acknowledged operations. If the power
+/// fails early, the log does not even open.
+async fn run_ops(disk: &PowerLossDisk, model: LogModel, ops: &[Op]) -> (Vec<LogModel>, usize) {
+    let Ok(log) = RaftLog::open(super::SMALL_CONFIG, std::sync::Arc::new(disk.clone())) else {
+        return (vec![model], 0);
+    };
+    let played = model.run(&log, ops).await;
     (played.history, played.acknowledged)
 }
 
-async fn steps_of(ops: &[Op]) -> u64 {
+async fn count_disk_operations(ops: &[Op]) -> u64 {
     let disk = PowerLossDisk::default();
-    play(&disk, Model::default(), ops).await;
+    run_ops(&disk, LogModel::default(), ops).await;
     disk.operations()
 }
 
-fn random_ops(dice: &mut Dice) -> Vec<Op> {
+fn random_ops(rng: &mut SeededRng) -> Vec<Op> {
     let mut ops = Vec::new();
     for _ in 0..60 {
-        let group = u32::try_from(dice.below(3)).unwrap();
-        ops.push(match dice.below(12) {
-            0..=5 => Op::Append { group, count: 1 + dice.below(4) },
-            6 => Op::CutBack { group, count: dice.below(4) },
-            7 => Op::Purge { group, ahead: dice.below(6) },
+        let group = u32::try_from(rng.below(3)).unwrap();
+        ops.push(match rng.below(12) {
+            0..=5 => Op::Append { group, count: 1 + rng.below(4) },
+            6 => Op::Truncate { group, count: rng.below(4) },
+            7 => Op::Purge { group, ahead: rng.below(6) },
             8 | 9 => Op::Vote { group },
-            10 if dice.below(3) == 0 => Op::Drop { group },
+            10 if rng.below(3) == 0 => Op::Drop { group },
             _ => Op::Checkpoint,
         });
     }

@@ -1,4 +1,5 @@
-//! Attempts among the other inputs of a customer.
+//! Tests that the delivery attempts of a message (send) are extracted from a customer's input history in a real store.
+//! The outcome `not_asked` means that no provider was called.
 
 use baton_customer::{HistoryInput, HistoryRow};
 use baton_model::history::InputNumber;
@@ -10,50 +11,51 @@ use baton_shard_protocol::entry::RowWrite;
 
 use super::*;
 use crate::engine::fjall::FjallStore;
-use crate::records::layout::row;
+use crate::records::layout::encode_row;
 use crate::records::tests::made_up::{Choices, MadeUp};
 
-const ONE: SendId = SendId(1);
-const OTHER: SendId = SendId(2);
+const SEND: SendId = SendId(1);
+const OTHER_SEND: SendId = SendId(2);
 
 #[test]
-fn attempts_are_told_in_order_and_those_for_which_nobody_was_asked_together() {
+fn attempts_are_ordered_and_repeats_without_a_provider_call_are_collapsed() {
     let reason = |text: &str| Reason::new(ReasonCode::Provider, text);
     let outcome = |send, outcome| HistoryInput::Outcome { send, outcome };
     let attempted = |send, outcome, answer: &str| {
-        let asked = Asked { provider: "relay".to_owned(), answer: answer.to_owned(), extra_parts: 0 };
-        HistoryInput::Attempted { send, outcome, asked, only_noted: false }
+        let reply = Asked { provider: "relay".to_owned(), answer: answer.to_owned(), extra_parts: 0 };
+        HistoryInput::Attempted { send, outcome, asked: reply, only_noted: false }
     };
-    let busy = || outcome(ONE, AttemptOutcome::NotAsked(reason("busy")));
-    let failed = || attempted(ONE, AttemptOutcome::Failed(reason("451 later")), "");
+    let busy = || outcome(SEND, AttemptOutcome::NotAsked(reason("busy")));
+    let failed = || attempted(SEND, AttemptOutcome::Failed(reason("451 later")), "");
     let inputs = [
-        attempted(ONE, AttemptOutcome::Accepted, "older than the message"),
-        outcome(ONE, AttemptOutcome::Failed(reason("by a release before"))),
-        HistoryInput::Permit { send: ONE, epoch: Epoch(1) },
+        attempted(SEND, AttemptOutcome::Accepted, "older than the message"),
+        outcome(SEND, AttemptOutcome::Failed(reason("by a release before"))),
+        HistoryInput::Permit { send: SEND, epoch: Epoch(1) },
         busy(),
-        attempted(OTHER, AttemptOutcome::Accepted, "250 of another"),
+        attempted(OTHER_SEND, AttemptOutcome::Accepted, "250 of another"),
         busy(),
         failed(),
         failed(),
         busy(),
-        attempted(ONE, AttemptOutcome::Accepted, "250 OK"),
+        attempted(SEND, AttemptOutcome::Accepted, "250 OK"),
     ];
     let customer = CustomerId::new("ana").unwrap();
-    let folder = tempfile::tempdir().unwrap();
-    let rows = FjallStore::open(folder.path(), 1 << 20).unwrap().open(&KeyspaceName::new("a").unwrap()).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let rows = FjallStore::open(directory.path(), 1 << 20).unwrap().open(&KeyspaceName::new("a").unwrap()).unwrap();
     let write = |(number, input): (u64, HistoryInput)| {
         let at = from_millis(i64::try_from(number).unwrap());
         let input = HistoryRow { number: InputNumber(number), at, version: DefinitionsVersion(1), input };
-        RowWrite { key: key::input(&customer, number), value: Some(row(history::VERSION, &input)) }
+        RowWrite { key: key::input(&customer, number), value: Some(encode_row(history::VERSION, &input)) }
     };
     rows.write(&(0..).zip(inputs).map(write).collect::<Vec<_>>()).unwrap();
 
     let send =
         |id| OutboundMessage { id, decided_at: from_millis(1), ..OutboundMessage::make_up(&mut Choices::new(&[])) };
-    let told = attempts(rows.as_ref(), &customer, &[send(ONE), send(SendId(3))]).unwrap();
-    let lines = told[&ONE].iter().map(|AttemptSummary { at, provider, outcome, response: answer, count: times }| {
-        format!("{} {provider} {outcome} {answer} {times}", at.as_millisecond())
-    });
+    let by_send = attempts(rows.as_ref(), &customer, &[send(SEND), send(SendId(3))]).unwrap();
+    let lines =
+        by_send[&SEND].iter().map(|AttemptSummary { at, provider, outcome, response: answer, count: times }| {
+            format!("{} {provider} {outcome} {answer} {times}", at.as_millisecond())
+        });
     let expected = [
         "1  retry by a release before 1",
         "5  not_asked busy 2",
@@ -63,6 +65,6 @@ fn attempts_are_told_in_order_and_those_for_which_nobody_was_asked_together() {
         "9 relay accepted 250 OK 1",
     ];
     assert_eq!(lines.collect::<Vec<_>>(), expected);
-    assert_eq!(told[&SendId(3)], []);
-    assert!(!told.contains_key(&OTHER));
+    assert_eq!(by_send[&SendId(3)], []);
+    assert!(!by_send.contains_key(&OTHER_SEND));
 }

@@ -1,6 +1,8 @@
-//! The consumers of the change feed, in the Raft group of the suppression list, and the bytes of cursors.
+//! The registered consumers of the change feed, stored in the Raft group of the suppression list, and the encoding of
+//! their cursors.
 //!
-//! Keys: kind 0x73 alone for the cluster's incarnation, and kind 0x74 with the name of a consumer. Values, layout version 1.
+//! Keys: kind 0x74 and the consumer's name. Kind 0x73 alone for the cluster's *incarnation*, a random number that no
+//! backup contains. Values: layout version 1.
 
 use std::ops::Range;
 
@@ -11,32 +13,32 @@ use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use crate::records::ReadError;
-use crate::records::cluster::{VERSION, list, one, write};
+use crate::records::ReadRowError;
+use crate::records::cluster::{VERSION, read_all, read_singleton, write};
 use crate::records::key::{self, Kind};
-use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_struct, read_row, row};
+use crate::records::layout::{ByteReader, Layout, MalformedDataError, decode_row, encode_row, layout_struct};
 
 /// A registered consumer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConsumerRecord {
-    /// What the operator has chosen.
+    /// The settings that the operator chose.
     pub settings: ConsumerSettings,
     /// The acknowledged cursor, encrypted. Empty for exports, and until all shards write their feeds.
     pub cursor: String,
-    /// When it is deleted unless it is renewed, by the wall clock.
+    /// When the consumer is deleted unless it is renewed, by the wall clock.
     pub expires_at: Option<Timestamp>,
 }
 
 /// The settings of a consumer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ConsumerSettings {
-    /// Its name.
+    /// The consumer's name.
     pub name: String,
     /// The provider to which Baton sends the changes.
     pub provider: Option<String>,
-    /// The types of changes that it gets. Empty for all.
+    /// The types of changes that the consumer receives. Empty means all.
     pub types: Vec<String>,
-    /// For how long entries are kept for it.
+    /// How long entries are kept for the consumer.
     pub retention_seconds: u32,
 }
 
@@ -46,7 +48,7 @@ layout_struct!(FeedCursor { origin, partitions });
 layout_struct!(FeedOrigin { incarnation, recovery, generation });
 layout_struct!(PartitionCursor { slots, position, snapshot_after });
 
-/// The first and the last slot. The end of the last shard's range is not a slot.
+/// Stored as the first and last hash slot, because the exclusive end of the last shard's range is not a valid slot.
 impl Layout for Range<Slot> {
     fn put(&self, out: &mut Vec<u8>) {
         (self.start, Slot(self.end.0.saturating_sub(1))).put(out);
@@ -65,43 +67,43 @@ impl crate::records::tests::made_up::MadeUp for Range<Slot> {
     }
 }
 
-/// All consumers, sorted by name.
-pub fn consumers(records: &dyn Records) -> Result<Vec<ConsumerRecord>, ReadError> {
-    list(records, Kind::FeedConsumer, "feed consumer")
+/// Reads all consumers, sorted by name.
+pub fn consumers(records: &dyn Records) -> Result<Vec<ConsumerRecord>, ReadRowError> {
+    read_all(records, Kind::FeedConsumer, "feed consumer")
 }
 
-/// The row that stores or deletes a consumer.
+/// Returns the write that stores a consumer, or deletes it if `record` is `None`.
 pub fn consumer_write(name: &str, record: Option<&ConsumerRecord>) -> RowWrite {
     let key = [&key::prefix(Kind::FeedConsumer), name.as_bytes()].concat().into();
-    RowWrite { key, value: record.map(|record| row(VERSION, record)) }
+    RowWrite { key, value: record.map(|record| encode_row(VERSION, record)) }
 }
 
-/// The cluster's [incarnation](FeedOrigin::incarnation), once the feed has had a reader.
-pub fn incarnation(records: &dyn Records) -> Result<Option<u64>, ReadError> {
-    one(records, Kind::Incarnation, "incarnation")
+/// Reads the cluster's [incarnation](FeedOrigin::incarnation), which exists once the feed has had a reader.
+pub fn incarnation(records: &dyn Records) -> Result<Option<u64>, ReadRowError> {
+    read_singleton(records, Kind::Incarnation, "incarnation")
 }
 
-/// Its row.
+/// Returns the write that stores the incarnation.
 pub fn incarnation_write(incarnation: u64) -> RowWrite {
     write(key::prefix(Kind::Incarnation).into(), &incarnation)
 }
 
-/// The bytes of a cursor.
+/// Encodes a cursor.
 pub fn encode_cursor(cursor: &FeedCursor) -> Bytes {
-    row(VERSION, cursor)
+    encode_row(VERSION, cursor)
 }
 
-/// Reads what [`encode_cursor`] wrote.
+/// Decodes the output of [`encode_cursor`].
 pub fn decode_cursor(bytes: &[u8]) -> Result<FeedCursor, MalformedDataError> {
-    read_row(VERSION, bytes)
+    decode_row(VERSION, bytes)
 }
 
-/// The bytes of one partition's cursor.
+/// Encodes the cursor of one partition.
 pub fn encode_partition(cursor: &PartitionCursor) -> Bytes {
-    row(VERSION, cursor)
+    encode_row(VERSION, cursor)
 }
 
-/// Reads what [`encode_partition`] wrote.
+/// Decodes the output of [`encode_partition`].
 pub fn decode_partition(bytes: &[u8]) -> Result<PartitionCursor, MalformedDataError> {
-    read_row(VERSION, bytes)
+    decode_row(VERSION, bytes)
 }

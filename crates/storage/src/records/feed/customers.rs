@@ -1,7 +1,8 @@
-//! The entries of a shard's change feed, and how they stop naming an erased customer.
+//! The entries of a shard's change feed, and their redaction after a customer is erased.
 //!
-//! An erasure also writes a marker: kind 0x72 and the customer, with its position. Readers hide the customer's earlier entries, whose
-//! inputs may have the same numbers as those of a customer who has returned. A scrub then redacts these entries and deletes the marker.
+//! An erasure writes a marker: kind 0x72 and the customer, with the erasure's feed position as the value. Readers hide
+//! the customer's earlier entries, because a returning customer may reuse the input numbers that they refer to. The
+//! next scrub (the removal of erased data from disk) redacts those entries and deletes the marker.
 
 use std::ops::Range;
 
@@ -20,16 +21,16 @@ use jiff::Timestamp;
 use super::FeedBatch;
 use crate::records::cluster::{VERSION, get, write};
 use crate::records::key::{self, Kind};
-use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, read_row};
-use crate::records::{ReadError, profile};
+use crate::records::layout::{ByteReader, Layout, MalformedDataError, decode_row, layout_enum, layout_struct};
+use crate::records::{ReadRowError, profile};
 
 /// About how many entries one step of a scrub reads, which limits the size of its batch.
-const REDACTED_AT_ONCE: usize = 2_000;
+const REDACT_BATCH_ENTRIES: usize = 2_000;
 
 /// The changes of one decision.
 #[derive(Debug, Clone, PartialEq)]
-pub struct CustomerEntry {
-    /// Whose.
+pub struct CustomerFeedEntry {
+    /// The customer who changed.
     pub subject: FeedSubject,
     /// The time of the decision.
     pub at: Timestamp,
@@ -40,13 +41,13 @@ pub struct CustomerEntry {
 /// The customer of an entry.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FeedSubject {
-    /// By id.
+    /// The customer's id.
     Customer(CustomerId),
-    /// By the keyed hash, after a scrub.
+    /// The keyed hash that replaces the id after a scrub.
     Redacted(ErasureId),
 }
 
-layout_struct!(CustomerEntry { subject, at, items });
+layout_struct!(CustomerFeedEntry { subject, at, items });
 layout_enum!(FeedSubject { 1 => Customer(id), 2 => Redacted(id) });
 layout_enum!(FeedItem {
     1 => Event(input),
@@ -66,7 +67,7 @@ layout_enum!(FeedItem {
 });
 
 impl FeedSubject {
-    /// The customer's slot.
+    /// Returns the customer's hash slot, which determines their shard.
     pub fn slot(&self) -> Slot {
         match self {
             Self::Customer(id) => Slot::for_customer(WorkspaceId(0), id),
@@ -75,8 +76,8 @@ impl FeedSubject {
     }
 }
 
-/// The rows of a batch's entries.
-pub fn batch_writes(position: FeedPosition, written_at: Timestamp, entries: Vec<CustomerEntry>) -> Vec<RowWrite> {
+/// Returns the writes that store a batch's entries, and a marker for each erasure among them.
+pub fn batch_writes(position: FeedPosition, written_at: Timestamp, entries: Vec<CustomerFeedEntry>) -> Vec<RowWrite> {
     let mut writes = Vec::new();
     for (index, entry) in (0..).zip(&entries) {
         if let (FeedSubject::Customer(id), [FeedItem::Erased]) = (&entry.subject, &entry.items[..]) {
@@ -87,35 +88,36 @@ pub fn batch_writes(position: FeedPosition, written_at: Timestamp, entries: Vec<
     writes
 }
 
-/// The batches from a position on. After a split they include entries of the other child's customers.
+/// Reads the batches starting at `from`. After a shard split, they include entries for customers of the sibling shard.
 pub fn batches(
     records: &dyn Records,
     from: FeedPosition,
-) -> impl Iterator<Item = Result<FeedBatch<CustomerEntry>, ReadError>> {
+) -> impl Iterator<Item = Result<FeedBatch<CustomerFeedEntry>, ReadRowError>> {
     super::batches(records, from)
 }
 
-/// The position of the customer's latest erasure, until a scrub has redacted their entries.
-pub fn erased_at(records: &dyn Records, id: &CustomerId) -> Result<Option<FeedPosition>, ReadError> {
+/// Returns the position of the customer's latest erasure, unless a scrub has already redacted their entries.
+pub fn erased_at(records: &dyn Records, id: &CustomerId) -> Result<Option<FeedPosition>, ReadRowError> {
     get(records, &marker_key(id), "feed erasure")
 }
 
-/// One step of a scrub through `positions`, for the erasures before their end. Returns the writes, and where the next step begins.
+/// Redacts the next batches in `positions`, for the erasures before `positions.end`. Returns the writes and the
+/// position at which to continue.
 ///
-/// This shard would not learn of the erasure of a customer outside its `slots`, or of one while the feed was off, so those entries
-/// are redacted too. No reader uses them.
+/// This shard would not learn of the erasure of a customer outside its `slots`, or of an erasure while the feed was
+/// off. Entries that could be affected by those are redacted too. No reader uses them.
 pub fn redact(
     records: &dyn Records,
     positions: &Range<FeedPosition>,
     slots: &Range<Slot>,
     hash: impl Fn(&CustomerId) -> ErasureId,
-) -> Result<(Vec<RowWrite>, FeedPosition), ReadError> {
+) -> Result<(Vec<RowWrite>, FeedPosition), ReadRowError> {
     let state = super::state(records)?;
     let mut writes = Vec::new();
     let mut count = 0;
     for batch in batches(records, positions.start.max(state.trimmed)) {
         let FeedBatch { position, written_at, mut entries } = batch?;
-        if count >= REDACTED_AT_ONCE || position >= positions.end {
+        if count >= REDACT_BATCH_ENTRIES || position >= positions.end {
             return Ok((writes, position));
         }
         count += entries.len();
@@ -135,15 +137,15 @@ pub fn redact(
     Ok((writes, positions.end))
 }
 
-/// The next deletions of the markers of erasures before a position.
-pub fn marker_deletions(records: &dyn Records, before: FeedPosition) -> Result<Vec<RowWrite>, ReadError> {
+/// Returns the next batch of deletions for the markers of erasures before `before`.
+pub fn marker_deletions(records: &dyn Records, before: FeedPosition) -> Result<Vec<RowWrite>, ReadRowError> {
     let mut writes = Vec::new();
     for row in records.range(KeyRange::prefix(key::prefix(Kind::FeedErasure))) {
         let row = row?;
-        if read_row(VERSION, &row.value).ok() < Some(before) {
+        if decode_row(VERSION, &row.value).ok() < Some(before) {
             writes.push(RowWrite { key: row.key, value: None });
         }
-        if writes.len() == REDACTED_AT_ONCE {
+        if writes.len() == REDACT_BATCH_ENTRIES {
             break;
         }
     }
@@ -151,10 +153,10 @@ pub fn marker_deletions(records: &dyn Records, before: FeedPosition) -> Result<V
 }
 
 fn marker_key(id: &CustomerId) -> Bytes {
-    key::of_customer(Kind::FeedErasure, id, &[], &[])
+    key::customer_key(Kind::FeedErasure, id, &[], &[])
 }
 
-/// The layout of a send, and the two reports that it lacks.
+/// Stored as the message, followed by the two delivery reports that the message's own layout omits.
 impl Layout for MessageState {
     fn put(&self, out: &mut Vec<u8>) {
         let MessageEngagement { undelivered, unsubscribed, .. } = self.0.engagement.get();
@@ -170,7 +172,7 @@ impl Layout for MessageState {
     }
 }
 
-/// What has changed, and the bytes of a profile section.
+/// Stored as the `changed` field, followed by an encoded profile section.
 impl Layout for PermissionState {
     fn put(&self, out: &mut Vec<u8>) {
         self.changed.put(out);

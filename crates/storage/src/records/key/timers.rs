@@ -1,4 +1,4 @@
-//! The keys of timers: in the order in which they fire.
+//! The keys of timer rows, which sort in firing order: by due time, customer and timer.
 
 use baton_customer::TimerKey;
 use baton_model::ids::EnrolmentId;
@@ -7,9 +7,9 @@ use baton_model::time::from_millis;
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use super::{Kind, MalformedKey, prefix, put_text, take_customer};
+use super::{Kind, MalformedKeyError, prefix, put_text, take_customer};
 
-/// An armed timer.
+/// Returns the key of an armed timer.
 pub(crate) fn timer(due: Timestamp, customer: &CustomerId, timer: TimerKey) -> Bytes {
     let mut key = timers_at(due);
     put_text(&mut key, customer.as_str());
@@ -17,12 +17,12 @@ pub(crate) fn timer(due: Timestamp, customer: &CustomerId, timer: TimerKey) -> B
     key.into()
 }
 
-/// What all timers of an instant begin with.
+/// Returns the key prefix of all timers that are due at `due`.
 fn timers_at(due: Timestamp) -> Vec<u8> {
     timers_from(due.as_millisecond())
 }
 
-/// What sorts before all timers of an instant, in milliseconds from 1970, and after all timers of earlier ones.
+/// Returns a key that sorts before all timers due at `millis` (since 1970), and after all earlier ones.
 pub(crate) fn timers_from(millis: i64) -> Vec<u8> {
     let mut key = prefix(Kind::Timer);
     // Flipping the sign bit makes negative numbers sort before positive ones.
@@ -31,7 +31,7 @@ pub(crate) fn timers_from(millis: i64) -> Vec<u8> {
 }
 
 /// Reads a timer's key.
-pub(crate) fn read_timer(key: &[u8]) -> Result<(Timestamp, CustomerId, TimerKey), MalformedKey> {
+pub(crate) fn read_timer(key: &[u8]) -> Result<(Timestamp, CustomerId, TimerKey), MalformedKeyError> {
     let start = prefix(Kind::Timer).len();
     let read = || {
         let due = key.get(start..start + 8)?.try_into().ok()?;
@@ -39,10 +39,10 @@ pub(crate) fn read_timer(key: &[u8]) -> Result<(Timestamp, CustomerId, TimerKey)
         let (customer, end) = take_customer(key, start + 8)?;
         Some((due, customer, take_timer(key.get(end..)?)?))
     };
-    read().ok_or_else(|| MalformedKey::new("timer", key))
+    read().ok_or_else(|| MalformedKeyError::new("timer", key))
 }
 
-/// The tags keep the order of [`TimerKey`]: at one instant, a customer's timers fire in it.
+/// Appends `timer`. The tags must follow the order of [`TimerKey`], in which a customer's simultaneous timers fire.
 fn put_timer(key: &mut Vec<u8>, timer: TimerKey) {
     let (tag, enrolment) = match timer {
         TimerKey::PauseEnd => (1, None),

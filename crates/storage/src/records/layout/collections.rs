@@ -1,4 +1,4 @@
-//! Values that hold others: their number, then each in order. Maps are written in the order of their keys.
+//! The layouts of containers. A collection is stored as its length followed by its elements, and maps are in key order.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use baton_model::small_map::SmallMap;
 
 use super::{ByteReader, Layout, MalformedDataError};
 
-/// What a list is made for at once: a number that lies must not make it allocate much more than was read.
-const CAPACITY_MAX: usize = 64;
+/// Limits the preallocation of a list, so that a corrupt length cannot cause a large allocation.
+const INITIAL_CAPACITY_MAX: usize = 64;
 
-/// A map: its entries, in the order of their keys.
+/// Encodes a map from its entries, which must be in key order.
 fn put_entries<'m, K: Layout + 'm, V: Layout + 'm>(
     len: usize,
     entries: impl Iterator<Item = (&'m K, &'m V)>,
@@ -47,7 +47,7 @@ impl<T: Layout> Layout for Vec<T> {
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
         let len = input.count()?;
-        let mut items = Self::with_capacity(len.min(CAPACITY_MAX));
+        let mut items = Self::with_capacity(len.min(INITIAL_CAPACITY_MAX));
         for _ in 0..len {
             items.push(T::take(input)?);
         }

@@ -1,4 +1,5 @@
-//! Numbers as [`baton_model::encoding`] writes them; instants as milliseconds from 1970.
+//! The layouts of numbers, booleans and timestamps. Most integers use the variable-length encoding of
+//! [`baton_model::encoding`], and timestamps are milliseconds since 1970.
 
 use baton_model::encoding::{put_i64, put_u64, timestamp_from_millis};
 use jiff::Timestamp;
@@ -75,7 +76,7 @@ impl Layout for Timestamp {
     }
 }
 
-/// Its bits with the bytes reversed, which makes round numbers short.
+/// Stored as a variable-length integer of its bits. Reversing the bytes makes round numbers short.
 impl Layout for f64 {
     fn put(&self, out: &mut Vec<u8>) {
         put_u64(self.to_bits().swap_bytes(), out);

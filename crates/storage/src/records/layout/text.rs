@@ -1,4 +1,5 @@
-//! Text: its length in bytes, then UTF-8. A textual identifier is checked again when it is read.
+//! The layout of strings: the length in bytes, then UTF-8. String identifiers are validated again when they are
+//! decoded.
 
 use baton_model::encoding::put_text;
 use baton_model::text_id::{
@@ -29,7 +30,7 @@ impl Layout for SmolStr {
     }
 }
 
-/// Gives textual identifiers their layout.
+/// Implements `Layout` for string identifiers.
 macro_rules! text_ids {
     ($($name:ident),* $(,)?) => {
         $(impl Layout for $name {

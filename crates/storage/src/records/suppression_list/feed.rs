@@ -1,4 +1,5 @@
-//! The entries of the suppression list's [change feed](crate::records::feed). They hold no address, so an erasure need not rewrite them.
+//! The entries of the suppression list's [change feed](crate::records::feed). They hold no address, so an erasure need
+//! not rewrite them.
 
 use baton_model::feed::FeedPosition;
 use baton_model::suppression::{SuppressionEntry, SuppressionRecord};
@@ -9,31 +10,35 @@ use jiff::Timestamp;
 use super::{ListKey, last_hash, record};
 use crate::records::key::Kind;
 use crate::records::layout::layout_enum;
-use crate::records::{ReadError, feed};
+use crate::records::{ReadRowError, feed};
 
 /// One change of the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ListEntry {
+pub enum SuppressionFeedEntry {
     /// An address has changed.
     Address {
-        /// Its key.
+        /// The keyed hash of the address.
         key: ListKey,
-        /// When, in customer time.
+        /// The time of the change, in customer time (the clock of rules and timers).
         at: Timestamp,
         /// Its new entries, without their readable parts.
         entries: Vec<SuppressionEntry>,
     },
-    /// A further number is listed under these national digits.
+    /// Another phone number was listed whose national digits have this hash.
     NationalDigits(ListKey),
 }
 
-layout_enum!(ListEntry { 1 => Address { key, at, entries }, 2 => NationalDigits(key) });
+layout_enum!(SuppressionFeedEntry { 1 => Address { key, at, entries }, 2 => NationalDigits(key) });
 
-/// The entries for rows that are about to be written. There are none while the feed is off.
-pub fn entries_of(records: &dyn Records, writes: &[RowWrite], at: Timestamp) -> Result<Vec<ListEntry>, ReadError> {
-    let mut found = Vec::new();
+/// Returns the feed entries for `writes`, which must not be applied yet. Returns none while the feed is off.
+pub fn entries_of(
+    records: &dyn Records,
+    writes: &[RowWrite],
+    at: Timestamp,
+) -> Result<Vec<SuppressionFeedEntry>, ReadRowError> {
+    let mut feed_entries = Vec::new();
     if !feed::state(records)?.is_on {
-        return Ok(found);
+        return Ok(feed_entries);
     }
     for RowWrite { key, value } in writes {
         let parse = |value: Option<&[u8]>| {
@@ -45,26 +50,31 @@ pub fn entries_of(records: &dyn Records, writes: &[RowWrite], at: Timestamp) -> 
                 let mut new = parse(value.as_deref())?;
                 if old.entries != new.entries || (old.address != new.address && !new.entries.is_empty()) {
                     new.conceal();
-                    found.push(ListEntry::Address { key: last_hash(key)?, at, entries: new.entries });
+                    feed_entries.push(SuppressionFeedEntry::Address { key: last_hash(key)?, at, entries: new.entries });
                 }
             }
-            Some(Kind::NationalNumber) => found
-                .push(ListEntry::NationalDigits(last_hash(&key[..key.len().saturating_sub(size_of::<ListKey>())])?)),
+            Some(Kind::NationalNumber) => feed_entries.push(SuppressionFeedEntry::NationalDigits(last_hash(
+                &key[..key.len().saturating_sub(size_of::<ListKey>())],
+            )?)),
             _ => {}
         }
     }
-    Ok(found)
+    Ok(feed_entries)
 }
 
-/// The row of a batch, if it has entries.
-pub fn batch_write(position: FeedPosition, written_at: Timestamp, entries: Vec<ListEntry>) -> Option<RowWrite> {
+/// Returns the write that stores a batch's entries, or `None` if there are none.
+pub fn batch_write(
+    position: FeedPosition,
+    written_at: Timestamp,
+    entries: Vec<SuppressionFeedEntry>,
+) -> Option<RowWrite> {
     (!entries.is_empty()).then(|| feed::batch_write(position, written_at, entries))
 }
 
-/// The batches from a position on.
+/// Reads the batches starting at `from`.
 pub fn batches(
     records: &dyn Records,
     from: FeedPosition,
-) -> impl Iterator<Item = Result<feed::FeedBatch<ListEntry>, ReadError>> {
+) -> impl Iterator<Item = Result<feed::FeedBatch<SuppressionFeedEntry>, ReadRowError>> {
     feed::batches(records, from)
 }

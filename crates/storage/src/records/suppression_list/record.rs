@@ -1,21 +1,23 @@
-//! The row of one address. Layout version 2 adds since when each entry was active, and version 3 adds what imports have
-//! stated. A row has the lowest version that can hold it.
+//! Encodes the suppression list's record of one address. Layout version 2 adds when each entry became active, and
+//! version 3 adds the changes that came from imports. A row uses the lowest version that can represent it.
 
 use baton_model::encoding::ByteReader;
 use baton_model::format::DataFormat;
 use baton_model::suppression::{ImportedEntry, SuppressionEntry, SuppressionRecord};
 use bytes::Bytes;
 
-use crate::records::ReadError;
-use crate::records::layout::{Layout, MalformedDataError, layout_struct, read_row, read_row_by, row, row_by};
+use crate::records::ReadRowError;
+use crate::records::layout::{
+    Layout, MalformedDataError, decode_row, decode_row_with, encode_row, encode_row_with, layout_struct,
+};
 
 pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
     if format < DataFormat::PERSONAL_OPT_OUTS
         || (record.imports.is_empty() && record.entries.iter().all(|entry| entry.active_since.is_none()))
     {
-        return row(1, record);
+        return encode_row(1, record);
     }
-    row_by(if record.imports.is_empty() { 2 } else { 3 }, |out| {
+    encode_row_with(if record.imports.is_empty() { 2 } else { 3 }, |out| {
         record.put(out);
         for entry in &record.entries {
             entry.active_since.put(out);
@@ -26,7 +28,7 @@ pub(super) fn write(record: &SuppressionRecord, format: DataFormat) -> Bytes {
     })
 }
 
-pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadError> {
+pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadRowError> {
     let version = if value.first() == Some(&3) { 3 } else { 2 };
     let take = |input: &mut ByteReader<'_>| {
         let mut record = SuppressionRecord::take(input)?;
@@ -38,8 +40,8 @@ pub(super) fn read(key: &[u8], value: &[u8]) -> Result<SuppressionRecord, ReadEr
         }
         Ok(record)
     };
-    let record = if value.first() == Some(&1) { read_row(1, value) } else { read_row_by(version, value, take) };
-    record.map_err(|cause| ReadError::row("suppression list", key, cause))
+    let record = if value.first() == Some(&1) { decode_row(1, value) } else { decode_row_with(version, value, take) };
+    record.map_err(|cause| ReadRowError::row("suppression list", key, cause))
 }
 
 layout_struct!(ImportedEntry { cause, scope, import, statement, is_touched });

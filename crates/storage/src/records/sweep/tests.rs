@@ -1,4 +1,6 @@
-//! A sweep deletes only what names a missing customer, and a receipt is issued only for an erasure that the scrub covered.
+//! Tests a shard's sweep, its part in a scrub (the removal of erased customers from disk), on a real store. The sweep
+//! must delete only rows that name a missing customer. `Confirm` must issue a receipt only for erasures that the same
+//! scrub's `Cover` pass has marked.
 
 use std::sync::Arc;
 
@@ -15,13 +17,15 @@ use super::*;
 use crate::engine::fjall::FjallStore;
 use crate::records::erasures::tombstone_write;
 use crate::records::tests::made_up::{Choices, MadeUp};
-use crate::records::{Adoption, adoption_write, head, profile, provider_id_write, stored_address_write};
+use crate::records::{AdoptionProgress, adoption_write, head, profile, provider_id_write, stored_address_write};
 
-fn shard(folder: &tempfile::TempDir) -> Arc<dyn Keyspace> {
-    RecordStore::open(&FjallStore::open(folder.path(), 1 << 20).unwrap(), &KeyspaceName::new("shard").unwrap()).unwrap()
+fn open_shard(directory: &tempfile::TempDir) -> Arc<dyn Keyspace> {
+    RecordStore::open(&FjallStore::open(directory.path(), 1 << 20).unwrap(), &KeyspaceName::new("shard").unwrap())
+        .unwrap()
 }
 
-fn run(pass: Pass, rows: &dyn Keyspace) {
+/// Runs `pass` to its end, and applies the writes of each page.
+fn run_pass(pass: SweepPass, rows: &dyn Keyspace) {
     let mut after = None;
     loop {
         let page = pass.page(rows, after).unwrap();
@@ -31,6 +35,7 @@ fn run(pass: Pass, rows: &dyn Keyspace) {
     }
 }
 
+/// Returns the record of an erased customer whose id and erasure time are derived from `number`.
 fn tombstone(number: i64) -> Tombstone {
     let id = ErasureId { slot: Slot(7), hash: number.unsigned_abs().into() };
     Tombstone { id, erased_at: from_millis(number), ..Tombstone::make_up(&mut Choices::new(&[])) }
@@ -38,36 +43,36 @@ fn tombstone(number: i64) -> Tombstone {
 
 #[test]
 fn only_erasures_that_were_complete_before_the_sweep_get_a_receipt() {
-    let folder = tempfile::tempdir().unwrap();
-    let rows = shard(&folder);
+    let directory = tempfile::tempdir().unwrap();
+    let rows = open_shard(&directory);
     let at = from_millis(9_000);
     let queue = |number| rows.write(&[receipts::waiting_write(&tombstone(number))]).unwrap();
-    // Number 1 is an expiry that has left no tombstone.
+    // Erasure 1 is that of an inactive customer, and has left no tombstone.
     let stored: Vec<_> = (0..=2_500).filter(|number| *number != 1).map(|it| tombstone_write(&tombstone(it))).collect();
     rows.write(&stored).unwrap();
     let removed_at = |number| receipts::removed_at(&*rows, &tombstone(number)).unwrap();
     (0..2_500).for_each(queue);
-    run(Pass::Cover(ScrubId(1)), &*rows);
+    run_pass(SweepPass::Cover(ScrubId(1)), &*rows);
     // The second scrub replaces the first. After its sweep, one erasure is repeated and one is new.
-    run(Pass::Cover(ScrubId(2)), &*rows);
+    run_pass(SweepPass::Cover(ScrubId(2)), &*rows);
     [5, 2_500].into_iter().for_each(queue);
     assert_eq!((report(&*rows).unwrap().covered, removed_at(0)), (Some(from_millis(0)), None));
 
-    run(Pass::Confirm(ScrubId(2), at), &*rows);
+    run_pass(SweepPass::Confirm(ScrubId(2), at), &*rows);
     assert_eq!([0, 2_499, 1, 5, 2_500].map(removed_at), [Some(at), Some(at), None, None, None]);
-    let expected = ShardReport { waiting: Some(from_millis(5)), ..ShardReport::default() };
+    let expected = ShardScrubReport { waiting: Some(from_millis(5)), ..ShardScrubReport::default() };
     assert_eq!(report(&*rows).unwrap(), expected);
 
-    // As if a backup had been taken during a scrub of another cluster.
-    run(Pass::Cover(ScrubId(3)), &*rows);
-    run(Pass::Confirm(ScrubId(4), at), &*rows);
+    // Confirm with a different scrub id, as after restoring a backup that was taken during another cluster's scrub.
+    run_pass(SweepPass::Cover(ScrubId(3)), &*rows);
+    run_pass(SweepPass::Confirm(ScrubId(4), at), &*rows);
     assert_eq!((report(&*rows).unwrap(), removed_at(2_500)), (expected, None));
 }
 
 #[test]
 fn rows_and_cursors_that_name_a_missing_customer_are_found_and_no_others() {
-    let folder = tempfile::tempdir().unwrap();
-    let rows = shard(&folder);
+    let directory = tempfile::tempdir().unwrap();
+    let rows = open_shard(&directory);
     let [finn, gwen] = ["finn", "gwen"].map(|id| CustomerId::new(id).unwrap());
     let with_email = |email: &str| {
         let traits = [("email".into(), email.into())].into_iter().collect();
@@ -88,29 +93,29 @@ fn rows_and_cursors_that_name_a_missing_customer_are_found_and_no_others() {
     let stale = [address(&finn, "finn@example.org"), address(&finn, "old@example.org"), id(&finn)];
     rows.write(&[&kept[..], &stale].concat()).unwrap();
 
-    run(Pass::Rows(Kind::Address), &*rows);
-    run(Pass::Rows(Kind::ProviderId), &*rows);
+    run_pass(SweepPass::Rows(Kind::Address), &*rows);
+    run_pass(SweepPass::Rows(Kind::ProviderId), &*rows);
     let exists = |row: &RowWrite| rows.get(&row.key).unwrap().is_some();
     assert!(kept.iter().all(exists) && !stale.iter().any(exists));
 
-    // Finn returned between the read and the write.
+    // Finn is created again after the pass has read his rows, but before it deletes them.
     let returned = set_email(&finn, "finn@example.org");
     rows.write(std::slice::from_ref(&returned)).unwrap();
-    let repairs = Pass::Rows(Kind::Address).repairs(&*rows, &stale[..2]).unwrap();
+    let repairs = SweepPass::Rows(Kind::Address).repairs(&*rows, &stale[..2]).unwrap();
     assert_eq!(repairs.iter().map(|row| &row.key).collect::<Vec<_>>(), [&stale[0].key]);
     rows.write(&[RowWrite { value: None, ..returned }]).unwrap();
 
     for (last, expected) in [(&gwen, false), (&finn, true)] {
         let reached = Some((DefinitionsVersion(1), last.clone()));
-        rows.write(&[adoption_write(&Adoption { reached, ..Adoption::default() })]).unwrap();
-        assert_eq!(is_in_a_cursor(&*rows).unwrap(), expected);
+        rows.write(&[adoption_write(&AdoptionProgress { reached, ..AdoptionProgress::default() })]).unwrap();
+        assert_eq!(cursor_names_erased_customer(&*rows).unwrap(), expected);
     }
 }
 
 #[test]
 fn a_provider_id_from_before_an_erasure_is_deleted_although_the_customer_has_returned() {
     let directory = tempfile::tempdir().unwrap();
-    let rows = shard(&directory);
+    let rows = open_shard(&directory);
     let finn = CustomerId::new("finn").unwrap();
     let at = Timestamp::UNIX_EPOCH;
     let first = HistoryRow {
@@ -121,6 +126,6 @@ fn a_provider_id_from_before_an_erasure_is_deleted_although_the_customer_has_ret
     };
     let id = provider_id_write("sms", "SM1", at, &(finn.clone(), SendId(1)));
     rows.write(&[write(key::input(&finn, 1), &first), id.clone()]).unwrap();
-    run(Pass::Rows(Kind::ProviderId), &*rows);
+    run_pass(SweepPass::Rows(Kind::ProviderId), &*rows);
     assert_eq!(rows.get(&id.key).unwrap(), None);
 }

@@ -1,4 +1,4 @@
-//! Keys sort as they mean and are read back.
+//! Tests that the byte order of row keys equals their logical order, and that keys can be parsed back.
 
 use baton_customer::TimerKey;
 use baton_model::erasure::Tombstone;
@@ -18,9 +18,9 @@ fn customer(id: &str) -> CustomerId {
     CustomerId::new(id).unwrap()
 }
 
-/// The keys must come in the order given.
+/// Asserts that `keys` are strictly ascending.
 #[track_caller]
-fn check_order(keys: &[Bytes]) {
+fn assert_ascending(keys: &[Bytes]) {
     assert!(keys.is_sorted_by(|a, b| a < b), "{keys:02x?}");
 }
 
@@ -29,29 +29,29 @@ fn instants_before_1970_come_first() {
     let millis =
         [Timestamp::MIN.as_millisecond(), -1_000, -1, 0, 1, 1_700_000_000_000, Timestamp::MAX.as_millisecond()];
     let instants = millis.map(from_millis);
-    check_order(&instants.map(|due| key::timer(due, &customer("ana"), TimerKey::Sends)));
+    assert_ascending(&instants.map(|due| key::timer(due, &customer("ana"), TimerKey::Sends)));
 }
 
 #[test]
-fn a_customer_that_begins_another_comes_first_and_keeps_apart() {
+fn keys_do_not_interleave_when_one_id_is_a_prefix_of_another() {
     let ids = ["a", "a ", "a!", "ab", "b", "é"].map(customer);
     let mut keys: Vec<Bytes> = Vec::new();
     for id in &ids {
         keys.push(crate::records::legacy::section_key(id, 1));
         keys.push(crate::records::legacy::section_key(id, 7));
         keys.extend([0, 1, 255, 256, u64::MAX].map(|number| key::input(id, number)));
-        keys.push(key::seen(id, 0));
+        keys.push(key::dedup_id(id, 0));
     }
-    check_order(&keys);
+    assert_ascending(&keys);
     let prefix = key::customer_prefix(Kind::Customer, &ids[0]);
     let of_first = keys.iter().filter(|key| key.starts_with(&prefix)).count();
     assert_eq!(of_first, keys.len() / ids.len());
 }
 
 #[test]
-fn kinds_keep_apart() {
+fn keys_sort_by_kind_first() {
     let ana = customer("ana");
-    check_order(&[
+    assert_ascending(&[
         key::input(&ana, u64::MAX),
         key::decision(&ana, 0),
         erasures::tombstone_write(&Tombstone::make_up(&mut Choices::new(&[]))).key,
@@ -63,17 +63,19 @@ fn kinds_keep_apart() {
     ]);
 }
 
-fn made_up<T: MadeUp + std::fmt::Debug>() -> impl Strategy<Value = T> {
+/// Returns a strategy that generates a `T` from random bytes.
+fn generated<T: MadeUp + std::fmt::Debug>() -> impl Strategy<Value = T> {
     vec(any::<u8>(), 0..60).prop_map(|bytes| T::make_up(&mut Choices::new(&bytes)))
 }
 
-/// Whether a key can be read.
-type Read<'a> = &'a dyn Fn(&[u8]) -> bool;
+/// Returns whether a key parses.
+type KeyParser<'a> = &'a dyn Fn(&[u8]) -> bool;
+/// A timer's due time, customer and identity, in sort order.
 type Timer = (Timestamp, (CustomerId, TimerKey));
 
 proptest! {
     #[test]
-    fn timers_sort_by_instant_customer_and_timer(a in made_up::<Timer>(), b in made_up::<Timer>()) {
+    fn timers_sort_by_instant_customer_and_timer(a in generated::<Timer>(), b in generated::<Timer>()) {
         let key = |timer: &Timer| key::timer(timer.0, &timer.1.0, timer.1.1);
         prop_assert_eq!(key(&a).cmp(&key(&b)), a.cmp(&b));
         let (due, (customer, timer)) = a.clone();
@@ -81,7 +83,7 @@ proptest! {
     }
 
     #[test]
-    fn inputs_and_records_sort_by_customer_and_number(a in made_up::<(CustomerId, u64)>(), b in made_up::<(CustomerId, u64)>()) {
+    fn inputs_and_records_sort_by_customer_and_number(a in generated::<(CustomerId, u64)>(), b in generated::<(CustomerId, u64)>()) {
         prop_assert_eq!(key::input(&a.0, a.1).cmp(&key::input(&b.0, b.1)), a.cmp(&b));
         prop_assert_eq!(key::decision(&a.0, a.1).cmp(&key::decision(&b.0, b.1)), a.cmp(&b));
         let key = key::input(&a.0, a.1);
@@ -95,12 +97,12 @@ proptest! {
         prop_assert_eq!(key::read_outbox(&key::outbox(SendId(a))), Ok(SendId(a)));
     }
 
-    /// A key that was cut or changed is refused, or names something else; nothing panics.
+    /// A truncated key is rejected. A corrupted key may parse as another key, but never causes a panic.
     #[test]
-    fn what_is_no_key_is_refused(timer in made_up::<Timer>(), cut in 0usize..40, at in 0usize..40, flip in 1u8..=255) {
+    fn malformed_keys_are_rejected(timer in generated::<Timer>(), cut in 0usize..40, at in 0usize..40, flip in 1u8..=255) {
         let (due, (customer, timer)) = timer;
         let read_customer = |key: &[u8]| key::customer_of(key).and_then(|(_, rest)| key::customer_part(key, rest)).is_ok();
-        let keys: [(Bytes, Read<'_>); 4] = [
+        let keys: [(Bytes, KeyParser<'_>); 4] = [
             (key::timer(due, &customer, timer), &|key| key::read_timer(key).is_ok()),
             (key::outbox(SendId(7)), &|key| key::read_outbox(key).is_ok()),
             (key::input(&customer, 7), &read_customer),

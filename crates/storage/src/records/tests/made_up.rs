@@ -1,5 +1,6 @@
-//! Values of every type with a layout, made up from bytes: the same bytes give the same value, fewer bytes a smaller one, and
-//! no bytes the smallest. So a property test shrinks by itself.
+//! Generates test values of every stored type from a string of bytes. The same bytes give the same value, fewer bytes
+//! give a smaller one, and no bytes give the smallest. Shrinking the bytes in a property test therefore shrinks the
+//! value.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -15,20 +16,20 @@ use baton_model::time::from_millis;
 use baton_model::value::{EncodedFields, Fields, Value, ValueKind};
 use jiff::Timestamp;
 
-/// A value that can be made up.
+/// A type whose test values can be generated from bytes.
 pub(crate) trait MadeUp: Sized {
-    /// The value that follows from the next choices.
+    /// Generates a value, consuming bytes from `choices`.
     fn make_up(choices: &mut Choices<'_>) -> Self;
 }
 
-/// Bytes from which values follow. After their end every choice is the first one.
+/// The bytes that drive the generator. Once they run out, every choice takes its first option.
 pub(crate) struct Choices<'a> {
     rest: &'a [u8],
     nesting: usize,
 }
 
 impl<'a> Choices<'a> {
-    /// Values are nested up to here: more than any rule has, and far from what is refused.
+    /// The deepest generated nesting: deeper than any rule, but far below the decoder's limit.
     const NESTING_MAX: usize = 20;
 
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
@@ -45,12 +46,12 @@ impl<'a> Choices<'a> {
         std::array::from_fn(|_| self.byte())
     }
 
-    /// One of several, the first one at the end.
+    /// Picks one of `items`.
     pub(crate) fn one_of<T: Copy>(&mut self, items: &[T]) -> T {
         items[usize::from(self.byte()) % items.len()]
     }
 
-    /// A text without control characters that is not empty.
+    /// Generates a non-empty string without control characters.
     pub(crate) fn name(&mut self) -> String {
         let more = self.text();
         self.one_of(&["a", "ab", "Order Completed", "ř"]).to_owned() + &more.replace(char::is_control, "-")
@@ -70,7 +71,7 @@ impl<'a> Choices<'a> {
     }
 }
 
-/// Numbers near the ends of their range and of each length, and any other.
+/// Generates integers, favouring the limits of the type and of the one-byte encoding.
 macro_rules! made_up_numbers {
     ($($name:ident),*) => {
         $(impl MadeUp for $name {

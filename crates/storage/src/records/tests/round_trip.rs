@@ -1,4 +1,6 @@
-//! Every value comes back from its row, and every row that is not what was written is refused or is another value.
+//! Property tests of the row encoding. Every value must survive a round trip, and a corrupted row must be rejected or
+//! decode as another valid value. The random bytes `choices` generate the value, and `flip` is the XOR mask that
+//! corrupts a byte.
 
 use baton_customer::{
     ArmedTimers, CustomerHead, DecisionFailures, DedupEntry, Enrolments, EventContent, EventEntry, HistoryInput,
@@ -21,19 +23,20 @@ use super::made_up::{Choices, MadeUp};
 use crate::records::cluster::{ClusterRecord, NodeRecord, ShardRecord};
 use crate::records::documents::PublishedDocument;
 use crate::records::event_pages::EventPage;
-use crate::records::history::{LookedOver, look_over};
-use crate::records::layout::{Layout, read_row, row};
+use crate::records::history::{InputSummary, summarise_input};
+use crate::records::layout::{Layout, decode_row, encode_row};
 use crate::records::outbox::OutboxRow;
-use crate::records::placement::{DutyRecord, PlacementRecord};
-use crate::records::suppression_list::Change;
+use crate::records::placement::{NodeRestrictionRecord, PlacementRecord};
+use crate::records::suppression_list::SuppressionChange;
 
 const VERSION: u8 = 1;
-/// Bytes of a row that are changed in one case: enough over all cases, few enough for a test of milliseconds.
-const FLIPS: usize = 24;
+/// The number of positions at which one case corrupts or truncates a row: enough across all cases, but few enough to
+/// run in milliseconds.
+const POSITIONS_PER_CASE: usize = 24;
 
 proptest! {
     #[test]
-    fn each_kind_of_row_comes_back(choices in vec(any::<u8>(), 0..400), flip in 1u8..=255) {
+    fn every_row_type_round_trips(choices in vec(any::<u8>(), 0..400), flip in 1u8..=255) {
         check::<CustomerHead>(&choices, flip);
         check::<Profile>(&choices, flip);
         check::<SegmentMemberships>(&choices, flip);
@@ -51,7 +54,7 @@ proptest! {
         check::<NodeRecord>(&choices, flip);
         check::<PlacementRecord>(&choices, flip);
         check::<Operation>(&choices, flip);
-        check::<DutyRecord>(&choices, flip);
+        check::<NodeRestrictionRecord>(&choices, flip);
         check::<Balancer>(&choices, flip);
         check::<AuditRecord>(&choices, flip);
         check::<ShardRecord>(&choices, flip);
@@ -62,88 +65,90 @@ proptest! {
         check::<Tombstone>(&choices, flip);
         check::<baton_customer::CustomerIdentity>(&choices, flip);
         check::<baton_customer::CrossCustomerRequest>(&choices, flip);
-        check::<crate::records::merges::Call>(&choices, flip);
-        check::<Change>(&choices, flip);
-        check::<crate::records::scrubs::Scrubs>(&choices, flip);
-        check::<crate::records::scrubs::NodeReport>(&choices, flip);
+        check::<crate::records::merges::MergeCall>(&choices, flip);
+        check::<SuppressionChange>(&choices, flip);
+        check::<crate::records::scrubs::ScrubSchedule>(&choices, flip);
+        check::<crate::records::scrubs::NodeScrubReport>(&choices, flip);
         check::<Role>(&choices, flip);
     }
 }
 
 proptest! {
-    /// An event that is read later is the one that is read at once, and whatever else cannot be read is refused at once.
+    /// Summarising a history row, which defers decoding its event, must give the same event or the same error as
+    /// decoding it fully.
     #[test]
-    fn an_event_is_looked_over_as_it_is_read(choices in vec(any::<u8>(), 0..400), flip in 1u8..=255) {
+    fn input_summary_agrees_with_full_decoding(choices in vec(any::<u8>(), 0..400), flip in 1u8..=255) {
         let value = HistoryRow::make_up(&mut Choices::new(&choices));
-        let bytes = row(VERSION, &value).to_vec();
-        look_over_as_read(&bytes);
+        let bytes = encode_row(VERSION, &value).to_vec();
+        assert_summary_matches(&bytes);
         for at in 0..bytes.len() {
             let mut changed = bytes.clone();
             changed[at] ^= flip;
-            look_over_as_read(&changed);
+            assert_summary_matches(&changed);
         }
     }
 }
 
 #[track_caller]
-fn look_over_as_read(bytes: &[u8]) {
-    let read = read_row::<HistoryRow>(VERSION, bytes);
-    let (read, looked_over) = match (read, look_over(bytes)) {
-        (Ok(read), Ok(looked_over)) => (read, looked_over),
-        (Err(read), Err(looked_over)) => return assert_eq!(read, looked_over),
-        (read, looked_over) => panic!("{read:?}, but looked over: {}", looked_over.is_ok()),
+fn assert_summary_matches(bytes: &[u8]) {
+    let read = decode_row::<HistoryRow>(VERSION, bytes);
+    let (read, summary) = match (read, summarise_input(bytes)) {
+        (Ok(read), Ok(summary)) => (read, summary),
+        (Err(read), Err(summary)) => return assert_eq!(read, summary),
+        (read, summary) => panic!("{read:?}, but looked over: {}", summary.is_ok()),
     };
-    let LookedOver { number, at, version, event: at_rest } = looked_over;
+    let InputSummary { number, at, version, event: event_summary } = summary;
     assert_eq!((number, at, version), (read.number, read.at, read.version));
     let (event, counts) = match read.input {
         HistoryInput::Event { event, .. } | HistoryInput::Emitted { event } | HistoryInput::Absorbed { event, .. } => {
             (event, true)
         }
         HistoryInput::SetAside { event: Some(event), .. } => (event, false),
-        _ => return assert!(at_rest.is_none(), "it is no event"),
+        _ => return assert!(event_summary.is_none(), "it is no event"),
     };
-    let at_rest = at_rest.unwrap();
-    let EventContent::Row(row) = at_rest.event else { panic!("it is not a row") };
+    let event_summary = event_summary.unwrap();
+    let EventContent::Row(row) = event_summary.event else { panic!("it is not a row") };
     assert_eq!((row.decode)(&row.bytes), *event);
     assert_eq!(
-        (at_rest.number, at_rest.received_at, at_rest.is_visible_to_rules),
+        (event_summary.number, event_summary.received_at, event_summary.is_visible_to_rules),
         (event.number, event.received_at, counts)
     );
-    assert_eq!(at_rest.message_id_hash, EventEntry::hash(event.message_id.as_str()));
-    assert_eq!(at_rest.fields_weight, event.properties.weight() + event.context.weight());
+    assert_eq!(event_summary.message_id_hash, EventEntry::hash(event.message_id.as_str()));
+    assert_eq!(event_summary.fields_weight, event.properties.weight() + event.context.weight());
 }
 
 #[track_caller]
 fn check<T: Layout + MadeUp + PartialEq + std::fmt::Debug>(choices: &[u8], flip: u8) {
     let value = T::make_up(&mut Choices::new(choices));
-    let bytes = row(VERSION, &value);
-    assert_eq!(read_row::<T>(VERSION, &bytes).as_ref(), Ok(&value));
-    check_cuts::<T>(&bytes);
+    let bytes = encode_row(VERSION, &value);
+    assert_eq!(decode_row::<T>(VERSION, &bytes).as_ref(), Ok(&value));
+    check_wrong_lengths::<T>(&bytes);
     check_flips::<T>(&bytes, flip);
 }
 
-/// A row that ends too soon is refused, wherever it ends; so is one with more behind it.
+/// Asserts that a row is rejected if it is truncated or has a trailing byte.
 #[track_caller]
-fn check_cuts<T: Layout>(bytes: &Bytes) {
-    let step = bytes.len().div_ceil(FLIPS);
+fn check_wrong_lengths<T: Layout>(bytes: &Bytes) {
+    let step = bytes.len().div_ceil(POSITIONS_PER_CASE);
     for len in (0..bytes.len()).step_by(step) {
-        assert!(read_row::<T>(VERSION, &bytes[..len]).is_err(), "cut to {len} of {}", bytes.len());
+        assert!(decode_row::<T>(VERSION, &bytes[..len]).is_err(), "cut to {len} of {}", bytes.len());
     }
     let mut longer = bytes.to_vec();
     longer.push(0);
-    assert!(read_row::<T>(VERSION, &longer).is_err(), "a byte too many");
+    assert!(decode_row::<T>(VERSION, &longer).is_err(), "a byte too many");
 }
 
-/// A row with a changed byte is refused, or it is another value that has a row of its own.
+/// Asserts that a row with a corrupted byte is either rejected, or decodes as a value that itself survives a round
+/// trip.
 #[track_caller]
 fn check_flips<T: Layout>(bytes: &Bytes, flip: u8) {
-    let step = bytes.len().div_ceil(FLIPS);
+    let step = bytes.len().div_ceil(POSITIONS_PER_CASE);
     for at in (0..bytes.len()).step_by(step) {
         let mut changed = bytes.to_vec();
         changed[at] ^= flip;
-        if let Ok(other) = read_row::<T>(VERSION, &changed) {
-            let again = row(VERSION, &other);
-            let back = read_row::<T>(VERSION, &again).map(|value| row(VERSION, &value));
+        if let Ok(other) = decode_row::<T>(VERSION, &changed) {
+            let again = encode_row(VERSION, &other);
+            let back = decode_row::<T>(VERSION, &again).map(|value| encode_row(VERSION, &value));
             assert_eq!(back, Ok(again), "changed at {at}");
         }
     }

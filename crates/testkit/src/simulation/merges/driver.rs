@@ -10,8 +10,8 @@ use baton_customer::{
 use baton_model::erasure::{RetainedState, Tombstone};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, Owner};
-use baton_storage::records::merges::{self, Call, Cursor, Reply};
-use baton_storage::records::{erasures, identity_of, load_customer_at_rest, merged_into};
+use baton_storage::records::merges::{self, MergeCall, MergeCursor, MergeReply};
+use baton_storage::records::{erasures, identity_of, load_customer_lazily, merged_into};
 
 use super::fault::Fault;
 use super::jobs::RETRY;
@@ -28,7 +28,7 @@ impl Node {
             CrossCustomerTask::Forget { is_open: true, .. } if self.breaks(Fault::SparesOpenClaims) => Ok(()),
             CrossCustomerTask::Forget { tombstone, is_open } => {
                 let unless_not_of = is_open.then(|| customer.clone());
-                self.call(other, &Call::Forget { tombstone: Arc::clone(tombstone), unless_not_of }).await.map(drop)
+                self.call(other, &MergeCall::Forget { tombstone: Arc::clone(tombstone), unless_not_of }).await.map(drop)
             }
             CrossCustomerTask::Resume(claim) => {
                 self.decide(customer, MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() })
@@ -61,48 +61,48 @@ impl Node {
         let secondary = &claim.secondary;
         let mut from = None;
         loop {
-            let call = Call::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
+            let call = MergeCall::Seal { into: primary.clone(), claim: Some(claim.clone()), from };
             let reply = match self.call(secondary, &call).await {
-                Err(Failed) if self.breaks(Fault::GivesUpClaims) => Reply::Refused(ReasonCode::Busy),
+                Err(Failed) if self.breaks(Fault::GivesUpClaims) => MergeReply::Refused(ReasonCode::Busy),
                 reply => reply?,
             };
             let (mut piece, next) = match reply {
-                Reply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
-                Reply::Refused(reason) => {
+                MergeReply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
+                MergeReply::Refused(reason) => {
                     self.note(reason.as_str());
                     let step = MergeStep::Refuse { secondary: secondary.clone(), claim: Some(claim.number), reason };
                     return self.decide(primary, step).await.map(drop);
                 }
-                Reply::Done | Reply::OptOuts(_) => panic!("a seal gave no piece"),
+                MergeReply::Done | MergeReply::OptOuts(_) => panic!("a seal gave no piece"),
             };
             self.damage(&mut piece);
             if self.breaks(Fault::ConfirmsEarly) {
-                self.call(secondary, &Call::Confirm).await?;
+                self.call(secondary, &MergeCall::Confirm).await?;
             }
             let is_open = self.decide(primary, MergeStep::Absorb(piece)).await? != CommandResponse::Unknown;
             from = next.filter(|_| is_open);
             if from.is_none() {
-                return self.call(secondary, &Call::Confirm).await.map(drop);
+                return self.call(secondary, &MergeCall::Confirm).await.map(drop);
             }
         }
     }
 
-    async fn call(&self, id: &CustomerId, call: &Call) -> Result<Reply, Failed> {
+    async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, Failed> {
         let call = call.encode();
-        let reply = self.remote(|node| node.answer_call(id.clone(), Call::decode(&call).unwrap())).await?;
-        Ok(Reply::decode(&reply.encode()).unwrap())
+        let reply = self.remote(|node| node.answer_call(id.clone(), MergeCall::decode(&call).unwrap())).await?;
+        Ok(MergeReply::decode(&reply.encode()).unwrap())
     }
 
-    async fn answer_call(self, id: CustomerId, call: Call) -> Result<Reply, Failed> {
+    async fn answer_call(self, id: CustomerId, call: MergeCall) -> Result<MergeReply, Failed> {
         match call {
-            Call::Repair(_) => panic!("only a rebuild makes this call"),
-            Call::Seal { from, .. } if self.breaks(Fault::AbsorbsWithoutSeal) => {
+            MergeCall::Repair(_) => panic!("only a rebuild makes this call"),
+            MergeCall::Seal { from, .. } if self.breaks(Fault::AbsorbsWithoutSeal) => {
                 Ok(self.read_unsealed(&id, from).await)
             }
-            Call::Seal { into, claim, from } => self.seal(&id, into, claim.unwrap(), from).await,
-            Call::OptOuts => unreachable!("merging has always been on here"),
-            Call::Confirm => self.decide(&id, MergeStep::Confirm).await.map(|_| Reply::Done),
-            Call::Forget { tombstone, unless_not_of } => {
+            MergeCall::Seal { into, claim, from } => self.seal(&id, into, claim.unwrap(), from).await,
+            MergeCall::OptOuts => unreachable!("merging has always been on here"),
+            MergeCall::Confirm => self.decide(&id, MergeStep::Confirm).await.map(|_| MergeReply::Done),
+            MergeCall::Forget { tombstone, unless_not_of } => {
                 let primary = self.primary_of(&id).await;
                 let is_theirs = unless_not_of.is_none() || primary.is_none() || primary == unless_not_of;
                 if is_theirs || self.breaks(Fault::ErasesOthersAliases) {
@@ -110,7 +110,7 @@ impl Node {
                 } else {
                     self.note("an erasure spares another customer's alias");
                 }
-                Ok(Reply::Done)
+                Ok(MergeReply::Done)
             }
         }
     }
@@ -120,26 +120,26 @@ impl Node {
         id: &CustomerId,
         into: CustomerId,
         claim: MergeClaim,
-        from: Option<Cursor>,
-    ) -> Result<Reply, Failed> {
+        from: Option<MergeCursor>,
+    ) -> Result<MergeReply, Failed> {
         if self.primary_of(id).await.as_ref() != Some(&into) {
             let seal = MergeStep::Seal { into: into.clone(), claim, is_forced: self.breaks(Fault::ForcesSeals) };
             if let CommandResponse::NotMerged(reason) = self.decide(id, seal).await? {
-                return Ok(Reply::Refused(reason));
+                return Ok(MergeReply::Refused(reason));
             }
         }
         let piece = self.read(id, |rows| {
             let seal = identity_of(rows, id)?.seal.filter(|seal| seal.into == into);
-            seal.map(|seal| merges::piece(rows, id, seal.state.unwrap_or_default(), from)).transpose()
+            seal.map(|seal| merges::read_piece(rows, id, seal.state.unwrap_or_default(), from)).transpose()
         });
         piece.await.ok_or(Failed)
     }
 
-    async fn read_unsealed(&self, id: &CustomerId, from: Option<Cursor>) -> Reply {
+    async fn read_unsealed(&self, id: &CustomerId, from: Option<MergeCursor>) -> MergeReply {
         let at = self.world().at();
         let piece = self.read(id, |rows| {
-            let known = load_customer_at_rest(rows, id)?.unwrap_or_else(|| Customer::new(id.clone()));
-            merges::piece(rows, id, Arc::new(known.handover(at)), from)
+            let known = load_customer_lazily(rows, id)?.unwrap_or_else(|| Customer::new(id.clone()));
+            merges::read_piece(rows, id, Arc::new(known.handover(at)), from)
         });
         piece.await
     }

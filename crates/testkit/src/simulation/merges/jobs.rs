@@ -124,7 +124,8 @@ impl Node {
         self.still_leads(&id, epoch)?;
         self.command(&id, CustomerCommand::Erase(Box::new(tombstone.clone()))).await?;
         loop {
-            let (mut writes, mut is_last) = self.read(&id, |rows| erasures::removal(rows, &id, ROWS_AT_ONCE)).await;
+            let (mut writes, mut is_last) =
+                self.read(&id, |rows| erasures::next_deletions(rows, &id, ROWS_AT_ONCE)).await;
             if self.breaks(Fault::LeavesRecords) && writes.iter().all(|row| records::customer_row(&row.key).is_none()) {
                 writes = vec![RowWrite { value: None, ..erasures::pending_write(&id, &tombstone) }];
                 is_last = true;

@@ -10,7 +10,7 @@ use baton_model::decision::DecisionOutcome;
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::text_id::{CustomerId, EventName, MessageId, StepId};
 use baton_ports::record_store::{KeyRange, Records};
-use baton_storage::records::{erasures, inputs, load_customer_at_rest, merges};
+use baton_storage::records::{erasures, inputs, load_customer_lazily, merges};
 
 use super::clients::CAP;
 use super::shard::{Batch, Shard, Step, erasure_id, shard_of};
@@ -65,7 +65,7 @@ impl Judge {
 
     /// Notes a customer as the rows have them.
     pub fn load(&mut self, id: &CustomerId, rows: &MemoryRows) {
-        match load_customer_at_rest(rows, id).unwrap() {
+        match load_customer_lazily(rows, id).unwrap() {
             Some(customer) => self.customers.insert(id.clone(), customer),
             None => self.customers.remove(id),
         };

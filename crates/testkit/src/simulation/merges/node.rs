@@ -9,7 +9,7 @@ use std::task::{Context, Poll, Waker};
 use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::ids::Epoch;
 use baton_model::text_id::CustomerId;
-use baton_storage::records::ReadError;
+use baton_storage::records::ReadRowError;
 
 use super::fault::Fault;
 use super::shard::Batch;
@@ -121,7 +121,7 @@ impl Node {
     }
 
     /// Reads the committed rows of a customer's shard.
-    pub async fn read<T>(&self, id: &CustomerId, read: impl FnOnce(&MemoryRows) -> Result<T, ReadError>) -> T {
+    pub async fn read<T>(&self, id: &CustomerId, read: impl FnOnce(&MemoryRows) -> Result<T, ReadRowError>) -> T {
         let found = read(&self.world().shard(id).rows).unwrap();
         self.stall().await;
         found

@@ -66,7 +66,7 @@ pub(super) fn restore(log: &[(i64, Batch)], ends: [usize; 2], repairs: bool) -> 
 fn repair(world: &mut World, archived: &[(i64, Batch)], ends: [usize; 2]) {
     let rows = world.shards.iter().flat_map(|shard| shard.rows.range(KeyRange::all())).map(Result::unwrap);
     let rows: Vec<_> = rows.map(|row| RowWrite { key: row.key, value: Some(row.value) }).collect();
-    for request in merges::after_restore(&rows, Timestamp::MIN).unwrap() {
+    for request in merges::repairs_after_restore(&rows, Timestamp::MIN).unwrap() {
         world.shard(&request.customer).rows.write(&[merges::request_write(&request)]);
     }
     for (index, (_, Batch { customer, decision, .. })) in archived.iter().enumerate() {

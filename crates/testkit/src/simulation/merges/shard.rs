@@ -80,7 +80,7 @@ impl Shard {
         let load = || {
             let erased =
                 || Some(Customer::erased(id.clone(), erasures::tombstone(&self.rows, erasure_id(id)).unwrap()?));
-            let known = records::load_customer_at_rest(&self.rows, id).unwrap();
+            let known = records::load_customer_lazily(&self.rows, id).unwrap();
             known.or_else(erased).unwrap_or_else(|| Customer::new(id.clone()))
         };
         self.leader.customers.entry(id.clone()).or_insert_with(load)

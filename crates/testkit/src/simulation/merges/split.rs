@@ -9,7 +9,7 @@ use baton_ports::record_store::{KeyRange, Records, Row};
 use baton_shard_protocol::entry::{self, Activate, Applied, Changes, Entry, RowWrite};
 use baton_shard_protocol::gate::Gate;
 use baton_storage::records::kinds::Kind;
-use baton_storage::records::split_copy::{Copier, CopyProgress, Snapshot, seal};
+use baton_storage::records::split_copy::{CopyProgress, ReplicaSnapshot, SplitCopier, seal};
 use jiff::Timestamp;
 
 use super::shard::Batch;
@@ -63,15 +63,15 @@ impl Group {
         self.apply(&Entry::Activate(Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) }));
     }
 
-    fn snapshot(&self) -> Snapshot<'_> {
-        Snapshot { rows: &self.rows, index: self.log.len() as u64, gate: self.gate }
+    fn snapshot(&self) -> ReplicaSnapshot<'_> {
+        ReplicaSnapshot { rows: &self.rows, index: self.log.len() as u64, gate: self.gate }
     }
 
     fn progress(&self) -> Option<CopyProgress> {
         CopyProgress::read(&self.rows).unwrap()
     }
 
-    fn step(&self, copier: &Copier, child: &Self) -> Option<Entry> {
+    fn step(&self, copier: &SplitCopier, child: &Self) -> Option<Entry> {
         let log = child.progress().filter(|known| known.index >= self.purged).and_then(|known| {
             let rows = self.log.get(usize::try_from(known.index).ok()?..)?.concat();
             Some(Changes { after: known.index, index: self.log.len() as u64, gate: self.gate, rows })
@@ -82,7 +82,7 @@ impl Group {
 
 struct Run<'a> {
     groups: [Group; 3],
-    copiers: [Copier; 2],
+    copiers: [SplitCopier; 2],
     state: SplitState,
     batches: &'a [(i64, Batch)],
     expected: [MemoryRows; 2],
@@ -96,7 +96,7 @@ struct Run<'a> {
 pub(super) fn split(batches: &[(i64, Batch)], mishap: Option<(usize, Mishap)>) -> Result<usize, String> {
     let halves = SlotTable::initial(1).halves(ShardId(0)).unwrap();
     let copiers =
-        halves.map(|slots| Copier { node: NodeId(1), is_first: slots.start == Slot(0), slots, scan_bytes: 2_000 });
+        halves.map(|slots| SplitCopier { node: NodeId(1), is_first: slots.start == Slot(0), slots, scan_bytes: 2_000 });
     let mut run = Run {
         groups: Default::default(),
         copiers,

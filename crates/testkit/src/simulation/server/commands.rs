@@ -63,7 +63,7 @@ impl Server {
         let Some(reign) = &mut self.reign else { return };
         let Some(active) = reign.active_customers.get_mut(id) else { return };
         let Some(customer) = &mut active.customer else {
-            match records::load_customer_at_rest(&setting.replica.standing.rows, id) {
+            match records::load_customer_lazily(&setting.replica.standing.rows, id) {
                 Ok(customer) => active.customer = Some(customer.unwrap_or_else(|| Customer::new(id.clone()))),
                 Err(error) => setting.said.push(Said::Wrong(format!("{id} cannot be read: {error}"))),
             }

@@ -75,7 +75,7 @@ impl Server {
         let standing = &setting.replica.standing;
         let read = || {
             let timers = records::timers_between(&standing.rows, Timestamp::MIN, latest(), ROWS_MAX)?;
-            Ok::<_, records::ReadError>((timers, records::outbox(&standing.rows, ROWS_MAX)?))
+            Ok::<_, records::ReadRowError>((timers, records::outbox(&standing.rows, ROWS_MAX)?))
         };
         let (timers, outbox) = match read() {
             Ok(rows) => rows,

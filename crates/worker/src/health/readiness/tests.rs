@@ -1,7 +1,7 @@
 //! What a node says of itself when it cannot lead.
 
-use baton_storage::log::config::LogConfig;
-use baton_storage::log::disk::FolderDisk;
+use baton_storage::log::config::RaftLogConfig;
+use baton_storage::log::disk::DirectoryDisk;
 use baton_storage::log::disk_guard::DiskGuardConfig;
 
 use super::*;
@@ -9,7 +9,7 @@ use super::*;
 /// A node on a disk that wants to have so much left.
 fn node(folder: &std::path::Path, watermark_bytes: u64) -> Arc<NodeReadiness> {
     std::fs::create_dir_all(folder).unwrap();
-    let log = RaftLog::open(LogConfig::default(), Arc::new(FolderDisk::open(folder).unwrap())).unwrap();
+    let log = RaftLog::open(RaftLogConfig::default(), Arc::new(DirectoryDisk::open(folder).unwrap())).unwrap();
     let guard = DiskGuardConfig { watermark_bytes, reserve_bytes: 4096, ..DiskGuardConfig::new(folder.to_owned()) };
     NodeReadiness::new(log, DiskGuard::new(guard).unwrap(), &JobRunner::default()).unwrap()
 }

@@ -22,7 +22,7 @@ fn only(queue: QueueId) -> QueueSet {
 }
 
 /// Returns the result of a disk read that found `sends` in `queue`.
-fn rows(queue: QueueId, sends: &[u128]) -> Queued {
+fn rows(queue: QueueId, sends: &[u128]) -> QueuedSends {
     [(queue, sends.iter().map(|send| (SendId(*send), CustomerId::new("c").unwrap())).collect())].into()
 }
 
@@ -126,7 +126,7 @@ fn all_queues_are_read_despite_a_full_one_and_reads_do_not_overlap() {
     assert_eq!((outbox.begin_reading(), outbox.backed_up()), (Some(QueueSet::All), QueueSet::All));
     outbox.forget(SendId(9), true);
     assert_eq!(outbox.begin_reading(), None);
-    outbox.finish_reading(Queued::new(), at(1), |_| false);
+    outbox.finish_reading(QueuedSends::new(), at(1), |_| false);
     assert_eq!(outbox.begin_reading(), Some(QueueSet::All));
 }
 

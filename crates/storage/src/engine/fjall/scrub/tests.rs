@@ -1,4 +1,5 @@
-//! A scrub leaves no deleted row in any file, and changes no other row.
+//! Tests on a real fjall store that a scrub removes the bytes of deleted rows from every file, and changes no other
+//! row.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -11,7 +12,7 @@ use bytes::Bytes;
 
 use super::*;
 
-/// These have no repeated part, so compression leaves them as they are.
+/// Markers to search the files for. They contain no repetition, so compression leaves them intact.
 const KEY: &str = "Kq7Zx2Vw9Jm4Rb";
 const VALUE: &str = "Fy3Hn8Tc5Ld1Gp";
 
@@ -29,6 +30,7 @@ fn flush(store: &FjallStore, name: &str) -> Tree {
     tree
 }
 
+/// Returns the files under `path` that contain `KEY` or `VALUE`.
 fn files_with_markers(path: &Path) -> Vec<PathBuf> {
     if let Ok(entries) = fs::read_dir(path) {
         return entries.flat_map(|entry| files_with_markers(&entry.unwrap().path())).collect();
@@ -43,30 +45,30 @@ fn rows_of(keyspace: &dyn Keyspace) -> BTreeMap<Bytes, Bytes> {
 }
 
 #[test]
-fn deleted_rows_leave_the_journal_every_tier_and_keyspaces_of_older_releases() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+fn scrub_removes_deleted_rows_from_journals_tiers_and_leveled_keyspaces() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
     store.database.keyspace("leveled", KeyspaceCreateOptions::default).unwrap();
     let names = ["tiered", "leveled", "dropped"];
     for name in names {
         let rows = keyspace(&store, name);
-        for last_level in [OLDEST - 1, 3, 1] {
+        for last_level in [LAST_LEVEL - 1, 3, 1] {
             rows.write(&[row(KEY, Some("x")), row("kept", Some(VALUE))]).unwrap();
             let tree = flush(&store, name);
             for level in (0..=last_level).filter(|_| is_tiered(&tree)) {
-                store.upkeep.compactor.force(&store.database, &tree, level).unwrap();
+                store.background.compactor.force(&store.database, &tree, level).unwrap();
             }
         }
         rows.write(&[row(KEY, None), row("kept", Some("new"))]).unwrap();
     }
     store.drop_keyspace(&KeyspaceName::new("dropped").unwrap()).unwrap();
     store.persist().unwrap();
-    assert!(files_with_markers(folder.path()).len() > 3, "the journal and several SSTables");
+    assert!(files_with_markers(directory.path()).len() > 3, "the journal and several SSTables");
 
     store.scrub(&|_| true).unwrap();
-    assert_eq!(files_with_markers(folder.path()), Vec::<PathBuf>::new());
+    assert_eq!(files_with_markers(directory.path()), Vec::<PathBuf>::new());
     drop(store);
-    let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+    let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
     assert_eq!(store.names().unwrap().len(), 2);
     for name in &names[..2] {
         assert_eq!(rows_of(&*keyspace(&store, name)), [("kept".into(), "new".into())].into());
@@ -75,8 +77,8 @@ fn deleted_rows_leave_the_journal_every_tier_and_keyspaces_of_older_releases() {
 
 #[test]
 fn a_scrub_waits_for_a_snapshot_that_can_see_a_deleted_row() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
     let rows = keyspace(&store, "rows");
     rows.write(&[row(KEY, Some(VALUE))]).unwrap();
     let snapshot = Mutex::new(Some(rows.snapshot().unwrap()));
@@ -89,14 +91,14 @@ fn a_scrub_waits_for_a_snapshot_that_can_see_a_deleted_row() {
         true
     };
     store.scrub(&observer).unwrap();
-    assert_eq!(files_with_markers(folder.path()), Vec::<PathBuf>::new());
+    assert_eq!(files_with_markers(directory.path()), Vec::<PathBuf>::new());
     assert!(matches!(store.scrub(&|_| false), Err(ScrubError::Cancelled)));
 }
 
 #[test]
 fn writes_during_a_scrub_are_kept() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = FjallStore::open(folder.path(), 1 << 20).unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let store = FjallStore::open(directory.path(), 1 << 20).unwrap();
     let rows = keyspace(&store, "rows");
     let is_done = AtomicBool::new(false);
     let mut expected = BTreeMap::new();
@@ -106,7 +108,7 @@ fn writes_during_a_scrub_are_kept() {
                 let write = row(&(number % 17).to_string(), (number % 3 > 0).then_some(&number.to_string()));
                 expected.insert(write.key.clone(), write.value.clone());
                 rows.write(&[write]).unwrap();
-                store.upkeep.compactor.grew(&store.database, &flush(&store, "rows"));
+                store.background.compactor.notify_growth(&store.database, &flush(&store, "rows"));
             }
         });
         let scrubbed = (0..2).try_for_each(|_| store.scrub(&|_| true));

@@ -1,19 +1,19 @@
-//! What snapshots cost when they are gone.
+//! Tests that a sled tree stops tracking dropped snapshots. The guard from `block_writers` exposes the tracked ones.
 
 use super::*;
 
 #[test]
-fn readers_that_are_gone_are_forgotten() {
-    let folder = tempfile::tempdir().unwrap();
-    let database = sled::Config::new().path(folder.path()).open().unwrap();
-    let versioned = Arc::new(Versioned::new(database.open_tree("k").unwrap()));
+fn dropped_snapshots_are_pruned() {
+    let directory = tempfile::tempdir().unwrap();
+    let database = sled::Config::new().path(directory.path()).open().unwrap();
+    let versioned = Arc::new(VersionedTree::new(database.open_tree("k").unwrap()));
     let held = versioned.snapshot();
     for _ in 0..100 {
         drop(versioned.snapshot());
     }
-    assert!(versioned.still().len() <= 2, "the one that is held, and the last one");
+    assert!(versioned.block_writers().len() <= 2, "the one that is held, and the last one");
     let row = RowWrite { key: Bytes::from_static(b"a"), value: Some(Bytes::from_static(b"1")) };
     versioned.write(&[row]).unwrap();
-    assert_eq!(versioned.still().len(), 1);
+    assert_eq!(versioned.block_writers().len(), 1);
     assert_eq!(held.get(b"a").unwrap(), None);
 }

@@ -1,4 +1,4 @@
-//! The layouts of the model's words, which stand in many rows.
+//! The binary layouts of the basic `baton-model` types that many kinds of rows contain.
 
 use baton_model::address::AddressHash;
 use baton_model::encoding::put_text;
@@ -10,9 +10,9 @@ use baton_model::reason::{ParseReasonCodeError, Reason, ReasonCode};
 use baton_model::send::{Category, MessageStatus};
 use baton_model::value::{EncodedFields, Value};
 
-use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, layout_words};
+use super::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_newtypes, layout_struct};
 
-layout_words!(AddressHash, DefinitionsVersion, EnrolmentId, Epoch, InputNumber, Run, SendId, Visit);
+layout_newtypes!(AddressHash, DefinitionsVersion, EnrolmentId, Epoch, InputNumber, Run, SendId, Visit);
 
 layout_enum!(EventKind { 1 => Track, 2 => Identify, 3 => Page, 4 => Screen, 5 => Group, 6 => Alias });
 
@@ -51,8 +51,8 @@ impl Layout for ReasonCode {
     }
 }
 
-/// Types whose layout the model knows.
-macro_rules! own_layout {
+/// Implements `Layout` for types that have their own encoding methods in `baton-model`.
+macro_rules! delegate_layout {
     ($($name:ident),* $(,)?) => {
         $(impl Layout for $name {
             fn put(&self, out: &mut Vec<u8>) {
@@ -66,4 +66,4 @@ macro_rules! own_layout {
     };
 }
 
-own_layout!(EncodedFields, Value);
+delegate_layout!(EncodedFields, Value);

@@ -1,13 +1,15 @@
-//! The keys of figures, behind kind 0x36:
+//! The keys of statistics rows. Increments are appended to a journal, and later folded into pages of sums. After the
+//! prefix of kind 0x36, a key is one of:
 //!
 //! ```text
-//! 0x01                                          the last entry that is folded
+//! 0x01                                          the number of the last folded journal entry
 //! 0x02 depth grain scope 0x00 time version      a page
-//! 0x03 number                                   an entry of the journal
+//! 0x03 number                                   a journal entry
 //! ```
 //!
-//! The scope is empty for customers, the id of a journey, or a control character and the id of a measure, a segment or a policy.
-//! The time of a day is `yyyymmdd`, that of an hour its first second, and that of a total 0.
+//! The depth is per journey or per step, and the grain is total, day or hour. The scope is empty for customer counts, a
+//! journey's id, or a control character and the id of a measure, segment or policy. The time is `yyyymmdd` for a day,
+//! the first Unix second for an hour, and 0 for a total.
 
 use std::ops::Range;
 
@@ -18,65 +20,66 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use jiff::civil::Date;
 
-use super::Whose;
-use crate::records::MalformedKey;
+use super::SubjectFilter;
+use crate::records::MalformedKeyError;
 use crate::records::key::{Kind, prefix, put_text};
 
 const FOLDED: u8 = 1;
 const PAGES: u8 = 2;
 const JOURNAL: u8 = 3;
 
-/// What the scopes of a measure, a segment and a policy begin with. Ids hold no control characters.
+/// The prefixes of the scopes of measures, segments and policies. Ids contain no control characters, so these cannot
+/// clash with a journey.
 const MEASURE: char = '\u{1}';
 const SEGMENT: char = '\u{2}';
 const POLICY: char = '\u{3}';
 
 pub(super) fn folded() -> Bytes {
-    part(FOLDED).into()
+    part_prefix(FOLDED).into()
 }
 
 pub(super) fn entry(number: u64) -> Bytes {
-    [part(JOURNAL).as_slice(), &number.to_be_bytes()].concat().into()
+    [part_prefix(JOURNAL).as_slice(), &number.to_be_bytes()].concat().into()
 }
 
-pub(super) fn journal_behind(number: u64) -> KeyRange {
-    KeyRange::prefix(part(JOURNAL)).after(entry(number))
+pub(super) fn journal_after(number: u64) -> KeyRange {
+    KeyRange::prefix(part_prefix(JOURNAL)).after(entry(number))
 }
 
 pub(super) fn is_entry(key: &[u8]) -> bool {
-    key.starts_with(&part(JOURNAL))
+    key.starts_with(&part_prefix(JOURNAL))
 }
 
-pub(super) fn read_entry(key: &[u8]) -> Result<u64, MalformedKey> {
-    let number = key.get(part(JOURNAL).len()..).and_then(|number| number.try_into().ok());
-    number.map(u64::from_be_bytes).ok_or_else(|| MalformedKey::new("statistics", key))
+pub(super) fn read_entry(key: &[u8]) -> Result<u64, MalformedKeyError> {
+    let number = key.get(part_prefix(JOURNAL).len()..).and_then(|number| number.try_into().ok());
+    number.map(u64::from_be_bytes).ok_or_else(|| MalformedKeyError::new("statistics", key))
 }
 
 pub(super) fn page(page: &Page) -> Bytes {
-    let start = start_of(page.depth, &page.subject.scope, page.period);
+    let start = period_prefix(page.depth, &page.subject.scope, page.period);
     [start.as_slice(), &page.subject.version.0.to_be_bytes()].concat().into()
 }
 
-pub(super) fn totals(depth: Depth, whose: Whose<'_>) -> KeyRange {
-    KeyRange::prefix(match whose {
-        Whose::All => pages(depth, Period::Total),
-        Whose::Of(scope) => pages_of(depth, scope, Period::Total),
+pub(super) fn totals(depth: Depth, filter: SubjectFilter<'_>) -> KeyRange {
+    KeyRange::prefix(match filter {
+        SubjectFilter::All => grain_prefix(depth, Period::Total),
+        SubjectFilter::Only(scope) => scope_prefix(depth, scope, Period::Total),
     })
 }
 
-/// The pages of some days, or of some hours.
+/// Returns the key range of the daily or hourly pages in `periods`.
 pub(super) fn within(depth: Depth, scope: &Scope, periods: &Range<Period>) -> KeyRange {
-    KeyRange::between(start_of(depth, scope, periods.start), start_of(depth, scope, periods.end))
+    KeyRange::between(period_prefix(depth, scope, periods.start), period_prefix(depth, scope, periods.end))
 }
 
-/// The pages of the days before a day, or of the hours before an hour.
+/// Returns the key range of the pages that precede `period` and have the same grain.
 pub(super) fn before(depth: Depth, scope: &Scope, period: Period) -> KeyRange {
-    KeyRange::between(pages_of(depth, scope, period), start_of(depth, scope, period))
+    KeyRange::between(scope_prefix(depth, scope, period), period_prefix(depth, scope, period))
 }
 
-pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKey> {
+pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKeyError> {
     let read = || {
-        let ([depth, grain], rest) = key.get(part(PAGES).len()..)?.split_first_chunk()?;
+        let ([depth, grain], rest) = key.get(part_prefix(PAGES).len()..)?.split_first_chunk()?;
         let (rest, version) = rest.split_last_chunk()?;
         let (scope, time) = rest.split_last_chunk()?;
         let scope = str::from_utf8(scope.strip_suffix(&[0])?).ok()?;
@@ -101,7 +104,7 @@ pub(super) fn read_page(key: &[u8]) -> Result<Page, MalformedKey> {
             subject: Subject { scope, version: DefinitionsVersion(u64::from_be_bytes(*version)) },
         })
     };
-    read().ok_or_else(|| MalformedKey::new("statistics", key))
+    read().ok_or_else(|| MalformedKeyError::new("statistics", key))
 }
 
 fn date(time: i64) -> Option<Date> {
@@ -110,18 +113,18 @@ fn date(time: i64) -> Option<Date> {
     Date::new(year.try_into().ok()?, (rest / 100).try_into().ok()?, (rest % 100).try_into().ok()?).ok()
 }
 
-fn start_of(depth: Depth, scope: &Scope, period: Period) -> Vec<u8> {
+fn period_prefix(depth: Depth, scope: &Scope, period: Period) -> Vec<u8> {
     let time = match period {
         Period::Total => 0,
         Period::Day(day) => i64::from(day.year()) * 10_000 + i64::from(day.month()) * 100 + i64::from(day.day()),
         Period::Hour(start) => start.as_second(),
     };
-    [pages_of(depth, scope, period).as_slice(), &(time ^ i64::MIN).to_be_bytes()].concat()
+    [scope_prefix(depth, scope, period).as_slice(), &(time ^ i64::MIN).to_be_bytes()].concat()
 }
 
-/// What a scope's pages begin with whose periods are as long as that one.
-fn pages_of(depth: Depth, scope: &Scope, like: Period) -> Vec<u8> {
-    let mut key = pages(depth, like);
+/// Returns the key prefix of a scope's pages that have the same grain as `period`.
+fn scope_prefix(depth: Depth, scope: &Scope, period: Period) -> Vec<u8> {
+    let mut key = grain_prefix(depth, period);
     let (mark, id) = match scope {
         Scope::Customers => (None, ""),
         Scope::Journey(id) => (None, id.as_str()),
@@ -134,13 +137,13 @@ fn pages_of(depth: Depth, scope: &Scope, like: Period) -> Vec<u8> {
     key
 }
 
-fn pages(depth: Depth, like: Period) -> Vec<u8> {
-    let grain = match like {
+fn grain_prefix(depth: Depth, period: Period) -> Vec<u8> {
+    let grain = match period {
         Period::Total => 1,
         Period::Day(_) => 2,
         Period::Hour(_) => 3,
     };
-    let mut key = part(PAGES);
+    let mut key = part_prefix(PAGES);
     key.extend([depth_byte(depth), grain]);
     key
 }
@@ -152,8 +155,8 @@ fn depth_byte(depth: Depth) -> u8 {
     }
 }
 
-fn part(part: u8) -> Vec<u8> {
-    let mut key = prefix(Kind::Figures);
+fn part_prefix(part: u8) -> Vec<u8> {
+    let mut key = prefix(Kind::Statistics);
     key.push(part);
     key
 }

@@ -1,4 +1,5 @@
-//! Folding changes no answer, and what is too old leaves.
+//! Tests the storage of statistics. Folding the journal of increments into pages of sums must not change any query
+//! result, and old pages must expire.
 
 use std::num::NonZeroU32;
 use std::sync::Arc;
@@ -11,20 +12,21 @@ use jiff::{SignedDuration, Timestamp};
 use super::*;
 use crate::engine::fjall::FjallStore;
 
-struct Shard {
+/// The rows of one shard, in a temporary fjall store.
+struct Fixture {
     rows: Arc<dyn Keyspace>,
-    _folder: tempfile::TempDir,
+    _directory: tempfile::TempDir,
 }
 
-impl Shard {
+impl Fixture {
     fn new() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let rows = FjallStore::open(folder.path(), 1 << 20).unwrap().open(&KeyspaceName::new("a").unwrap()).unwrap();
-        Self { rows, _folder: folder }
+        let directory = tempfile::tempdir().unwrap();
+        let rows = FjallStore::open(directory.path(), 1 << 20).unwrap().open(&KeyspaceName::new("a").unwrap()).unwrap();
+        Self { rows, _directory: directory }
     }
 
-    /// One batch: so many come to a step, under that version, and wait there.
-    fn counts(&self, at: Timestamp, version: u64, count: i64) {
+    /// Writes one journal entry in which `count` customers enter `version` of a journey, reach a step and wait there.
+    fn record_entries(&self, at: Timestamp, version: u64, count: i64) {
         let subject = Subject { scope: Scope::Journey("cart".parse().unwrap()), version: DefinitionsVersion(version) };
         let mut entry = JournalEntry::default();
         for (at, step, measure) in [
@@ -35,18 +37,19 @@ impl Shard {
             let figure = Figure { step: step.map(|step| step.parse().unwrap()), ..Figure::of(measure) };
             entry.add(Fact { subject: subject.clone(), at, figure, amount: Amount::of(count) });
         }
-        self.rows.write(&[journal_write(journal_place(&*self.rows).unwrap().written + 1, &entry)]).unwrap();
+        self.rows.write(&[journal_write(journal_bounds(&*self.rows).unwrap().written + 1, &entry)]).unwrap();
     }
 
-    fn folds(&self, calendar: &Calendar) {
-        self.rows.write(&fold(&*self.rows, calendar).unwrap().writes).unwrap();
-        self.rows.write(&old_pages(&*self.rows, calendar).unwrap()).unwrap();
+    fn fold_and_expire(&self, calendar: &Calendar) {
+        self.rows.write(&fold_journal(&*self.rows, calendar).unwrap().writes).unwrap();
+        self.rows.write(&expired_page_deletions(&*self.rows, calendar).unwrap()).unwrap();
     }
 
     fn table(&self, query: &Query, calendar: &Calendar) -> Table {
-        Figures::of(&*self.rows).unwrap().table(query, calendar).unwrap()
+        StatsReader::new(&*self.rows).unwrap().table(query, calendar).unwrap()
     }
 
+    /// Runs `query`, and returns the start of each period (empty for a total) with its count of `measure`.
     fn cells(&self, query: &Query, calendar: &Calendar, measure: &Measure) -> Vec<(String, i64)> {
         let start = |period: Period| calendar.start(period).map(|start| start.to_string()).unwrap_or_default();
         self.table(query, calendar)
@@ -57,44 +60,46 @@ impl Shard {
     }
 }
 
-fn berlin(now: &str) -> Calendar {
+fn berlin_calendar(now: &str) -> Calendar {
     Calendar { zone: baton_model::time::zone("Europe/Berlin").unwrap(), now: now.parse().unwrap() }
 }
 
-fn by(time: Option<Grain>, days: u32) -> Query {
+/// Returns a query over the last `days` days (0 for no limit), grouped by `time`.
+fn query_by(time: Option<Grain>, days: u32) -> Query {
     Query { days: NonZeroU32::new(days), by: By { time, ..By::default() }, ..Query::default() }
 }
 
 #[test]
-fn answers_are_the_same_whenever_the_journal_is_folded() {
-    let calendar = berlin("2024-03-31T12:00:00Z");
-    let folded = Shard::new();
-    let unfolded = Shard::new();
+fn folding_does_not_change_query_results() {
+    let calendar = berlin_calendar("2024-03-31T12:00:00Z");
+    let folded = Fixture::new();
+    let unfolded = Fixture::new();
     for batch in 0..200 {
-        // Out of order, as reports about old messages come.
+        // Use times that are out of order, like those of reports about old messages.
         let at = calendar.now - SignedDuration::from_mins(batch * 7_919 % 30_000);
         for shard in [&folded, &unfolded] {
-            shard.counts(at, 1 + batch.unsigned_abs() % 2, batch % 5 + 1);
+            shard.record_entries(at, 1 + batch.unsigned_abs() % 2, batch % 5 + 1);
         }
         if batch % 37 == 0 {
-            folded.folds(&calendar);
+            folded.fold_and_expire(&calendar);
         }
     }
-    assert_eq!(journal_place(&*folded.rows).unwrap(), JournalPlace { folded: 186, written: 200 });
+    assert_eq!(journal_bounds(&*folded.rows).unwrap(), JournalBounds { folded: 186, written: 200 });
     assert_eq!(folded.cells(&Query::default(), &calendar, &Measure::Entered), [(String::new(), 600)]);
     for (time, days, step) in
         [None, Some(Grain::Day), Some(Grain::Hour)].into_iter().flat_map(|time| [(time, 0, true), (time, 3, false)])
     {
-        let query = Query { by: By { step, version: step, time, variant: false, ..By::default() }, ..by(time, days) };
+        let query =
+            Query { by: By { step, version: step, time, variant: false, ..By::default() }, ..query_by(time, days) };
         assert_eq!(folded.table(&query, &calendar), unfolded.table(&query, &calendar), "{query:?}");
     }
 }
 
 #[test]
-fn hours_are_kept_for_two_weeks_days_for_two_years_and_totals_for_good() {
-    let shard = Shard::new();
-    let first = berlin("2024-03-01T23:30:00Z");
-    shard.counts(first.now, 1, 3);
+fn hours_are_kept_for_two_weeks_days_for_two_years_and_totals_forever() {
+    let shard = Fixture::new();
+    let first = berlin_calendar("2024-03-01T23:30:00Z");
+    shard.record_entries(first.now, 1, 3);
     let cell = |start: &str| vec![(start.to_owned(), 3)];
     for (now, hours, days, rows) in [
         ("2024-03-01T23:30:00Z", cell("2024-03-01T23:00:00Z"), cell("2024-03-01T23:00:00Z"), 7),
@@ -102,9 +107,9 @@ fn hours_are_kept_for_two_weeks_days_for_two_years_and_totals_for_good() {
         ("2024-03-16T23:00:00Z", vec![], cell("2024-03-01T23:00:00Z"), 5),
         ("2026-03-04T00:00:00Z", vec![], vec![], 3),
     ] {
-        let calendar = berlin(now);
-        shard.folds(&calendar);
-        let entered = |time| shard.cells(&by(time, 0), &calendar, &Measure::Entered);
+        let calendar = berlin_calendar(now);
+        shard.fold_and_expire(&calendar);
+        let entered = |time| shard.cells(&query_by(time, 0), &calendar, &Measure::Entered);
         assert_eq!(
             [entered(Some(Grain::Hour)), entered(Some(Grain::Day)), entered(None)],
             [hours, days, cell("")],
@@ -115,31 +120,31 @@ fn hours_are_kept_for_two_weeks_days_for_two_years_and_totals_for_good() {
 }
 
 #[test]
-fn some_days_have_what_happened_on_them_and_who_waits_now() {
-    let shard = Shard::new();
-    let calendar = berlin("2024-03-10T12:00:00Z");
-    shard.counts("2024-03-08T22:59:00Z".parse().unwrap(), 1, 1);
-    shard.counts("2024-03-08T23:00:00Z".parse().unwrap(), 1, 2);
+fn date_range_limits_counters_but_not_gauges() {
+    let shard = Fixture::new();
+    let calendar = berlin_calendar("2024-03-10T12:00:00Z");
+    shard.record_entries("2024-03-08T22:59:00Z".parse().unwrap(), 1, 1);
+    shard.record_entries("2024-03-08T23:00:00Z".parse().unwrap(), 1, 2);
     let count = |query: &Query, measure| shard.cells(query, &calendar, &measure)[0].1;
-    assert_eq!([count(&by(None, 2), Measure::Entered), count(&by(None, 2), Measure::Waiting)], [2, 3]);
+    assert_eq!([count(&query_by(None, 2), Measure::Entered), count(&query_by(None, 2), Measure::Waiting)], [2, 3]);
     assert_eq!(
         count(&Query { last_day: Some(jiff::civil::date(2024, 3, 8)), ..Query::default() }, Measure::Entered),
         1
     );
-    assert_eq!(count(&by(None, u32::MAX), Measure::Entered), 3);
+    assert_eq!(count(&query_by(None, u32::MAX), Measure::Entered), 3);
 }
 
 #[test]
-fn what_has_no_room_in_one_fold_waits_for_the_next() {
-    let shard = Shard::new();
-    let calendar = berlin("2024-03-10T12:00:00Z");
+fn large_journal_takes_several_folds() {
+    let shard = Fixture::new();
+    let calendar = berlin_calendar("2024-03-10T12:00:00Z");
     for version in 1..=2_000 {
-        shard.counts(calendar.now, version, 1);
+        shard.record_entries(calendar.now, version, 1);
     }
     let mut folds = 0;
-    while journal_place(&*shard.rows).unwrap().folded < 2_000 {
-        shard.folds(&calendar);
-        assert_eq!(shard.cells(&by(None, 1), &calendar, &Measure::Entered)[0].1, 2_000);
+    while journal_bounds(&*shard.rows).unwrap().folded < 2_000 {
+        shard.fold_and_expire(&calendar);
+        assert_eq!(shard.cells(&query_by(None, 1), &calendar, &Measure::Entered)[0].1, 2_000);
         folds += 1;
     }
     assert!(folds > 1);

@@ -1,12 +1,12 @@
-//! The key of a row as errors show it. Errors are logged, and many keys hold the id of a customer.
+//! Formats row keys for error messages. Errors are logged, so the customer ids that many keys contain are redacted.
 
 use baton_model::redaction::Pseudonym;
 use bytes::Bytes;
 
 use super::key::{Kind, prefix};
 
-/// In hexadecimal digits, with the pseudonym in the place of a customer id. The key may be malformed.
-pub(super) fn shown_key(key: &[u8]) -> String {
+/// Formats `key` in hexadecimal, with the customer id replaced by its pseudonym. The key may be malformed.
+pub(super) fn redact_key(key: &[u8]) -> String {
     let hex = |bytes: &[u8]| format!("{:x}", Bytes::copy_from_slice(bytes));
     if [Kind::Address, Kind::OptOut, Kind::Request, Kind::SyncedMember]
         .into_iter()
@@ -21,7 +21,7 @@ pub(super) fn shown_key(key: &[u8]) -> String {
     format!("{}({}){}", hex(before), Pseudonym::of(id), hex(after))
 }
 
-/// Where the id of the customer begins, if keys of this kind have one.
+/// Returns the offset of the customer id, if keys of this kind contain one.
 fn start_of_customer(key: &[u8]) -> Option<usize> {
     let kinds = [
         Kind::Customer,
@@ -31,7 +31,7 @@ fn start_of_customer(key: &[u8]) -> Option<usize> {
         Kind::Approval,
         Kind::Timer,
         Kind::Member,
-        Kind::Deferred,
+        Kind::Backlog,
         Kind::PendingErasure,
         Kind::Attention,
     ];
@@ -69,9 +69,9 @@ mod tests {
             (key::member(&SegmentId::new("s").unwrap(), &ada), "3000007300", ""),
             (key::approval(&ada, EnrolmentId(1)).slice(..6), "310000", ""),
         ] {
-            assert_eq!(shown_key(&bytes), format!("{before}({}){after}", ada.pseudonym()));
+            assert_eq!(redact_key(&bytes), format!("{before}({}){after}", ada.pseudonym()));
         }
-        assert_eq!(shown_key(&[0x10]), "10");
-        assert_eq!(shown_key(&key::audit(1)), "4800000000000000000001");
+        assert_eq!(redact_key(&[0x10]), "10");
+        assert_eq!(redact_key(&key::audit(1)), "4800000000000000000001");
     }
 }

@@ -1,14 +1,16 @@
-//! The layouts of what is counted.
+//! The binary layouts of statistics: their subjects, dimensions and amounts.
 
 use baton_stats::{Amount, Attribution, Bound, Figure, Measure, Scope, Subject, Variant, Weighting};
 use baton_stats::{Cohort, Evidence, Horizon, Statistic, Unvalued};
 
-use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_struct, layout_words};
+use crate::records::layout::{ByteReader, Layout, MalformedDataError, layout_enum, layout_newtypes, layout_struct};
 
-/// What a figure with a segment or a channel begins with. Any other begins with 0 or 1, for whether it has a variant.
+/// The first byte of a statistic that is broken down by segment or channel. A plain statistic starts with 0 or 1, for
+/// whether it has a variant.
 const SLICED: u8 = 2;
 
-/// What a figure with a weighting begins with. The weighting and the rest of the figure follow.
+/// The first byte of a statistic that belongs to one weighting of an experiment's variants. The weighting and the other
+/// fields follow.
 const WEIGHTED: u8 = 3;
 
 layout_struct!(Subject { scope, version });
@@ -24,7 +26,7 @@ layout_enum!(Statistic {
 });
 layout_struct!(Variant { split, id });
 layout_struct!(Amount { count, value, last });
-layout_words!(Bound);
+layout_newtypes!(Bound);
 layout_enum!(Attribution { 1 => FirstTouch, 2 => LastTouch, 3 => EqualShares });
 layout_enum!(Measure {
     1 => Entered, 2 => Refused(reason), 3 => Arrived, 4 => Left { by, to }, 5 => Exited(reason), 6 => Goal,

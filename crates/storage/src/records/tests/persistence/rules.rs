@@ -1,4 +1,7 @@
-//! The state of rules in rows: it spares the history, is written rarely, and leaves with its events.
+//! Tests the stored state of a customer's rules, in which a *track* caches the events that match a rule. It must avoid
+//! reads of the history, be written only at *checkpoints* (every eighth input), and expire with its events.
+//!
+//! `Fixture` applies each command to an in-memory customer and to reloaded copies, and asserts that they agree.
 
 use super::*;
 use crate::records::rules;
@@ -12,8 +15,8 @@ const SEGMENTS: [&str; 5] = [
     "{not: {did: {event: Viewed, where: event.properties.total > 3}}}",
 ];
 
-impl Life {
-    /// Publishes the segments whose bits are set.
+impl Fixture {
+    /// Publishes the rules of `SEGMENTS` whose index is set in the mask `bits`.
     fn publish(&mut self, bits: u8) {
         let chosen = SEGMENTS.iter().enumerate().filter(|(index, _)| bits & (1 << index) != 0);
         let segments = chosen.map(|(index, rule)| format!("{{kind: Segment, id: s{index}, rule: {rule}}}"));
@@ -27,6 +30,7 @@ impl Life {
         self.event(EventKind::Track, name, &[("total", total.into())])
     }
 
+    /// Returns the number of matches in all stored tracks, or `None` if no rule state is stored.
     fn stored_matches(&self) -> Option<usize> {
         let stored = read_section(&*self.rows, self.customer.id(), rules::SECTION, rules::read).unwrap()?;
         Some(stored.tracks.iter().map(|(_, track)| track.matches().len()).sum())
@@ -36,85 +40,86 @@ impl Life {
 proptest! {
     #![proptest_config(ProptestConfig { failure_persistence: None, ..ProptestConfig::with_cases(16) })]
     #[test]
-    fn stored_rule_state_decides_as_that_in_memory(bytes in vec(any::<u8>(), 600)) {
-        let (mut life, mut choices) = (Life::new(), Choices::new(&bytes));
-        life.publish(bytes[0]);
+    fn stored_rule_state_gives_the_same_decisions(bytes in vec(any::<u8>(), 600)) {
+        let (mut fixture, mut choices) = (Fixture::new(), Choices::new(&bytes));
+        fixture.publish(bytes[0]);
         for byte in &bytes[..140] {
             let total = choices.one_of(&[1, 2, 3, 4]);
             let command = match choices.one_of(&[0, 1, 1, 1, 2, 2, 2, 3, 3, 4]) {
-                0 => life.event(EventKind::Identify, "identify", &[("total", total.into())]),
-                1 => life.track("Paid", total),
-                2 => life.track("Viewed", total),
-                3 => life.track("Other", total),
+                0 => fixture.event(EventKind::Identify, "identify", &[("total", total.into())]),
+                1 => fixture.track("Paid", total),
+                2 => fixture.track("Viewed", total),
+                3 => fixture.track("Other", total),
                 _ => {
-                    life.publish(*byte);
+                    fixture.publish(*byte);
                     CustomerCommand::Adopt
                 }
             };
-            life.command(command);
-            life.pass(choices.one_of(&[0, 0, 1, 1, 7, 60]));
+            fixture.apply_and_check(command);
+            fixture.advance_hours(choices.one_of(&[0, 0, 1, 1, 7, 60]));
             if choices.one_of(&[true, false, false, false]) {
-                life.followed = CustomerRows::of(&life.leaving);
+                fixture.standby = CustomerRows::from_customer(&fixture.evicting);
             }
         }
     }
 }
 
 #[test]
-fn a_customer_from_rows_decides_without_reading_older_events() {
-    let mut life = Life::new();
-    life.publish(u8::MAX);
+fn reloaded_customer_decides_without_reading_older_events() {
+    let mut fixture = Fixture::new();
+    fixture.publish(u8::MAX);
     for number in 0..150 {
-        let command = life.track(["Paid", "Viewed", "Other"][number % 3], 3);
-        if let Some(mut loaded) = load_customer_at_rest(life.rows.as_ref(), life.customer.id()).unwrap() {
-            let library = &life.library;
-            let settings = &life.settings;
+        let command = fixture.track(["Paid", "Viewed", "Other"][number % 3], 3);
+        if let Some(mut loaded) = load_customer_lazily(fixture.rows.as_ref(), fixture.customer.id()).unwrap() {
+            let library = &fixture.library;
+            let settings = &fixture.settings;
             let environment =
-                DecisionEnvironment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: life.at };
+                DecisionEnvironment { library, cluster: ClusterId(1), epoch: Epoch(1), settings, at: fixture.at };
             assert_eq!(
                 loaded.apply(command.clone(), &environment).response,
                 CommandResponse::Ingest(IngestVerdict::Accepted)
             );
             assert!(number < 40 || !loaded.events_on_disk().is_empty());
         }
-        life.command(command);
+        fixture.apply_and_check(command);
     }
 }
 
 #[test]
-fn tracks_are_written_at_checkpoints_if_they_changed_and_leave_with_their_events() {
-    let mut life = Life::new();
-    life.publish(1);
+fn changed_tracks_are_written_at_checkpoints_and_expire_with_their_events() {
+    let mut fixture = Fixture::new();
+    fixture.publish(1);
     let mut writes = |name: &str| {
         let mut counts = [0, 0];
         for _ in 0..64 {
-            let command = life.track(name, 0);
-            let sections = life.command(command).sections;
+            let command = fixture.track(name, 0);
+            let sections = fixture.apply_and_check(command).sections;
             counts[0] += usize::from(sections.contains(SectionSet::RULES));
             counts[1] += usize::from(sections.contains(SectionSet::RULES_POSITION));
         }
         counts
     };
-    // While the track is large, only every fourth checkpoint is taken.
+    // Each pair counts the writes of the tracks and of their position alone. While the track is large, only every
+    // fourth checkpoint is taken.
     assert_eq!([writes("Paid"), writes("Other"), writes("Other")], [[7, 0], [1, 4], [0, 8]]);
-    assert_eq!(life.stored_matches(), Some(64));
-    life.pass(24 * 420);
-    life.command(CustomerCommand::Wake);
-    assert_eq!(life.stored_matches(), Some(0));
+    assert_eq!(fixture.stored_matches(), Some(64));
+    fixture.advance_hours(24 * 420);
+    fixture.apply_and_check(CustomerCommand::Wake);
+    assert_eq!(fixture.stored_matches(), Some(0));
 }
 
 #[test]
 fn nothing_is_stored_for_nodes_of_earlier_formats() {
-    let mut life = Life::new();
-    life.settings.format = DataFormat(DataFormat::RULE_STATE.0 - 1);
-    life.publish(1);
+    let mut fixture = Fixture::new();
+    fixture.settings.format = DataFormat(DataFormat::RULE_STATE.0 - 1);
+    fixture.publish(1);
     for number in 0..70 {
         if number == 40 {
-            assert_eq!(life.stored_matches(), None);
-            life.settings.format = DataFormat::RULE_STATE;
+            assert_eq!(fixture.stored_matches(), None);
+            fixture.settings.format = DataFormat::RULE_STATE;
         }
-        let command = life.track("Paid", 0);
-        life.command(command);
+        let command = fixture.track("Paid", 0);
+        fixture.apply_and_check(command);
     }
-    assert_eq!(life.stored_matches(), Some(63));
+    assert_eq!(fixture.stored_matches(), Some(63));
 }

@@ -1,8 +1,10 @@
-//! Layouts of structs, enums and words, declared as their fields in order. A field that is forgotten does not compile.
+//! Macros that implement the binary `Layout` of structs, enums and newtypes from an ordered list of fields. A missing
+//! field is a compile error.
 //!
-//! In tests the same declaration says how a value is made up, so that no field and no variant is left out of them.
+//! In tests, the same declaration also generates arbitrary values, so property tests cover every field and variant.
 
-/// A struct: its fields in the order given. Those after `without` are left out, and read as their defaults.
+/// Stores a struct as its fields, in the given order. Fields listed under `without` are not stored, and are decoded as
+/// their defaults.
 macro_rules! layout_struct {
     ($name:ty { $($field:ident),* $(,)? } $(without { $($omitted:ident),* })?) => {
         impl $crate::records::layout::Layout for $name {
@@ -33,7 +35,7 @@ macro_rules! layout_struct {
     };
 }
 
-/// An enum: a tag byte, then the variant's fields in the order given. A tag once given is never given to another variant.
+/// Stores an enum as a tag byte, then the variant's fields in the given order. Never reuse a tag for another variant.
 macro_rules! layout_enum {
     ($name:ident { $($tag:literal => $variant:ident $({ $($field:ident),* })? $(( $($item:ident),* ))?),* $(,)? }) => {
         impl $crate::records::layout::Layout for $name {
@@ -78,8 +80,8 @@ macro_rules! layout_enum {
     };
 }
 
-/// Newtypes around something with a layout.
-macro_rules! layout_words {
+/// Stores each newtype as its inner value.
+macro_rules! layout_newtypes {
     ($($name:ident),* $(,)?) => {
         $(impl $crate::records::layout::Layout for $name {
             fn put(&self, out: &mut Vec<u8>) {
@@ -102,4 +104,4 @@ macro_rules! layout_words {
     };
 }
 
-pub(crate) use {layout_enum, layout_struct, layout_words};
+pub(crate) use {layout_enum, layout_newtypes, layout_struct};

@@ -1,0 +1,43 @@
+//! Recounts a shard's gauges (statistics of current states, such as waiting enrolments) from its customers.
+//!
+//! Both are read from one snapshot, and every batch changes both together. Their difference therefore stays constant,
+//! and the correction can be added later, whatever was decided in the meantime.
+
+use baton_customer::Customer;
+use baton_model::text_id::CustomerId;
+use baton_ports::record_store::Records;
+use baton_stats::{Amount, Depth, Fact, JournalEntry};
+
+use super::{StatsReader, SubjectFilter};
+use crate::records::{CustomerScan, ReadRowError, ScanDetail};
+
+/// The result of scanning all customers.
+#[derive(Debug, Default)]
+pub struct GaugeRecount {
+    /// The amounts to add to the gauges; `None` if they are correct.
+    pub correction: Option<JournalEntry>,
+    /// The customers who have a dead letter (a failed decision) or are parked (suspended).
+    pub needing_attention: Vec<CustomerId>,
+}
+
+/// Scans all customers and compares them with the stored gauges. `gauges` returns one customer's contribution.
+pub fn recount(records: &dyn Records, gauges: impl Fn(&Customer) -> Vec<Fact>) -> Result<GaugeRecount, ReadRowError> {
+    let mut actual = JournalEntry::default();
+    let mut needing_attention = Vec::new();
+    for customer in CustomerScan::new(records, None, ScanDetail::State).with_aliases() {
+        let customer = customer?;
+        actual.extend(gauges(&customer));
+        needing_attention.extend(customer.needs_attention().then(|| customer.id().clone()));
+    }
+    Ok(GaugeRecount { correction: gauge_correction(records, actual)?, needing_attention })
+}
+
+/// Returns `actual` minus the stored gauges, or `None` if they are equal.
+pub fn gauge_correction(records: &dyn Records, mut actual: JournalEntry) -> Result<Option<JournalEntry>, ReadRowError> {
+    for (subject, counts) in StatsReader::new(records)?.totals(Depth::Steps, SubjectFilter::All)? {
+        for (figure, counted) in counts.into_iter().filter(|(figure, _)| figure.measure.is_gauge()) {
+            actual.add(Fact { subject: subject.clone(), at: None, figure, amount: Amount::of(-counted.count) });
+        }
+    }
+    Ok(actual.settled())
+}
