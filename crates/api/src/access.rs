@@ -11,10 +11,10 @@ use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, Role, We
 use baton_model::format::DataFormat;
 use baton_model::text_id::KeyName;
 use baton_model::time::{saturating_add, to_millis};
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, wrong};
+use baton_rpc::request::{RequestError, invalid_field};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::access_service_client::AccessServiceClient;
@@ -36,7 +36,7 @@ impl pb::access_service_server::AccessService for AccessService {
     async fn create_key(
         &self,
         request: Request<pb::CreateKeyRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::IssuedKey>, Status> {
         let here = async |request: pb::CreateKeyRequest| {
             let (secret, hash) = draw_secret();
@@ -53,7 +53,7 @@ impl pb::access_service_server::AccessService for AccessService {
             let call = Call::new("key create", by);
             Ok(issued(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
         };
-        self.forwarder.decide(request, here, method!(AccessServiceClient::create_key)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::create_key)).await
     }
 
     async fn list_keys(&self, request: Request<pb::ListKeysRequest>) -> Result<Response<pb::Keys>, Status> {
@@ -62,13 +62,13 @@ impl pb::access_service_server::AccessService for AccessService {
             let keyring = with_uses(&self.keys.guard.all_keys(&self.keys.system.topology()), &reports);
             Ok(pb::Keys { keys: keyring.keys.values().map(|key| key_to_pb(key)).collect() })
         };
-        self.forwarder.decide(request, here, method!(AccessServiceClient::list_keys)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::list_keys)).await
     }
 
     async fn rotate_key(
         &self,
         request: Request<pb::RotateKeyRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::IssuedKey>, Status> {
         let here = async |request: pb::RotateKeyRequest| {
             let name = name(&request.name)?;
@@ -82,35 +82,35 @@ impl pb::access_service_server::AccessService for AccessService {
             };
             Ok(issued(self.keys.change(call, rotate).await?, secret))
         };
-        self.forwarder.decide(request, here, method!(AccessServiceClient::rotate_key)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::rotate_key)).await
     }
 
     async fn revoke_key(
         &self,
         request: Request<pb::RevokeKeyRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::RevokeKeyResponse>, Status> {
         let here = async |request: pb::RevokeKeyRequest| {
             let name = name(&request.name)?;
             self.keys.change(Call::new("key revoke", by), |keyring| keyring.revoke(&name)).await?;
             Ok(pb::RevokeKeyResponse {})
         };
-        self.forwarder.decide(request, here, method!(AccessServiceClient::revoke_key)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::revoke_key)).await
     }
 
     async fn close_cluster(
         &self,
         request: Request<pb::CloseClusterRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Closing>, Status> {
         let here = |request| self.keys.close(request, by);
-        self.forwarder.decide(request, here, method!(AccessServiceClient::close_cluster)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::close_cluster)).await
     }
 }
 
 fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) -> Result<ApiKey, RequestError> {
     let name = name(&request.name)?;
-    let roles = request.roles.iter().map(|role| role.parse().map_err(|error| wrong("roles", error)));
+    let roles = request.roles.iter().map(|role| role.parse().map_err(|error| invalid_field("roles", error)));
     let roles = roles.collect::<Result<_, _>>()?;
     let lifetime = Some(length("lifetime_ms", request.lifetime_ms)?).filter(|lifetime| !lifetime.is_zero());
     let expires_at = lifetime.map(|lifetime| saturating_add(issued_at, lifetime));
@@ -124,14 +124,17 @@ fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) 
 fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, RequestError> {
     match (request.browser, request.roles.is_empty(), request.origins.len()) {
         (false, _, 0) => Ok(None),
-        (false, ..) => Err(wrong("origins", "only browser keys have origins: set `browser`, or omit `origins`")),
-        (true, false, _) => Err(wrong("roles", "a browser key is public and cannot have roles: omit `roles`")),
-        (true, true, count) if count > ORIGINS_MAX => Err(wrong(
+        (false, ..) => {
+            Err(invalid_field("origins", "only browser keys have origins: set `browser`, or omit `origins`"))
+        }
+        (true, false, _) => Err(invalid_field("roles", "a browser key is public and cannot have roles: omit `roles`")),
+        (true, true, count) if count > ORIGINS_MAX => Err(invalid_field(
             "origins",
             format!("too many origins ({count}): expected at most {ORIGINS_MAX}, such as `https://*.shop.example`"),
         )),
         (true, true, _) => {
-            let origins = request.origins.iter().map(|origin| origin.parse().map_err(|error| wrong("origins", error)));
+            let origins =
+                request.origins.iter().map(|origin| origin.parse().map_err(|error| invalid_field("origins", error)));
             origins.collect::<Result<_, _>>().map(Some)
         }
     }
@@ -140,18 +143,21 @@ fn origins(request: &pb::CreateKeyRequest) -> Result<Option<Vec<WebOrigin>>, Req
 /// Without spaces and brackets, so that it cannot pass for another one where it stands beside a person's name.
 fn name(text: &str) -> Result<KeyName, RequestError> {
     if text.starts_with(ApiKey::CONFIGURED_PREFIX) {
-        return Err(wrong("name", "this API key is in the nodes' configuration: change it there, and restart them"));
+        return Err(invalid_field(
+            "name",
+            "this API key is in the nodes' configuration: change it there, and restart them",
+        ));
     }
     if !text.chars().all(|sign| sign.is_alphanumeric() || "._-@".contains(sign)) {
-        return Err(wrong("name", "may contain only letters, digits and `. _ - @`, as in `shop-backend`"));
+        return Err(invalid_field("name", "may contain only letters, digits and `. _ - @`, as in `shop-backend`"));
     }
-    KeyName::new(text).map_err(|error| wrong("name", error))
+    KeyName::new(text).map_err(|error| invalid_field("name", error))
 }
 
 fn length(field: &'static str, milliseconds: i64) -> Result<SignedDuration, RequestError> {
     (milliseconds >= 0)
         .then(|| SignedDuration::from_millis(milliseconds))
-        .ok_or_else(|| wrong(field, "must not be negative"))
+        .ok_or_else(|| invalid_field(field, "must not be negative"))
 }
 
 fn issued(key: ApiKey, secret: String) -> pb::IssuedKey {

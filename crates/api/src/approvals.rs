@@ -11,11 +11,11 @@ use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
 use baton_model::value::EncodedFields;
 use baton_ports::errors::AskError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::wrong;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::approval_service_client::ApprovalServiceClient;
 use baton_worker::customers::LocalCustomers;
@@ -33,16 +33,16 @@ impl pb::approval_service_server::ApprovalService for ApprovalService {
         &self,
         request: Request<pb::ListApprovalsRequest>,
     ) -> Result<Response<pb::ListApprovalsResponse>, Status> {
-        answer(self.list_of_all(request)).await
+        grpc_response(self.list_of_all(request)).await
     }
 
     async fn decide(
         &self,
         request: Request<pb::DecideApprovalRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::DecideApprovalResponse>, Status> {
         let here = |request, customer| self.decide_here(request, customer, by);
-        self.forwarder.ask_owner(request, here, method!(ApprovalServiceClient::decide)).await
+        self.forwarder.serve_for_customer(request, here, method!(ApprovalServiceClient::decide)).await
     }
 }
 
@@ -51,26 +51,28 @@ impl ApprovalService {
         &self,
         request: pb::DecideApprovalRequest,
         customer: CustomerId,
-        by: &Actor,
-    ) -> Result<pb::DecideApprovalResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::DecideApprovalResponse, RpcError> {
         let pb::DecideApprovalRequest { approval_id, answer, reason, choice, confidence, .. } = request;
         let approved = match pb::ApprovalAnswer::try_from(answer) {
             Ok(pb::ApprovalAnswer::Approve) => true,
             Ok(pb::ApprovalAnswer::Reject) => false,
             _ => {
-                return Err(
-                    wrong("answer", "is required: expected APPROVAL_ANSWER_APPROVE or APPROVAL_ANSWER_REJECT").into()
-                );
+                return Err(invalid_field(
+                    "answer",
+                    "is required: expected APPROVAL_ANSWER_APPROVE or APPROVAL_ANSWER_REJECT",
+                )
+                .into());
             }
         };
-        let enrolment: EnrolmentId = approval_id.parse().map_err(|error| wrong("approval_id", error))?;
+        let enrolment: EnrolmentId = approval_id.parse().map_err(|error| invalid_field("approval_id", error))?;
         if !(0.0..=1.0).contains(&confidence) {
-            return Err(wrong("confidence", format!("`{confidence}` is out of range: expected 0 to 1")).into());
+            return Err(invalid_field("confidence", format!("`{confidence}` is out of range: expected 0 to 1")).into());
         }
 
         let choice = (!choice.is_empty()).then(|| ModelChoice { value: choice, confidence: thousandths(confidence) });
         let command = CustomerCommand::Approve { enrolment, approved, by: by.owner()?, reason, choice };
-        let not_found = || Failure::from(AskError::NotFound { what: "approval", id: enrolment.to_string() });
+        let not_found = || RpcError::from(AskError::NotFound { what: "approval", id: enrolment.to_string() });
         let known = self.customers.customer(&customer).await?;
         known.sections().enrolments.live.get(&enrolment).and_then(question).ok_or_else(not_found)?;
         match self.customers.command(customer, command).await? {

@@ -4,9 +4,9 @@ use baton_control::system::SystemGroup;
 use baton_control::system::audit::Call;
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::note;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::validate_reason;
+use baton_rpc::status::RpcError;
 use tonic::Request;
 
 /// The customer appears by pseudonym, because an erasure does not reach the audit log.
@@ -15,8 +15,8 @@ pub(crate) async fn audit_support(
     call: Call,
     customer: &CustomerId,
     reason: &str,
-) -> Result<(), Failure> {
-    let reason = note(reason.to_owned())?;
+) -> Result<(), RpcError> {
+    let reason = validate_reason(reason.to_owned())?;
     system.check_format(DataFormat::SUPPORT_AUDIT)?;
     Ok(system.record_audit(call, customer.pseudonym().to_string(), reason).await?)
 }
@@ -27,7 +27,7 @@ pub(crate) async fn audit_export<Q>(
     request: &Request<Q>,
     action: &str,
     subject: String,
-) -> Result<(), Failure> {
-    let Some(by) = Actor::unnamed(request) else { return Ok(()) };
+) -> Result<(), RpcError> {
+    let Some(by) = AuditActor::from_credential(request) else { return Ok(()) };
     Ok(system.record_paged_audit(Call::new(action, &by), subject).await?)
 }

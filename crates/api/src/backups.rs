@@ -18,13 +18,13 @@ use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
 use baton_ports::replica::Replica;
 use baton_ports::routing::Route;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
-use baton_rpc::forward::fan_out::name;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
+use baton_rpc::forward::fan_out::unknown_as_unreachable;
 use baton_rpc::forward::{Forwarder, PeerError};
 use baton_rpc::method;
-use baton_rpc::request::{self, RequestError, wrong};
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::{self, RequestError, invalid_field};
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_shard_protocol::gate::Gate;
 use baton_storage::records::archive::RestoreSource;
 use baton_storage::records::resharding::PieceOrigin;
@@ -90,7 +90,7 @@ struct Piece {
     /// As they were read.
     rows: Bytes,
     /// Who asks.
-    by: Actor,
+    by: AuditActor,
     /// Set if the backup has a different number of shards than this cluster.
     origin: Option<PieceOrigin>,
     /// With [`Part::Keys`]: the names of keys that are not restored.
@@ -107,9 +107,9 @@ impl pb::backup_service_server::BackupService for BackupService {
     type ReadPartStream = Pieces;
 
     async fn read_part(&self, request: Request<pb::ReadPartRequest>) -> Result<Response<Pieces>, Status> {
-        answer(async {
+        grpc_response(async {
             // The pieces may take longer: the reader waits for each.
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             // The survivors of a disaster may have no quorum for the audit log.
             if !request.get_ref().survivors || self.system.leader().is_some() {
                 audit_export(&self.system, &request, "backup", "all data".to_owned()).await?;
@@ -117,7 +117,9 @@ impl pb::backup_service_server::BackupService for BackupService {
             let request = request.into_inner();
             let route = self.route(part(request.shard), deadline).await?;
             match self.read_by(route, request, deadline).await {
-                Err(Failure::Peer(PeerError::NotReached { .. } | PeerError::NoLeader { .. })) if request.survivors => {
+                Err(RpcError::Peer(PeerError::Unreachable { .. } | PeerError::NoLeader { .. }))
+                    if request.survivors =>
+                {
                     self.read_survivor(request, deadline).await
                 }
                 read => read,
@@ -129,18 +131,18 @@ impl pb::backup_service_server::BackupService for BackupService {
     async fn restore_piece(
         &self,
         request: Request<pb::RestorePieceRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::RestorePieceResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             match self.route(part(request.get_ref().shard), deadline).await? {
                 Route::Here => {
                     let piece = piece(request.into_inner(), by)?;
-                    Ok(deadline.bound(Box::pin(self.restore_here(piece))).await??)
+                    Ok(deadline.run(Box::pin(self.restore_here(piece))).await??)
                 }
                 Route::Peer(node) => {
                     let there = method!(BackupServiceClient::restore_piece);
-                    Ok(self.forwarder.peer(node).ask(deadline, request.into_inner(), there).await?)
+                    Ok(self.forwarder.peer(node).call(deadline, request.into_inner(), there).await?)
                 }
                 Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
             }
@@ -151,7 +153,7 @@ impl pb::backup_service_server::BackupService for BackupService {
     async fn begin_restore(
         &self,
         request: Request<pb::BeginRestoreRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::BeginRestoreResponse>, Status> {
         let here = async |request: pb::BeginRestoreRequest| {
             self.system.check_format(DataFormat::ARCHIVES)?;
@@ -171,17 +173,17 @@ impl pb::backup_service_server::BackupService for BackupService {
                     Ok(())
                 })
                 .await?;
-            Ok::<_, Failure>(pb::BeginRestoreResponse {})
+            Ok::<_, RpcError>(pb::BeginRestoreResponse {})
         };
-        self.forwarder.decide(request, here, method!(BackupServiceClient::begin_restore)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(BackupServiceClient::begin_restore)).await
     }
 
     async fn request_base(
         &self,
         request: Request<pb::RequestBaseRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::RequestBaseResponse>, Status> {
-        answer(async {
+        grpc_response(async {
             if !self.has_archive || !self.system.may_archive() {
                 return Err(ClusterError::refused(
                     "the cluster has no archive: set archive.location, and publish documents",
@@ -202,10 +204,10 @@ impl pb::backup_service_server::BackupService for BackupService {
         request: Request<pb::RestoreErasuresRequest>,
     ) -> Result<Response<pb::RestoreErasuresResponse>, Status> {
         let shard = ShardId(request.get_ref().shard);
-        self.check_shard(shard).map_err(Failure::from)?;
+        self.check_shard(shard).map_err(RpcError::from)?;
         let here = |request| self.restore_erasures_here(request);
         let there = method!(BackupServiceClient::restore_erasures);
-        self.forwarder.ask_leader(shard, request, here, there).await
+        self.forwarder.serve_on_shard_leader(shard, request, here, there).await
     }
 }
 
@@ -220,41 +222,46 @@ impl BackupService {
         } else {
             format!("the cluster has shards 0 to {}", topology.slots.count() - 1)
         };
-        Err(wrong("shard", format!("{shard} does not exist; {advice}")))
+        Err(invalid_field("shard", format!("{shard} does not exist; {advice}")))
     }
 
-    async fn route(&self, part: Part, deadline: Deadline) -> Result<Route, RequestError> {
-        if !self.forwarder.forwards() {
+    async fn route(&self, part: Part, deadline: CallDeadline) -> Result<Route, RequestError> {
+        if !self.forwarder.may_forward() {
             return Ok(Route::Here);
         }
         let Part::Shard(shard) = part else { return Ok(self.forwarder.routing.system()) };
         self.check_shard(shard)?;
-        Ok(self.forwarder.once_led(self.forwarder.routing.shard(shard), shard, deadline).await)
+        Ok(self.forwarder.wait_for_leader(self.forwarder.routing.shard(shard), shard, deadline).await)
     }
 
-    async fn read_by(&self, route: Route, request: pb::ReadPartRequest, deadline: Deadline) -> Result<Pieces, Failure> {
+    async fn read_by(
+        &self,
+        route: Route,
+        request: pb::ReadPartRequest,
+        deadline: CallDeadline,
+    ) -> Result<Pieces, RpcError> {
         match route {
-            Route::Here => Ok(deadline.bound(self.read_here(request)).await??),
+            Route::Here => Ok(deadline.run(self.read_here(request)).await??),
             Route::Peer(node) => {
                 let there = method!(BackupServiceClient::read_part);
-                let read = self.forwarder.peer(node.clone()).ask(deadline, request, there).await;
-                Ok(read.map_err(|error| name(&node, error.into()))?.boxed())
+                let read = self.forwarder.peer(node.clone()).call(deadline, request, there).await;
+                Ok(read.map_err(|error| unknown_as_unreachable(&node, error.into()))?.boxed())
             }
             Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         }
     }
 
     /// From a node that has the rows. Every node has the documents.
-    async fn read_survivor(&self, request: pb::ReadPartRequest, deadline: Deadline) -> Result<Pieces, Failure> {
+    async fn read_survivor(&self, request: pb::ReadPartRequest, deadline: CallDeadline) -> Result<Pieces, RpcError> {
         let Part::Shard(shard) = part(request.shard) else {
-            return Ok(deadline.bound(self.read_here(request)).await??);
+            return Ok(deadline.run(self.read_here(request)).await??);
         };
         let holders = self.forwarder.routing.holders(shard);
         if holders.contains(&self.forwarder.routing.here()) {
-            return Ok(deadline.bound(self.read_here(request)).await??);
+            return Ok(deadline.run(self.read_here(request)).await??);
         }
         let there = method!(BackupServiceClient::read_part);
-        Ok(self.forwarder.ask_holder(&holders, deadline, request, there).await?.boxed())
+        Ok(self.forwarder.call_any_replica(&holders, deadline, request, there).await?.boxed())
     }
 
     fn replica(&self, shard: ShardId) -> Result<Arc<dyn Replica>, ClusterError> {
@@ -270,7 +277,7 @@ fn part(shard: Option<u32>) -> Part {
     shard.map_or(Part::Documents, |shard| Part::Shard(ShardId(shard)))
 }
 
-fn piece(request: pb::RestorePieceRequest, by: &Actor) -> Result<Piece, RequestError> {
+fn piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<Piece, RequestError> {
     let stage = request.stage();
     let pb::RestorePieceRequest {
         backup,
@@ -288,19 +295,21 @@ fn piece(request: pb::RestorePieceRequest, by: &Actor) -> Result<Piece, RequestE
         ..
     } = request;
     if backup.is_empty() {
-        return Err(wrong("backup", "is required: specify the id of the backup"));
+        return Err(invalid_field("backup", "is required: specify the id of the backup"));
     }
-    let as_of = as_of.ok_or_else(|| wrong("as_of", "is required: specify the `as_of` of the backup part"))?;
+    let as_of = as_of.ok_or_else(|| invalid_field("as_of", "is required: specify the `as_of` of the backup part"))?;
     if origin.is_some_and(|origin| origin.shard >= origin.shard_count || origin.shard_count > Slot::COUNT.into()) {
-        return Err(wrong("origin", format!("is invalid: expected shard < shard_count <= {}", Slot::COUNT)));
+        return Err(invalid_field("origin", format!("is invalid: expected shard < shard_count <= {}", Slot::COUNT)));
     }
     let origin = origin.map(|origin| PieceOrigin { shard: ShardId(origin.shard), shard_count: origin.shard_count });
     let part = if keys && shard.is_none() { Part::Keys } else { part(shard) };
     let as_of = as_of_from_pb(as_of)?;
-    let cluster =
-        (!cluster_id.is_empty()).then(|| cluster_id.parse()).transpose().map_err(|error| wrong("cluster_id", error))?;
-    let backup_at = request::instant("backup_time", backup_time)?.unwrap_or(as_of.at);
-    let began_at = request::instant("backup_start_time", backup_start_time)?.unwrap_or(Timestamp::MIN);
+    let cluster = (!cluster_id.is_empty())
+        .then(|| cluster_id.parse())
+        .transpose()
+        .map_err(|error| invalid_field("cluster_id", error))?;
+    let backup_at = request::parse_optional_timestamp("backup_time", backup_time)?.unwrap_or(as_of.at);
+    let began_at = request::parse_optional_timestamp("backup_start_time", backup_start_time)?.unwrap_or(Timestamp::MIN);
     let is_foreign = source_shard.is_some_and(|source| Some(source) != shard);
     Ok(Piece {
         backup,
@@ -321,7 +330,8 @@ fn piece(request: pb::RestorePieceRequest, by: &Actor) -> Result<Piece, RequestE
 
 fn as_of_from_pb(as_of: pb::AsOf) -> Result<Gate, RequestError> {
     let pb::AsOf { epoch, seq, definitions_version, at } = as_of;
-    let at = request::instant("as_of.at", at)?.ok_or_else(|| wrong("as_of.at", "is required"))?;
+    let at =
+        request::parse_optional_timestamp("as_of.at", at)?.ok_or_else(|| invalid_field("as_of.at", "is required"))?;
     let epoch = Epoch(epoch);
     let definitions_version = DefinitionsVersion(definitions_version);
     Ok(Gate { epoch, seq: Seq(seq), definitions_version, at })

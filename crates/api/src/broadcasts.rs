@@ -15,11 +15,11 @@ use baton_model::profile::SendingPause;
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::method;
-use baton_rpc::request::{check_workspace, note, wrong};
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::{check_workspace, invalid_field, validate_reason};
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::broadcast_service_client::BroadcastServiceClient;
 use futures::FutureExt;
@@ -40,7 +40,7 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
         &self,
         request: Request<pb::ListBroadcastsRequest>,
     ) -> Result<Response<pb::ListBroadcastsResponse>, Status> {
-        answer(async {
+        grpc_response(async {
             let pb::ListBroadcastsRequest { workspace, id } = request.into_inner();
             check_workspace(workspace)?;
             let broadcasts = if id.is_empty() {
@@ -56,14 +56,14 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
     async fn pause(
         &self,
         request: Request<pb::ChangeBroadcastRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
-        answer(async {
+        grpc_response(async {
             let deadline = Self::admit(&request)?;
             let here = |request| self.pause_here(request, by).boxed();
             self.0
                 .forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(BroadcastServiceClient::pause))
+                .call_system_leader(deadline, request.into_inner(), here, method!(BroadcastServiceClient::pause))
                 .await
         })
         .await
@@ -72,14 +72,14 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
     async fn resume(
         &self,
         request: Request<pb::ChangeBroadcastRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
-        answer(async {
+        grpc_response(async {
             let deadline = Self::admit(&request)?;
             let here = |request| self.resume_here(request, by).boxed();
             self.0
                 .forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(BroadcastServiceClient::resume))
+                .call_system_leader(deadline, request.into_inner(), here, method!(BroadcastServiceClient::resume))
                 .await
         })
         .await
@@ -88,14 +88,14 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
     async fn cancel(
         &self,
         request: Request<pb::ChangeBroadcastRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Broadcast>, Status> {
-        answer(async {
+        grpc_response(async {
             let deadline = Self::admit(&request)?;
             let here = |request| self.cancel_here(request, by).boxed();
             self.0
                 .forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(BroadcastServiceClient::cancel))
+                .call_system_leader(deadline, request.into_inner(), here, method!(BroadcastServiceClient::cancel))
                 .await
         })
         .await
@@ -103,18 +103,22 @@ impl pb::broadcast_service_server::BroadcastService for BroadcastService {
 }
 
 impl BroadcastService {
-    fn admit(request: &Request<pb::ChangeBroadcastRequest>) -> Result<Deadline, Failure> {
+    fn admit(request: &Request<pb::ChangeBroadcastRequest>) -> Result<CallDeadline, RpcError> {
         check_workspace(request.get_ref().workspace)?;
 
-        Ok(Deadline::of(request.metadata(), WALK_MAX)?)
+        Ok(CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?)
     }
 
-    async fn pause_here(&self, request: pb::ChangeBroadcastRequest, by: &Actor) -> Result<pb::Broadcast, Failure> {
+    async fn pause_here(
+        &self,
+        request: pb::ChangeBroadcastRequest,
+        by: &AuditActor,
+    ) -> Result<pb::Broadcast, RpcError> {
         let journey = self.find(&request.id).await?;
         let since = self.0.clock.now();
         let pause = SendingPause {
             by: by.owner()?,
-            reason: note(request.reason)?,
+            reason: validate_reason(request.reason)?,
             since,
             until: Some(saturating_add(since, PAUSE_MAX)),
         };
@@ -122,7 +126,11 @@ impl BroadcastService {
         Ok(self.0.journeys.broadcast(&journey).await)
     }
 
-    async fn resume_here(&self, request: pb::ChangeBroadcastRequest, by: &Actor) -> Result<pb::Broadcast, Failure> {
+    async fn resume_here(
+        &self,
+        request: pb::ChangeBroadcastRequest,
+        by: &AuditActor,
+    ) -> Result<pb::Broadcast, RpcError> {
         let journey = self.find(&request.id).await?;
         let is_paused = self.0.journeys.pause_of(&journey.id).is_some();
         if !is_paused && !self.is_published(&journey.id) {
@@ -136,14 +144,20 @@ impl BroadcastService {
         Ok(self.0.journeys.broadcast(&journey).await)
     }
 
-    async fn cancel_here(&self, request: pb::ChangeBroadcastRequest, by: &Actor) -> Result<pb::Broadcast, Failure> {
+    async fn cancel_here(
+        &self,
+        request: pb::ChangeBroadcastRequest,
+        by: &AuditActor,
+    ) -> Result<pb::Broadcast, RpcError> {
         let journey = self.find(&request.id).await?;
         self.0.system.check_format(DataFormat::CAMPAIGNS)?;
         let known = self.0.journeys.broadcast(&journey).await;
         if known.state == progress::FINISHED {
-            return Err(
-                wrong("id", format!("broadcast `{}` has finished, so there is nothing to cancel", journey.id)).into()
-            );
+            return Err(invalid_field(
+                "id",
+                format!("broadcast `{}` has finished, so there is nothing to cancel", journey.id),
+            )
+            .into());
         }
         // A deletion may have let the enrolments of a cancelled broadcast continue.
         if known.state == progress::CANCELLED && known.progress.is_some_and(|progress| progress.waiting == 0) {
@@ -159,11 +173,11 @@ impl BroadcastService {
     }
 
     /// The newest form of a broadcast, which may be deleted.
-    async fn find(&self, id: &str) -> Result<Arc<Journey>, Failure> {
-        let id = JourneyId::new(id).map_err(|error| wrong("id", error))?;
+    async fn find(&self, id: &str) -> Result<Arc<Journey>, RpcError> {
+        let id = JourneyId::new(id).map_err(|error| invalid_field("id", error))?;
         let (_, journey) = self.0.journeys.journey_at(id, None).await?;
         if journey.entry.broadcast().is_none() {
-            return Err(wrong(
+            return Err(invalid_field(
                 "id",
                 format!("`{}` is not a broadcast: pause other journeys with a kill switch", journey.id),
             )
@@ -176,7 +190,12 @@ impl BroadcastService {
         self.0.definitions.newest().current().journeys.contains_key(id)
     }
 
-    async fn set_kill_switch(&self, id: &JourneyId, pause: Option<SendingPause>, by: &Actor) -> Result<(), Failure> {
+    async fn set_kill_switch(
+        &self,
+        id: &JourneyId,
+        pause: Option<SendingPause>,
+        by: &AuditActor,
+    ) -> Result<(), RpcError> {
         let call = Call::new(format!("broadcast {} {id}", if pause.is_some() { "pause" } else { "resume" }), by);
         let now = self.0.clock.now();
         let set = |placing: &mut Placing| {
@@ -189,6 +208,6 @@ impl BroadcastService {
     }
 }
 
-fn change(id: &JourneyId, action: BroadcastAction, by: &Actor) -> ApplyRequest {
+fn change(id: &JourneyId, action: BroadcastAction, by: &AuditActor) -> ApplyRequest {
     ApplyRequest { broadcast: Some((id.clone(), action)), wait: true, by: by.clone(), ..ApplyRequest::default() }
 }

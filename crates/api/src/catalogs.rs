@@ -11,8 +11,8 @@ use baton_model::text_id::{CatalogId, ItemId};
 use baton_model::value::EncodedFields;
 use baton_ports::errors::ClusterError;
 use baton_rpc::forward::Forwarder;
-use baton_rpc::request::{check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::{item_count, items};
 use baton_wire::fields;
@@ -40,20 +40,24 @@ impl pb::catalog_service_server::CatalogService for CatalogService {
         &self,
         request: Request<pb::UploadItemsRequest>,
     ) -> Result<Response<pb::UploadItemsResponse>, Status> {
-        self.forwarder.decide(request, |request| self.upload_here(request), method!(CatalogServiceClient::upload)).await
+        self.forwarder
+            .serve_on_system_leader(request, |request| self.upload_here(request), method!(CatalogServiceClient::upload))
+            .await
     }
 
     async fn list(&self, request: Request<pb::ListItemsRequest>) -> Result<Response<pb::ListItemsResponse>, Status> {
-        self.forwarder.decide(request, |request| self.list_here(request), method!(CatalogServiceClient::list)).await
+        self.forwarder
+            .serve_on_system_leader(request, |request| self.list_here(request), method!(CatalogServiceClient::list))
+            .await
     }
 }
 
 impl CatalogService {
-    async fn upload_here(&self, request: pb::UploadItemsRequest) -> Result<pb::UploadItemsResponse, Failure> {
+    async fn upload_here(&self, request: pb::UploadItemsRequest) -> Result<pb::UploadItemsResponse, RpcError> {
         let pb::UploadItemsRequest { workspace, catalog, items, replace_fields, removed } = request;
         let catalog = self.catalog(workspace, &catalog)?;
         if items.len() + removed.len() > PAGE_SIZE_MAX {
-            return Err(wrong(
+            return Err(invalid_field(
                 "items",
                 format!(
                     "too many entries: `items` and `removed` may have at most {PAGE_SIZE_MAX} together; split them \
@@ -92,10 +96,11 @@ impl CatalogService {
         Ok(pb::UploadItemsResponse { item_count: u32::try_from(uploaded.count).unwrap_or(u32::MAX), rejected })
     }
 
-    async fn list_here(&self, request: pb::ListItemsRequest) -> Result<pb::ListItemsResponse, Failure> {
+    async fn list_here(&self, request: pb::ListItemsRequest) -> Result<pb::ListItemsResponse, RpcError> {
         let catalog = self.catalog(request.workspace, &request.catalog)?;
         let list = format!("items {catalog}");
-        let after = page::place(&list, &request.page_token)?.map(|id| id.parse().map_err(|_| page::invalid()));
+        let after =
+            page::decode_token(&list, &request.page_token)?.map(|id| id.parse().map_err(|_| page::invalid_token()));
         let after: Option<ItemId> = after.transpose()?;
         let limit = page::size(request.page_size)?;
         let read = self.system.read(move |records| {
@@ -105,7 +110,7 @@ impl CatalogService {
             for item in items(records, &catalog, after.as_ref()) {
                 if let Some(last) = page.items.last().filter(|_| page.items.len() == limit || weight > PAGE_WEIGHT_MAX)
                 {
-                    page.next_page_token = page::token(&list, &last.id);
+                    page.next_page_token = page::encode_token(&list, &last.id);
                     break;
                 }
                 page.items.push(to_pb(&item.inspect(|(_, fields)| weight += fields.weight())?));
@@ -116,9 +121,9 @@ impl CatalogService {
     }
 
     /// A published catalog.
-    fn catalog(&self, workspace: u32, id: &str) -> Result<CatalogId, Failure> {
+    fn catalog(&self, workspace: u32, id: &str) -> Result<CatalogId, RpcError> {
         check_workspace(workspace)?;
-        let catalog: CatalogId = id.parse().map_err(|error| wrong("catalog", error))?;
+        let catalog: CatalogId = id.parse().map_err(|error| invalid_field("catalog", error))?;
         let library = self.definitions.newest();
         let known: Vec<&str> = library.current().catalogs.keys().map(CatalogId::as_str).collect();
         if known.contains(&catalog.as_str()) {

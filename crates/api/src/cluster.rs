@@ -40,14 +40,14 @@ use baton_model::ids::{NodeId, ShardId};
 use baton_placement::operation::OperationId;
 use baton_ports::clock::Clock;
 use baton_ports::errors::MembershipError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 
-use baton_rpc::server::founding::parse_init;
-use baton_rpc::server::pass::Pass;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::server::admitted_call::AdmittedCall;
+use baton_rpc::server::bootstrap::parse_init;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_telemetry::Metrics;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
@@ -90,34 +90,39 @@ pub(crate) struct ClusterService {
 #[baton_macros::grpc_service]
 impl pb::cluster_service_server::ClusterService for ClusterService {
     async fn get_cluster(&self, request: Request<pb::GetClusterRequest>) -> Result<Response<pb::Cluster>, Status> {
-        let may_read = Pass::key_without_read(&request).is_none();
-        let cluster = self.view(Deadline::of(request.metadata(), CALL_MAX).map_err(Failure::from)?).await?;
+        let may_read = AdmittedCall::key_without_read(&request).is_none();
+        let cluster = self
+            .view(CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX).map_err(RpcError::from)?)
+            .await?;
         Ok(Response::new(if may_read { cluster } else { view::routes_only(cluster) }))
     }
 
     async fn check(&self, request: Request<pb::CheckRequest>) -> Result<Response<pb::CheckResponse>, Status> {
-        answer(self.check_all(request)).await
+        grpc_response(self.check_all(request)).await
     }
 
     async fn get_settings(&self, request: Request<pb::GetSettingsRequest>) -> Result<Response<pb::Settings>, Status> {
-        answer(async { Deadline::of(request.metadata(), CALL_MAX).map(|_| self.settings())? }).await
+        grpc_response(async {
+            CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX).map(|_| self.settings())?
+        })
+        .await
     }
 
     async fn set_settings(
         &self,
         request: Request<pb::SetSettingsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Settings>, Status> {
         let here = |request| self.change_settings(request, by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_settings)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_settings)).await
     }
 
     async fn advance_clock(
         &self,
         request: Request<pb::AdvanceClockRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::AdvanceClockResponse>, Status> {
-        answer(self.advance_all(request, by)).await
+        grpc_response(self.advance_all(request, by)).await
     }
 
     async fn init(&self, request: Request<pb::InitRequest>) -> Result<Response<pb::InitResponse>, Status> {
@@ -125,20 +130,24 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
             parse_init(request)?;
             Err(MembershipError::Founded { cluster: self.customers.cluster }.into())
         };
-        answer(refuse).await
+        grpc_response(refuse).await
     }
 
     async fn plan_rebalance(&self, request: Request<pb::PlanRebalanceRequest>) -> Result<Response<pb::Plan>, Status> {
         // The leader of the system group knows who is away.
         self.forwarder
-            .decide(request, async |request| self.plan(request), method!(ClusterServiceClient::plan_rebalance))
+            .serve_on_system_leader(
+                request,
+                async |request| self.plan(request),
+                method!(ClusterServiceClient::plan_rebalance),
+            )
             .await
     }
 
     async fn apply_plan(
         &self,
         request: Request<pb::ApplyPlanRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |pb::ApplyPlanRequest { version, .. }| {
             let call = Call::new("apply-plan", by);
@@ -148,13 +157,13 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
                     .await?,
             ))
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::apply_plan)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::apply_plan)).await
     }
 
     async fn move_replica(
         &self,
         request: Request<pb::MoveReplicaRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operation>, Status> {
         let here = async |pb::MoveReplicaRequest { shard, from, to, .. }| {
             let from = (from != 0).then_some(NodeId(from));
@@ -162,22 +171,22 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
             let call = Call::new("move", by);
             Ok(operation_to_pb(self.system.administer(call, |placing| placing.begin_move(&request)).await?))
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::move_replica)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::move_replica)).await
     }
 
     async fn split_shards(
         &self,
         request: Request<pb::SplitShardsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = |request| self.split_here(request, by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::split_shards)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::split_shards)).await
     }
 
     async fn transfer_leader(
         &self,
         request: Request<pb::TransferLeaderRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::TransferLeaderResponse>, Status> {
         let here = async |pb::TransferLeaderRequest { shard, to, .. }| {
             let call = Call::new("transfer", by);
@@ -185,13 +194,13 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
             self.system.administer(call, |placing| placing.choose_leader(ShardId(shard), to)).await?;
             Ok(pb::TransferLeaderResponse {})
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::transfer_leader)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::transfer_leader)).await
     }
 
     async fn pin_leader(
         &self,
         request: Request<pb::PinLeaderRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::PinLeaderResponse>, Status> {
         let here = async |pb::PinLeaderRequest { shard, to, .. }| {
             let node = (to != 0).then_some(NodeId(to));
@@ -199,7 +208,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
             self.system.administer(call, |placing| placing.pin(ShardId(shard), node)).await?;
             Ok(pb::PinLeaderResponse {})
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::pin_leader)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::pin_leader)).await
     }
 
     async fn list_operations(
@@ -208,13 +217,13 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::Operations>, Status> {
         // The leader of the system group knows what they wait for.
         let here = async |_| Ok(self.operations());
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::list_operations)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::list_operations)).await
     }
 
     async fn cancel_operation(
         &self,
         request: Request<pb::CancelOperationRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operation>, Status> {
         let here = async |pb::CancelOperationRequest { id, .. }| {
             let call = Call::new("cancel", by);
@@ -224,113 +233,113 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
             };
             Ok(self.system.administer(call, cancel).await?)
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::cancel_operation)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::cancel_operation)).await
     }
 
     async fn drain(
         &self,
         request: Request<pb::DrainRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::DrainResponse>, Status> {
         let here = |request| self.drain_here(request, by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::drain)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::drain)).await
     }
 
     async fn set_maintenance(
         &self,
         request: Request<pb::SetMaintenanceRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::SetMaintenanceRequest| {
             let duty = if request.on { NodeDuty::Follows } else { NodeDuty::Returns };
             self.set_duty(request.node, duty, by, request.reason, false).await
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_maintenance)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_maintenance)).await
     }
 
     async fn decommission(
         &self,
         request: Request<pb::DecommissionRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::DecommissionRequest| {
             let pb::DecommissionRequest { node, reason, dry_run, .. } = request;
             self.set_duty(node, NodeDuty::Leaves, by, reason, dry_run).await
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::decommission)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::decommission)).await
     }
 
     async fn recommission(
         &self,
         request: Request<pb::RecommissionRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::RecommissionRequest| {
             self.set_duty(request.node, NodeDuty::Serves, by, String::new(), false).await
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::recommission)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::recommission)).await
     }
 
     async fn remove_node(
         &self,
         request: Request<pb::RemoveNodeRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |request: pb::RemoveNodeRequest| {
             self.set_duty(request.node, NodeDuty::Gone, by, String::new(), false).await
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::remove_node)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::remove_node)).await
     }
 
     async fn pause_balancer(
         &self,
         request: Request<pb::PauseBalancerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Balancer>, Status> {
         let here = async |request: pb::PauseBalancerRequest| {
             let pb::PauseBalancerRequest { reason, duration_ms, .. } = request;
             self.set_balancer(by, balancer::pause(reason, duration_ms)?).await
         };
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::pause_balancer)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::pause_balancer)).await
     }
 
     async fn resume_balancer(
         &self,
         request: Request<pb::ResumeBalancerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Balancer>, Status> {
         let here = async |_| self.set_balancer(by, BalancerRequest::Resume).await;
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::resume_balancer)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::resume_balancer)).await
     }
 
     async fn set_throttles(
         &self,
         request: Request<pb::SetThrottlesRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Balancer>, Status> {
         let here = async |request: pb::SetThrottlesRequest| self.set_balancer(by, balancer::throttle(&request)?).await;
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_throttles)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_throttles)).await
     }
 
     async fn set_kill_switch(
         &self,
         request: Request<pb::SetKillSwitchRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::KillSwitches>, Status> {
         let here = |request| self.turn_kill_switch(request, by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::set_kill_switch)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::set_kill_switch)).await
     }
 
     async fn preview_catch_up(
         &self,
         request: Request<pb::PreviewCatchUpRequest>,
     ) -> Result<Response<pb::CatchUpPreview>, Status> {
-        answer(self.preview_all(request)).await
+        grpc_response(self.preview_all(request)).await
     }
 
     async fn get_audit_log(&self, request: Request<pb::GetAuditLogRequest>) -> Result<Response<pb::AuditLog>, Status> {
         let here = |request| self.audit_log(request);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::get_audit_log)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::get_audit_log)).await
     }
 
     async fn get_join_token(
@@ -338,70 +347,71 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         request: Request<pb::GetJoinTokenRequest>,
     ) -> Result<Response<pb::JoinToken>, Status> {
         let here = |_| self.join_token();
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::get_join_token)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::get_join_token)).await
     }
 
     async fn renew_join_token(
         &self,
         request: Request<pb::RenewJoinTokenRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::JoinToken>, Status> {
         let here = |_| self.renew_token(by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::renew_join_token)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::renew_join_token)).await
     }
 
     async fn start_scrub(
         &self,
         request: Request<pb::StartScrubRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Scrub>, Status> {
         let here = |_| self.start_scrub_here(by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::start_scrub)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::start_scrub)).await
     }
 
     async fn rebuild_shard(
         &self,
         request: Request<pb::RebuildShardRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ShardRebuild>, Status> {
         let here = |request| self.rebuild_here(request, by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::rebuild_shard)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::rebuild_shard)).await
     }
 
     async fn release_shard(
         &self,
         request: Request<pb::ReleaseShardRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ReleaseShardResponse>, Status> {
         let here = |request| self.release_here(request, by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::release_shard)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::release_shard)).await
     }
 
     async fn release_restore(
         &self,
         request: Request<pb::ReleaseRestoreRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ReleaseRestoreResponse>, Status> {
         let here = |request| self.release_restore_here(request, by);
-        self.forwarder.decide(request, here, method!(ClusterServiceClient::release_restore)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::release_restore)).await
     }
 
     async fn list_jobs(&self, request: Request<pb::ListJobsRequest>) -> Result<Response<pb::ListJobsResponse>, Status> {
-        answer(async { Ok(self.jobs(Deadline::of(request.metadata(), CALL_MAX)?).await) }).await
+        grpc_response(async { Ok(self.jobs(CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?).await) })
+            .await
     }
 
     async fn get_diagnostics(
         &self,
         request: Request<pb::GetDiagnosticsRequest>,
     ) -> Result<Response<pb::Diagnostics>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let request = request.into_inner();
             let Some(node) = diagnostics::elsewhere(&self.forwarder, request.node)? else {
                 return Ok(diagnostics::of_this_node(&self.config, &self.metrics, &*self.clock));
             };
             let there = method!(ClusterServiceClient::get_diagnostics);
-            Ok(self.forwarder.peer(node).ask(deadline, request, there).await?)
+            Ok(self.forwarder.peer(node).call(deadline, request, there).await?)
         })
         .await
     }

@@ -12,11 +12,11 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1::contact_service_client::ContactServiceClient;
 use baton_wire::pb::v1::{self as pb, ContactChange};
 use tonic::{Request, Response, Status};
@@ -36,13 +36,13 @@ impl pb::contact_service_server::ContactService for ContactService {
     async fn import(
         &self,
         request: Request<pb::ImportContactsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ImportContactsResponse>, Status> {
-        let deadline = self.0.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
-        if self.0.forwarder.forwards() {
-            answer(self.coordinate(request.into_inner(), by, deadline)).await
+        let deadline = self.0.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
+        if self.0.forwarder.may_forward() {
+            grpc_response(self.coordinate(request.into_inner(), by, deadline)).await
         } else {
-            answer(self.update_here(request.get_ref())).await
+            grpc_response(self.update_here(request.get_ref())).await
         }
     }
 }
@@ -51,9 +51,9 @@ impl ContactService {
     async fn coordinate(
         &self,
         mut request: pb::ImportContactsRequest,
-        by: &Actor,
-        deadline: Deadline,
-    ) -> Result<pb::ImportContactsResponse, Failure> {
+        by: &AuditActor,
+        deadline: CallDeadline,
+    ) -> Result<pb::ImportContactsResponse, RpcError> {
         check_workspace(request.workspace)?;
         self.0.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         request.name = import_name(&request.name)?;
@@ -112,8 +112,8 @@ impl ContactService {
         &self,
         valid: &[(usize, Contact)],
         request: &pb::ImportContactsRequest,
-        deadline: Deadline,
-    ) -> Result<Vec<Holders>, Failure> {
+        deadline: CallDeadline,
+    ) -> Result<Vec<Holders>, RpcError> {
         let addresses: Vec<_> = valid.iter().map(|(_, contact)| contact.email.clone()).collect();
         let mut all = self.0.holders(&addresses, true, deadline).await?;
         let id_of = |position: usize| request.contacts[valid[position].0].customer_id.as_str();
@@ -157,8 +157,8 @@ impl ContactService {
         &self,
         request: &mut pb::ImportContactsRequest,
         results: &mut [pb::ContactResult],
-        deadline: Deadline,
-    ) -> Result<u32, Failure> {
+        deadline: CallDeadline,
+    ) -> Result<u32, RpcError> {
         let mut suppressed = 0;
         let mut contacts = std::mem::take(&mut request.contacts);
         for _ in 0..=REFERRALS_MAX {
@@ -180,7 +180,7 @@ impl ContactService {
             };
             self.0
                 .forwarder
-                .ask_leaders(
+                .query_all_leaders(
                     deadline,
                     &*request,
                     self.update_here(request),

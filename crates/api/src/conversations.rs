@@ -9,9 +9,9 @@ mod view;
 use baton_model::conversation::AgentAction;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::AskError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::method;
-use baton_rpc::status::answer;
+use baton_rpc::status::grpc_response;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::conversation_service_client::ConversationServiceClient;
 use tonic::{Request, Response, Status};
@@ -27,59 +27,59 @@ impl pb::conversation_service_server::ConversationService for ConversationServic
     async fn list(
         &self,
         request: Request<pb::ListConversationsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ListConversationsResponse>, Status> {
-        answer(self.queue(request, by)).await
+        grpc_response(self.queue(request, by)).await
     }
 
     async fn get(&self, request: Request<pb::GetConversationRequest>) -> Result<Response<pb::Thread>, Status> {
         let here = |request, customer| self.thread(request, customer);
-        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::get)).await
+        self.messages.forwarder.serve_for_customer(request, here, method!(ConversationServiceClient::get)).await
     }
 
     async fn take(
         &self,
         request: Request<pb::ConversationAction>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ConversationActionResponse>, Status> {
         let here = |request, customer| self.act(AgentAction::Take, request, customer, by);
-        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::take)).await
+        self.messages.forwarder.serve_for_customer(request, here, method!(ConversationServiceClient::take)).await
     }
 
     async fn release(
         &self,
         request: Request<pb::ConversationAction>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ConversationActionResponse>, Status> {
         let here = |request, customer| self.act(AgentAction::Release, request, customer, by);
-        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::release)).await
+        self.messages.forwarder.serve_for_customer(request, here, method!(ConversationServiceClient::release)).await
     }
 
     async fn reply(
         &self,
         request: Request<pb::ConversationAction>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ConversationActionResponse>, Status> {
         let here = |request, customer| self.act(AgentAction::Reply, request, customer, by);
-        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::reply)).await
+        self.messages.forwarder.serve_for_customer(request, here, method!(ConversationServiceClient::reply)).await
     }
 
     async fn add_note(
         &self,
         request: Request<pb::ConversationAction>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ConversationActionResponse>, Status> {
         let here = |request, customer| self.act(AgentAction::Note, request, customer, by);
-        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::add_note)).await
+        self.messages.forwarder.serve_for_customer(request, here, method!(ConversationServiceClient::add_note)).await
     }
 
     async fn close(
         &self,
         request: Request<pb::ConversationAction>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ConversationActionResponse>, Status> {
         let here = |request, customer| self.act(AgentAction::Close, request, customer, by);
-        self.messages.forwarder.ask_owner(request, here, method!(ConversationServiceClient::close)).await
+        self.messages.forwarder.serve_for_customer(request, here, method!(ConversationServiceClient::close)).await
     }
 }
 

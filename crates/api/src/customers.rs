@@ -27,12 +27,12 @@ use baton_model::profile::SendingPause;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{instant, note};
-use baton_rpc::status::answer;
+use baton_rpc::request::{parse_optional_timestamp, validate_reason};
+use baton_rpc::status::grpc_response;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use baton_worker::customers::{LocalCustomers, ReadLevel, Staleness};
@@ -57,40 +57,40 @@ pub(crate) struct CustomerService {
 impl pb::customer_service_server::CustomerService for CustomerService {
     async fn get(&self, request: Request<pb::GetCustomerRequest>) -> Result<Response<pb::Customer>, Status> {
         let here = |request, customer| self.overview(request, customer);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::get)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::get)).await
     }
 
     async fn timeline(&self, request: Request<pb::TimelineRequest>) -> Result<Response<pb::TimelineResponse>, Status> {
         let here = |request, customer| self.timeline_here(request, customer);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::timeline)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::timeline)).await
     }
 
     async fn explain(&self, request: Request<pb::ExplainRequest>) -> Result<Response<pb::ExplainResponse>, Status> {
         let here = |request, customer| self.explain_here(request, customer);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::explain)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::explain)).await
     }
 
     async fn pause(
         &self,
         request: Request<pb::PauseCustomerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::PauseCustomerResponse>, Status> {
         let here = |pb::PauseCustomerRequest { reason, until, .. }, customer| async move {
             let by = by.owner()?;
-            let reason = note(reason)?;
-            let until = instant("until", until)?;
+            let reason = validate_reason(reason)?;
+            let until = parse_optional_timestamp("until", until)?;
             self.customers.customer(&customer).await?;
             let pause = SendingPause { by, reason, since: self.clock.now(), until };
             self.customers.done(customer, CustomerCommand::Pause(pause)).await?;
             Ok(pb::PauseCustomerResponse {})
         };
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::pause)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::pause)).await
     }
 
     async fn resume(
         &self,
         request: Request<pb::ResumeCustomerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ResumeCustomerResponse>, Status> {
         let here = |_, customer| async move {
             let by = by.owner()?;
@@ -98,16 +98,16 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             self.customers.done(customer, CustomerCommand::Resume { by, reason: String::new() }).await?;
             Ok(pb::ResumeCustomerResponse {})
         };
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::resume)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::resume)).await
     }
 
     async fn merge(
         &self,
         request: Request<pb::MergeCustomersRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::MergeCustomersResponse>, Status> {
         let here = |request, customer| self.merge_here(request, customer, by);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::merge)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::merge)).await
     }
 
     async fn export(
@@ -120,20 +120,20 @@ impl pb::customer_service_server::CustomerService for CustomerService {
             audit_export(&self.system, &request, "export customer", customer.pseudonym().to_string()).await?;
         }
         let here = |request, customer| self.export_here(request, customer);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::export)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::export)).await
     }
 
     async fn start_export(
         &self,
         request: Request<pb::StartExportRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ExportCustomerResponse>, Status> {
         let here = |pb::StartExportRequest { reason, .. }, customer: CustomerId| async move {
             let first = self.export_here(pb::ExportCustomerRequest::default(), customer.clone()).await?;
             audit_support(&self.system, Call::new("customer export", by), &customer, &reason).await?;
             Ok(first)
         };
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::start_export)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::start_export)).await
     }
 
     async fn read_histories(
@@ -146,28 +146,28 @@ impl pb::customer_service_server::CustomerService for CustomerService {
     async fn update_contact(
         &self,
         request: Request<pb::UpdateContactRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::UpdateContactResponse>, Status> {
         let here = |request, customer| self.update_contact_here(request, customer, by);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::update_contact)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::update_contact)).await
     }
 
     async fn erase(
         &self,
         request: Request<pb::EraseCustomerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::EraseCustomerResponse>, Status> {
         let here = |request, customer| self.erase_here(request, customer, by);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::erase)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::erase)).await
     }
 
     async fn allow(
         &self,
         request: Request<pb::AllowCustomerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Erasure>, Status> {
         let here = |_, customer| self.allow_here(customer, by);
-        self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::allow)).await
+        self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::allow)).await
     }
 
     async fn list_erasures(
@@ -181,14 +181,14 @@ impl pb::customer_service_server::CustomerService for CustomerService {
         &self,
         request: Request<pb::ListSegmentsRequest>,
     ) -> Result<Response<pb::ListSegmentsResponse>, Status> {
-        answer(self.segments(request)).await
+        grpc_response(self.segments(request)).await
     }
 
     async fn list_members(
         &self,
         request: Request<pb::ListMembersRequest>,
     ) -> Result<Response<pb::ListMembersResponse>, Status> {
-        answer(self.members(request)).await
+        grpc_response(self.members(request)).await
     }
 
     async fn search(
@@ -202,8 +202,8 @@ impl pb::customer_service_server::CustomerService for CustomerService {
         &self,
         request: Request<pb::FindCustomersRequest>,
     ) -> Result<Response<pb::FindCustomersResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             self.find_within(&self.forwarder, request.get_ref(), deadline).await
         })
         .await

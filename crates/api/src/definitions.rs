@@ -23,12 +23,12 @@ use baton_journey::references::parse_name;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::clock::Clock;
 use baton_ports::errors::DefinitionsError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::forward::Forwarder;
-use baton_rpc::request::{RequestError, check_workspace, wrong};
-use baton_rpc::status::faults::fault_to_pb;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::status::document_errors::document_error_to_pb;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_rpc::{method, page};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
@@ -60,16 +60,16 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
     async fn apply(
         &self,
         request: Request<pb::ApplyRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ApplyResponse>, Status> {
-        answer(async {
+        grpc_response(async {
             // Waiting for every shard takes as long as the slowest takes to find a leader.
-            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+            let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
             let request = request.into_inner();
             let publish = |dry_run| {
                 let here = |request| self.publish_here(parse_apply(request, by));
                 let request = pb::ApplyRequest { dry_run, ..request.clone() };
-                self.forwarder.ask_system(deadline, request, here, method!(DefinitionServiceClient::apply))
+                self.forwarder.call_system_leader(deadline, request, here, method!(DefinitionServiceClient::apply))
             };
             if !request.prune {
                 return publish(request.dry_run).await;
@@ -86,37 +86,37 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
     async fn delete(
         &self,
         request: Request<pb::DeleteDefinitionsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ApplyResponse>, Status> {
-        answer(Box::pin(self.delete_named(request, by))).await
+        grpc_response(Box::pin(self.delete_named(request, by))).await
     }
 
     async fn roll_out(
         &self,
         request: Request<pb::RollOutRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::RollOutResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
             let here = |request| self.roll_out_here(request, by);
             self.forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(DefinitionServiceClient::roll_out))
+                .call_system_leader(deadline, request.into_inner(), here, method!(DefinitionServiceClient::roll_out))
                 .await
         })
         .await
     }
 
     async fn validate(&self, request: Request<pb::ValidateRequest>) -> Result<Response<pb::ValidateResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let pb::ValidateRequest { workspace, files, detailed } = request.into_inner();
             check_workspace(workspace)?;
             let request = ApplyRequest { sources: sources(files)?, dry_run: true, ..ApplyRequest::default() };
             self.check_disk()?;
             let outcome = if detailed {
-                deadline.bound(self.journeys.dry_run(request)).await?
+                deadline.run(self.journeys.dry_run(request)).await?
             } else {
-                deadline.bound(self.definitions.apply(&request)).await?
+                deadline.run(self.definitions.apply(&request)).await?
             };
             let response = match outcome {
                 Ok(ApplyReport { changed, consequences, .. }) => {
@@ -133,9 +133,10 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
                         names
                     }
                 }
-                Err(DefinitionsError::Invalid { faults }) => {
-                    pb::ValidateResponse { errors: faults.iter().map(fault_to_pb).collect(), ..Default::default() }
-                }
+                Err(DefinitionsError::Invalid { faults }) => pb::ValidateResponse {
+                    errors: faults.iter().map(document_error_to_pb).collect(),
+                    ..Default::default()
+                },
                 Err(other) => return Err(other.into()),
             };
             Ok(response)
@@ -144,14 +145,14 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
     }
 
     async fn get(&self, request: Request<pb::GetDefinitionRequest>) -> Result<Response<pb::Definition>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let pb::GetDefinitionRequest { workspace, kind, id, version } = request.into_inner();
             check_workspace(workspace)?;
             required("kind", &kind, "`Journey`")?;
             required("id", &id, "`welcome`")?;
             let version = (version != 0).then_some(DefinitionsVersion(version));
-            let document = deadline.bound(self.definitions.view(kind, id, version)).await?;
+            let document = deadline.run(self.definitions.view(kind, id, version)).await?;
             Ok(document_to_pb(document?))
         })
         .await
@@ -161,21 +162,21 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
         &self,
         request: Request<pb::ListDefinitionsRequest>,
     ) -> Result<Response<pb::ListDefinitionsResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let pb::ListDefinitionsRequest { workspace, kind, page_size, page_token, uses } = request.into_inner();
             check_workspace(workspace)?;
             let size = page::size(page_size)?;
             let list = format!("definitions {kind}{uses}");
-            let after = page::place(&list, &page_token)?;
+            let after = page::decode_token(&list, &page_token)?;
             if !kind.is_empty() && DocumentKind::from_name(&kind).is_none() {
                 return Err(DefinitionsError::NotFound { kind, id: "*".to_owned() }.into());
             }
-            let mut documents = deadline.bound(self.definitions.views()).await??;
+            let mut documents = deadline.run(self.definitions.views()).await??;
             documents.retain(|document| kind.is_empty() || document.kind == kind);
             if !uses.is_empty() {
                 let used = parse_name(&uses)
-                    .ok_or_else(|| wrong("uses", "expected a kind and an id, such as `Segment/buyers`"))?;
+                    .ok_or_else(|| invalid_field("uses", "expected a kind and an id, such as `Segment/buyers`"))?;
                 let users = self.definitions.users(used).await?;
                 documents.retain(|document| {
                     users.iter().any(|(kind, id)| kind.name() == document.kind && *id == document.id)
@@ -203,24 +204,27 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
     async fn send_test(
         &self,
         request: Request<pb::SendTestRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::SendTestResponse>, Status> {
-        answer(Box::pin(self.send_one_test(request, by))).await
+        grpc_response(Box::pin(self.send_one_test(request, by))).await
     }
 }
 
 impl DefinitionService {
-    async fn publish_here(&self, request: Result<ApplyRequest, RequestError>) -> Result<pb::ApplyResponse, Failure> {
+    async fn publish_here(&self, request: Result<ApplyRequest, RequestError>) -> Result<pb::ApplyResponse, RpcError> {
         Ok(report_to_pb(self.publish(request?).await?))
     }
 }
 
-fn parse_apply(request: pb::ApplyRequest, by: &Actor) -> Result<ApplyRequest, RequestError> {
+fn parse_apply(request: pb::ApplyRequest, by: &AuditActor) -> Result<ApplyRequest, RequestError> {
     let pb::ApplyRequest { workspace, files, running, dry_run, no_wait, edited_version, prune, .. } = request;
     check_workspace(workspace)?;
     let exit = exits(running)?;
     if exit && !prune {
-        return Err(wrong("running", "RUNNING_EXIT applies only to deleted journeys: set `prune`, or omit `running`"));
+        return Err(invalid_field(
+            "running",
+            "RUNNING_EXIT applies only to deleted journeys: set `prune`, or omit `running`",
+        ));
     }
     Ok(ApplyRequest {
         sources: sources(files)?,
@@ -238,7 +242,7 @@ fn parse_apply(request: pb::ApplyRequest, by: &Actor) -> Result<ApplyRequest, Re
 /// Whether the enrolments of deleted journeys exit.
 fn exits(running: i32) -> Result<bool, RequestError> {
     let unknown = |_| {
-        wrong(
+        invalid_field(
             "running",
             format!("{running} is not a value that this release supports: use RUNNING_PIN, or omit the field"),
         )
@@ -248,13 +252,17 @@ fn exits(running: i32) -> Result<bool, RequestError> {
 
 pub(crate) fn sources(files: Vec<pb::DocumentFile>) -> Result<Vec<pb::DocumentFile>, RequestError> {
     if files.is_empty() {
-        return Err(wrong("files", "is empty: send at least one file that contains documents"));
+        return Err(invalid_field("files", "is empty: send at least one file that contains documents"));
     }
     Ok(files)
 }
 
 fn required(field: &'static str, text: &str, example: &str) -> Result<(), RequestError> {
-    if text.is_empty() { Err(wrong(field, format!("is required: expected a value such as {example}"))) } else { Ok(()) }
+    if text.is_empty() {
+        Err(invalid_field(field, format!("is required: expected a value such as {example}")))
+    } else {
+        Ok(())
+    }
 }
 
 fn report_to_pb(report: ApplyReport) -> pb::ApplyResponse {
@@ -275,7 +283,7 @@ pub(crate) fn warning_texts(consequences: &Consequences) -> Vec<String> {
 }
 
 pub(crate) fn warning_details(consequences: &Consequences) -> Vec<pb::DocumentError> {
-    consequences.warnings.iter().map(fault_to_pb).collect()
+    consequences.warnings.iter().map(document_error_to_pb).collect()
 }
 
 fn names(changed: &[DocumentChange]) -> Vec<String> {
@@ -291,7 +299,7 @@ fn page_of(documents: Vec<DocumentView>, after: Option<&str>, size: usize, list:
     let more = rest.len() > size;
     rest.truncate(size);
     let last = rest.last().filter(|_| more);
-    let next_page_token = last.map(|document| page::token(list, &name(document))).unwrap_or_default();
+    let next_page_token = last.map(|document| page::encode_token(list, &name(document))).unwrap_or_default();
     let bare = |document: DocumentView| pb::Definition { text: String::new(), ..document_to_pb(document) };
     pb::ListDefinitionsResponse { definitions: rest.into_iter().map(bare).collect(), next_page_token }
 }

@@ -4,12 +4,12 @@ use baton_model::access::{AccessRequirement, Role};
 use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_ports::errors::{ClusterError, DefinitionsError};
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, wrong};
-use baton_rpc::server::pass::Pass;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::server::admitted_call::AdmittedCall;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_storage::records::drafts;
 use baton_wire::credential::principal;
 use baton_wire::instant;
@@ -41,8 +41,13 @@ impl pb::draft_service_server::DraftService for DraftService {
             self.catch_up().await?;
             Ok(pb::ListDraftsResponse { drafts: self.all().await? })
         };
-        answer(self.0.forwarder.ask_system(deadline, request.into_inner(), here, method!(DraftServiceClient::list)))
-            .await
+        grpc_response(self.0.forwarder.call_system_leader(
+            deadline,
+            request.into_inner(),
+            here,
+            method!(DraftServiceClient::list),
+        ))
+        .await
     }
 
     async fn get(&self, request: Request<pb::GetDraftRequest>) -> Result<Response<pb::Draft>, Status> {
@@ -51,24 +56,38 @@ impl pb::draft_service_server::DraftService for DraftService {
             self.catch_up().await?;
             Ok(self.stored(&name).await?.ok_or(DefinitionsError::NotFound { kind: "Draft".to_owned(), id: name })?)
         };
-        answer(self.0.forwarder.ask_system(deadline, request.into_inner(), here, method!(DraftServiceClient::get)))
-            .await
+        grpc_response(self.0.forwarder.call_system_leader(
+            deadline,
+            request.into_inner(),
+            here,
+            method!(DraftServiceClient::get),
+        ))
+        .await
     }
 
-    async fn save(&self, request: Request<pb::SaveDraftRequest>, by: &Actor) -> Result<Response<pb::Draft>, Status> {
-        request.get_mut().protect_others |= !Pass::allows(&request, AccessRequirement::OneOf(&[Role::Author]));
+    async fn save(
+        &self,
+        request: Request<pb::SaveDraftRequest>,
+        by: &AuditActor,
+    ) -> Result<Response<pb::Draft>, Status> {
+        request.get_mut().protect_others |= !AdmittedCall::allows(&request, AccessRequirement::OneOf(&[Role::Author]));
         let deadline = self.admit(request.get_ref().workspace, &request)?;
         let here = |request| self.save_here(request, by);
-        answer(self.0.forwarder.ask_system(deadline, request.into_inner(), here, method!(DraftServiceClient::save)))
-            .await
+        grpc_response(self.0.forwarder.call_system_leader(
+            deadline,
+            request.into_inner(),
+            here,
+            method!(DraftServiceClient::save),
+        ))
+        .await
     }
 }
 
 impl DraftService {
-    fn admit<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<Deadline, Failure> {
+    fn admit<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
         check_workspace(workspace)?;
         self.0.system.check_format(DataFormat::DRAFTS)?;
-        Ok(Deadline::of(request.metadata(), CALL_MAX)?)
+        Ok(CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?)
     }
 
     /// A leader that was just elected may not yet have applied the last save that its predecessor acknowledged.
@@ -84,11 +103,13 @@ impl DraftService {
         all.map_err(ClusterError::unavailable)?.map_err(ClusterError::unavailable)
     }
 
-    async fn stored(&self, name: &str) -> Result<Option<pb::Draft>, Failure> {
+    async fn stored(&self, name: &str) -> Result<Option<pb::Draft>, RpcError> {
         if !(1..=NAME_BYTES_MAX).contains(&name.len()) {
-            return Err(
-                wrong("name", format!("expected 1 to {NAME_BYTES_MAX} bytes, such as `Journey/welcome`")).into()
-            );
+            return Err(invalid_field(
+                "name",
+                format!("expected 1 to {NAME_BYTES_MAX} bytes, such as `Journey/welcome`"),
+            )
+            .into());
         }
         let name = name.to_owned();
         let row =
@@ -96,7 +117,7 @@ impl DraftService {
         Ok(row.map(|row| decode(&row)).transpose().map_err(ClusterError::unavailable)?)
     }
 
-    async fn save_here(&self, request: pb::SaveDraftRequest, by: &Actor) -> Result<pb::Draft, Failure> {
+    async fn save_here(&self, request: pb::SaveDraftRequest, by: &AuditActor) -> Result<pb::Draft, RpcError> {
         let pb::SaveDraftRequest { name, revision, files, base_version, protect_others, .. } = request;
         let editor = by.to_string();
         check_size(&files)?;
@@ -146,7 +167,7 @@ impl DraftService {
     }
 
     /// The name of the draft that must make room for a new one, if any must.
-    async fn to_replace(&self, only_of: Option<&Actor>) -> Result<Option<String>, ClusterError> {
+    async fn to_replace(&self, only_of: Option<&AuditActor>) -> Result<Option<String>, ClusterError> {
         let all = self.all().await?;
         if all.len() < DRAFTS_MAX {
             return Ok(None);
@@ -165,7 +186,7 @@ impl DraftService {
 fn check_size(files: &[pb::DocumentFile]) -> Result<(), RequestError> {
     if files.len() > FILES_MAX || files.iter().map(|file| file.name.len() + file.text.len()).sum::<usize>() > BYTES_MAX
     {
-        return Err(wrong(
+        return Err(invalid_field(
             "files",
             format!("a draft can have {FILES_MAX} files with {} KiB in total", BYTES_MAX >> 10),
         ));
@@ -173,6 +194,6 @@ fn check_size(files: &[pb::DocumentFile]) -> Result<(), RequestError> {
     Ok(())
 }
 
-fn is_own(draft: &pb::Draft, by: &Actor) -> bool {
+fn is_own(draft: &pb::Draft, by: &AuditActor) -> bool {
     !draft.has_other_editors && principal(&draft.editor) == principal(by.as_str())
 }

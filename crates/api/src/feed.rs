@@ -1,11 +1,11 @@
 //! `baton.v1.FeedService`. Any node reads the feed, and the leader of the suppression list changes its consumers.
 
 use baton_jobs::feed::Feed;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace};
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::feed_service_client::FeedServiceClient;
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
@@ -29,9 +29,9 @@ impl pb::feed_service_server::FeedService for FeedService {
     async fn create_consumer(
         &self,
         request: Request<pb::CreateConsumerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Consumer>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::CreateConsumerRequest| async move { self.feed.create(request, by).await };
         self.leader.ask(request, here, method!(FeedServiceClient::create_consumer)).await
     }
@@ -40,7 +40,7 @@ impl pb::feed_service_server::FeedService for FeedService {
         &self,
         request: Request<pb::ListConsumersRequest>,
     ) -> Result<Response<pb::ListConsumersResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |_| async move { Ok(pb::ListConsumersResponse { consumers: self.feed.statuses().await? }) };
         self.leader.ask(request, here, method!(FeedServiceClient::list_consumers)).await
     }
@@ -48,9 +48,9 @@ impl pb::feed_service_server::FeedService for FeedService {
     async fn reset_consumer(
         &self,
         request: Request<pb::ResetConsumerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Consumer>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::ResetConsumerRequest| async move { self.feed.reset(request, by).await };
         self.leader.ask(request, here, method!(FeedServiceClient::reset_consumer)).await
     }
@@ -58,9 +58,9 @@ impl pb::feed_service_server::FeedService for FeedService {
     async fn delete_consumer(
         &self,
         request: Request<pb::DeleteConsumerRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::DeleteConsumerResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::DeleteConsumerRequest| async move {
             self.feed.delete(&request.name, by).await.map(|()| pb::DeleteConsumerResponse {})
         };
@@ -71,7 +71,7 @@ impl pb::feed_service_server::FeedService for FeedService {
         &self,
         request: Request<pb::AcknowledgeRequest>,
     ) -> Result<Response<pb::AcknowledgeResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::AcknowledgeRequest| async move {
             self.feed.acknowledge(&request.consumer, &request.cursor).await.map(|()| pb::AcknowledgeResponse {})
         };
@@ -82,16 +82,17 @@ impl pb::feed_service_server::FeedService for FeedService {
         &self,
         request: Request<pb::ListChangedRequest>,
     ) -> Result<Response<pb::ListChangedResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::ListChangedRequest| async move { self.feed.list_changed(&request.cursor).await };
         self.leader.ask(request, here, method!(FeedServiceClient::list_changed)).await
     }
 
     async fn read(&self, request: Request<pb::ReadFeedRequest>) -> Result<Response<pb::ChangeBatch>, Status> {
-        answer(async {
+        grpc_response(async {
             check_workspace(request.get_ref().workspace)?;
-            let batch =
-                Deadline::of(request.metadata(), CALL_MAX)?.bound(self.feed.read(request.get_ref().clone())).await??;
+            let batch = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?
+                .run(self.feed.read(request.get_ref().clone()))
+                .await??;
             self.audit(&request).await?;
             Ok(batch)
         })
@@ -102,7 +103,7 @@ impl pb::feed_service_server::FeedService for FeedService {
         &self,
         request: Request<pb::ReadFeedRequest>,
     ) -> Result<Response<BoxStream<'static, Result<pb::ChangeBatch, Status>>>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let batches = self.feed.clone().follow(request.get_ref().clone()).await?;
         self.audit(&request).await?;
         let mut ending = self.ending.clone();
@@ -113,7 +114,7 @@ impl pb::feed_service_server::FeedService for FeedService {
 }
 
 impl FeedService {
-    async fn audit(&self, request: &Request<pb::ReadFeedRequest>) -> Result<(), Failure> {
+    async fn audit(&self, request: &Request<pb::ReadFeedRequest>) -> Result<(), RpcError> {
         audit_export(
             &self.feed.customers.system,
             request,

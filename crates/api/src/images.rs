@@ -8,10 +8,10 @@ use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_ports::errors::ClusterError;
 use baton_ports::public_paths::IMAGES;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_storage::records::images::{self, ImageRecord};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -37,7 +37,10 @@ pub(crate) struct ImageService(pub(crate) DefinitionService);
 #[baton_macros::grpc_service]
 impl pb::image_service_server::ImageService for ImageService {
     async fn upload(&self, request: Request<pb::UploadImageRequest>) -> Result<Response<pb::Image>, Status> {
-        self.0.forwarder.decide(request, |request| self.upload_here(request), method!(ImageServiceClient::upload)).await
+        self.0
+            .forwarder
+            .serve_on_system_leader(request, |request| self.upload_here(request), method!(ImageServiceClient::upload))
+            .await
     }
 
     async fn list(&self, request: Request<pb::ListImagesRequest>) -> Result<Response<pb::ListImagesResponse>, Status> {
@@ -46,23 +49,27 @@ impl pb::image_service_server::ImageService for ImageService {
             all.sort_by_key(|image| Reverse(image.uploaded_at));
             Ok(pb::ListImagesResponse { images: all.iter().map(|image| self.to_pb(image)).collect() })
         };
-        self.0.forwarder.decide(request, here, method!(ImageServiceClient::list)).await
+        self.0.forwarder.serve_on_system_leader(request, here, method!(ImageServiceClient::list)).await
     }
 
     async fn delete(
         &self,
         request: Request<pb::DeleteImageRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::DeleteImageResponse>, Status> {
         self.0
             .forwarder
-            .decide(request, |request| self.delete_here(request, by), method!(ImageServiceClient::delete))
+            .serve_on_system_leader(
+                request,
+                |request| self.delete_here(request, by),
+                method!(ImageServiceClient::delete),
+            )
             .await
     }
 }
 
 impl ImageService {
-    async fn upload_here(&self, request: pb::UploadImageRequest) -> Result<pb::Image, Failure> {
+    async fn upload_here(&self, request: pb::UploadImageRequest) -> Result<pb::Image, RpcError> {
         let pb::UploadImageRequest { workspace, content, file_name } = request;
         let id = id_of(&content)?;
         if self.0.links.url.is_none() {
@@ -94,8 +101,8 @@ impl ImageService {
     async fn delete_here(
         &self,
         request: pb::DeleteImageRequest,
-        by: &Actor,
-    ) -> Result<pb::DeleteImageResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::DeleteImageResponse, RpcError> {
         let Some(image) = self.all(request.workspace).await?.into_iter().find(|image| image.id == request.id) else {
             return Ok(pb::DeleteImageResponse { deleted: false });
         };
@@ -112,7 +119,7 @@ impl ImageService {
         Ok(pb::DeleteImageResponse { deleted: true })
     }
 
-    async fn all(&self, workspace: u32) -> Result<Vec<ImageRecord>, Failure> {
+    async fn all(&self, workspace: u32) -> Result<Vec<ImageRecord>, RpcError> {
         check_workspace(workspace)?;
         self.0.system.check_format(DataFormat::BLOCKS)?;
         Ok(self.0.system.read(images::all).await.map_err(ClusterError::unavailable)?)
@@ -128,16 +135,22 @@ impl ImageService {
 /// Only the content decides the format, whatever the file is called.
 fn id_of(content: &[u8]) -> Result<String, RequestError> {
     if content.len() > BYTES_MAX {
-        return Err(wrong("content", "the image is larger than 1 MiB: a width of 1,200 pixels is enough for an email"));
+        return Err(invalid_field(
+            "content",
+            "the image is larger than 1 MiB: a width of 1,200 pixels is enough for an email",
+        ));
     }
     let (extension, size) = match (imagesize::image_type(content), imagesize::blob_size(content)) {
         (Ok(ImageType::Png), Ok(size)) => ("png", size),
         (Ok(ImageType::Jpeg), Ok(size)) => ("jpeg", size),
         (Ok(ImageType::Gif), Ok(size)) => ("gif", size),
-        _ => return Err(wrong("content", "expected a PNG, JPEG or GIF image, which all email programs show")),
+        _ => return Err(invalid_field("content", "expected a PNG, JPEG or GIF image, which all email programs show")),
     };
     if ![size.width, size.height].iter().all(|side| (1..=SIDE_PIXELS_MAX).contains(side)) {
-        return Err(wrong("content", format!("expected an image of 1 to {SIDE_PIXELS_MAX} pixels on each side")));
+        return Err(invalid_field(
+            "content",
+            format!("expected an image of 1 to {SIDE_PIXELS_MAX} pixels on each side"),
+        ));
     }
     let hash = Sha256::digest(content)[..16].iter().fold(0_u128, |hash, byte| hash << 8 | u128::from(*byte));
     Ok(format!("{hash:032x}.{extension}"))

@@ -18,9 +18,9 @@ use baton_ports::errors::AskError;
 use baton_ports::events::{EventAnswer, Events, IngestEvent, WhenParked};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, customer, wrong};
-use baton_rpc::server::pass::Pass;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_customer_id};
+use baton_rpc::server::admitted_call::AdmittedCall;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_storage::records::erasures;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::inbox_service_client::InboxServiceClient;
@@ -76,16 +76,18 @@ enum InboxAct {
 #[baton_macros::grpc_service]
 impl pb::inbox_service_server::InboxService for InboxService {
     async fn create_key(&self, request: Request<pb::CreateInboxKeyRequest>) -> Result<Response<pb::InboxKey>, Status> {
-        answer(async {
-            let pass = request.extensions().get::<Arc<Pass>>().cloned();
+        grpc_response(async {
+            let pass = request.extensions().get::<Arc<AdmittedCall>>().cloned();
             let pb::CreateInboxKeyRequest { workspace, customer_id, lifetime_seconds } = request.into_inner();
             check_workspace(workspace)?;
             let lifetime = if lifetime_seconds == 0 { LIFETIME } else { Duration::from_secs(lifetime_seconds.into()) };
             if lifetime > LIFETIME_MAX {
-                return Err(wrong("lifetime_seconds", format!("must be at most {}", LIFETIME_MAX.as_secs())).into());
+                return Err(
+                    invalid_field("lifetime_seconds", format!("must be at most {}", LIFETIME_MAX.as_secs())).into()
+                );
             }
-            let issuer = pass.as_deref().and_then(Pass::secret);
-            let (inbox_key, end) = self.keys.issue(&customer(&customer_id)?, lifetime, issuer)?;
+            let issuer = pass.as_deref().and_then(AdmittedCall::secret);
+            let (inbox_key, end) = self.keys.issue(&parse_customer_id(&customer_id)?, lifetime, issuer)?;
             Ok(pb::InboxKey { inbox_key, expire_time: Some(instant::to_pb(end)) })
         })
         .await
@@ -98,7 +100,7 @@ impl pb::inbox_service_server::InboxService for InboxService {
 
     async fn update(&self, request: Request<pb::UpdateInboxRequest>) -> Result<Response<pb::Inbox>, Status> {
         let InboxHolder { customer, has_links, issued_at } =
-            self.keys.holder(&request.get_ref().inbox_key).map_err(Failure::InboxKey)?;
+            self.keys.holder(&request.get_ref().inbox_key).map_err(RpcError::InboxKey)?;
         let here = |request, customer| async move {
             if self.is_erased_since(&customer, issued_at).await? {
                 return Ok(pb::Inbox::default());
@@ -107,10 +109,10 @@ impl pb::inbox_service_server::InboxService for InboxService {
             let messages: Vec<pb::InboxMessage> = inbox.into_iter().map(to_pb).collect();
             Ok(pb::Inbox { unseen_count: messages.iter().map(|message| u32::from(!message.seen)).sum(), messages })
         };
-        if !self.forwarder.forwards() {
+        if !self.forwarder.may_forward() {
             let primary = request.metadata().get_bin(PRIMARY_KEY).and_then(|id| id.to_bytes().ok());
             let primary = primary.and_then(|id| CustomerId::new(str::from_utf8(&id).ok()?).ok());
-            return answer(here(request.into_inner(), primary.unwrap_or(customer))).await;
+            return grpc_response(here(request.into_inner(), primary.unwrap_or(customer))).await;
         }
         let (metadata, _, message) = request.into_parts();
         let mut customer = customer;
@@ -120,11 +122,11 @@ impl pb::inbox_service_server::InboxService for InboxService {
                 method!(InboxServiceClient::update)(channel, request)
             };
             let request = Request::from_parts(metadata.clone(), Extensions::default(), message.clone());
-            let reply = self.forwarder.ask_leader_of(customer.clone(), request, here, there).await;
+            let reply = self.forwarder.serve_on_customer_leader(customer.clone(), request, here, there).await;
             let Some(primary) = reply.as_ref().err().and_then(merged_into) else { return reply };
             customer = primary;
         }
-        Err(Failure::from(AskError::Merging).into())
+        Err(RpcError::from(AskError::Merging).into())
     }
 }
 
@@ -234,7 +236,7 @@ fn acts(request: &pb::UpdateInboxRequest) -> Result<Vec<(SendId, InboxAct)>, Req
         ("dismissed", &request.dismissed, InboxAct::Dismissed),
     ];
     let all = lists.into_iter().flat_map(|(field, ids, act)| ids.iter().map(move |id| (field, id, act)));
-    all.map(|(field, id, act)| Ok((id.parse().map_err(|error| wrong(field, error))?, act))).collect()
+    all.map(|(field, id, act)| Ok((id.parse().map_err(|error| invalid_field(field, error))?, act))).collect()
 }
 
 pub(crate) fn to_pb((send, InboxMessage { title, text, data }, place): Filed) -> pb::InboxMessage {

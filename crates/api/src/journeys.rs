@@ -22,13 +22,13 @@ use baton_model::format::DataFormat;
 use baton_model::text_id::{CorrelationKey, CustomerId, JourneyId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, SCAN_TIMEOUT_MAX};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{check_workspace, note, optional, wrong};
-use baton_rpc::server::pass::Pass;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::{check_workspace, invalid_field, parse_optional_id, validate_reason};
+use baton_rpc::server::admitted_call::AdmittedCall;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_worker::customers::LocalCustomers;
@@ -54,14 +54,14 @@ impl pb::journey_service_server::JourneyService for JourneyService {
         &self,
         request: Request<pb::ListJourneysRequest>,
     ) -> Result<Response<pb::ListJourneysResponse>, Status> {
-        answer(self.outlines(request.get_ref())).await
+        grpc_response(self.outlines(request.get_ref())).await
     }
 
     async fn stats(&self, request: Request<pb::StatsRequest>) -> Result<Response<pb::StatsResponse>, Status> {
-        answer(async {
-            let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
             let mut stats = self.stats_of_all(deadline, request.get_ref()).await?;
-            if Pass::key_without_read(&request).is_some() {
+            if AdmittedCall::key_without_read(&request).is_some() {
                 stats.rows.iter_mut().for_each(rows::remove_examples);
             }
             Ok(stats)
@@ -74,17 +74,17 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     }
 
     async fn simulate(&self, request: Request<pb::SimulateRequest>) -> Result<Response<pb::SimulateResponse>, Status> {
-        if let Some(key) = Pass::key_without_read(&request).filter(|_| request.get_ref().events.is_empty()) {
+        if let Some(key) = AdmittedCall::key_without_read(&request).filter(|_| request.get_ref().events.is_empty()) {
             // Without events of its own, a simulation replays the customer's history.
-            return Err(Failure::Access(AccessError::Role { key, needed: &[Role::Read] }).into());
+            return Err(RpcError::Access(AccessError::Role { key, needed: &[Role::Read] }).into());
         }
         let here = |request, customer| self.simulate_here(request, customer);
-        self.forwarder.ask_owner(request, here, method!(JourneyServiceClient::simulate)).await
+        self.forwarder.serve_for_customer(request, here, method!(JourneyServiceClient::simulate)).await
     }
 
     async fn get_stats(&self, request: Request<pb::GetStatsRequest>) -> Result<Response<pb::GetStatsResponse>, Status> {
-        answer(async {
-            let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+        grpc_response(async {
+            let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
             check_workspace(request.get_ref().workspace)?;
             self.enrolments(deadline, request.get_ref()).await
         })
@@ -92,9 +92,9 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     }
 
     async fn preview(&self, request: Request<pb::PreviewRequest>) -> Result<Response<pb::PreviewResponse>, Status> {
-        answer(async {
-            let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
-            if Pass::key_without_read(&request).is_some() {
+        grpc_response(async {
+            let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
+            if AdmittedCall::key_without_read(&request).is_some() {
                 self.world_with(&request.get_ref().files).await?;
                 return Ok(pb::PreviewResponse { counts_withheld: true, ..Default::default() });
             }
@@ -106,10 +106,10 @@ impl pb::journey_service_server::JourneyService for JourneyService {
     async fn end_journey(
         &self,
         request: Request<pb::EndJourneyRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::EndJourneyResponse>, Status> {
         let here = |request, customer| self.end_here(request, customer, by);
-        self.forwarder.ask_owner(request, here, method!(JourneyServiceClient::end_journey)).await
+        self.forwarder.serve_for_customer(request, here, method!(JourneyServiceClient::end_journey)).await
     }
 }
 
@@ -118,13 +118,13 @@ impl JourneyService {
         &self,
         request: pb::EndJourneyRequest,
         customer: CustomerId,
-        by: &Actor,
-    ) -> Result<pb::EndJourneyResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::EndJourneyResponse, RpcError> {
         let pb::EndJourneyRequest { journey, key, reason, .. } = request;
-        let journey = JourneyId::new(&journey).map_err(|error| wrong("journey", error))?;
-        let key = optional("key", &key, CorrelationKey::new)?;
+        let journey = JourneyId::new(&journey).map_err(|error| invalid_field("journey", error))?;
+        let key = parse_optional_id("key", &key, CorrelationKey::new)?;
         let by = by.owner()?;
-        let reason = note(reason)?;
+        let reason = validate_reason(reason)?;
         self.system.check_format(DataFormat::SUPPORT_ACTIONS)?;
         let known = self.customers.customer(&customer).await?;
         let is_in = known.sections().enrolments.live.values().any(|one| one.journey == journey);

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use baton_control::suppression::SuppressionList;
 use baton_ports::errors::ClusterError;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::status::{RpcError, grpc_response};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
@@ -23,24 +23,24 @@ impl ListLeader {
         there: impl FnOnce(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let leader = self.list.leader();
             // Without a list, `here` names the data format that the call needs.
             if leader == Some(self.forwarder.routing.here().node) || !self.list.exists() {
-                return deadline.bound(Box::pin(here(request.into_inner()))).await?;
+                return deadline.run(Box::pin(here(request.into_inner()))).await?;
             }
             let node = self
                 .forwarder
                 .routing
                 .peers()
                 .into_iter()
-                .find(|peer| Some(peer.node) == leader && self.forwarder.forwards());
+                .find(|peer| Some(peer.node) == leader && self.forwarder.may_forward());
             let node = node.ok_or_else(|| ClusterError::unavailable("the suppression list has no leader"))?;
-            Ok(self.forwarder.peer(node).ask(deadline, request.into_inner(), there).await?)
+            Ok(self.forwarder.peer(node).call(deadline, request.into_inner(), there).await?)
         })
         .await
     }

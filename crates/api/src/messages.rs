@@ -32,12 +32,12 @@ use baton_model::send::OutboundMessage as SendRecord;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::answer;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::grpc_response;
 use baton_storage::records::attempts;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
@@ -69,7 +69,7 @@ impl pb::message_service_server::MessageService for MessageService {
         request: Request<pb::SendMessageRequest>,
     ) -> Result<Response<pb::SendMessageResponse>, Status> {
         let here = |request, customer| self.send_here(request, customer);
-        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::send)).await
+        self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::send)).await
     }
 
     async fn list(
@@ -77,7 +77,7 @@ impl pb::message_service_server::MessageService for MessageService {
         request: Request<pb::ListMessagesRequest>,
     ) -> Result<Response<pb::ListMessagesResponse>, Status> {
         if request.get_ref().customer_id.is_empty() {
-            return answer(self.list_of_all(request)).await;
+            return grpc_response(self.list_of_all(request)).await;
         }
         let here = |request: pb::ListMessagesRequest, customer| async move {
             if !request.page_token.is_empty() {
@@ -86,7 +86,7 @@ impl pb::message_service_server::MessageService for MessageService {
             }
             self.list_here(request).await
         };
-        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::list)).await
+        self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::list)).await
     }
 
     async fn get_content(
@@ -96,7 +96,7 @@ impl pb::message_service_server::MessageService for MessageService {
         let here = |request: pb::GetMessageContentRequest, customer| async move {
             Ok(self.content(&customer, send_id(&request.message_id)?).await?)
         };
-        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::get_content)).await
+        self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::get_content)).await
     }
 
     async fn report_outcome(
@@ -107,36 +107,48 @@ impl pb::message_service_server::MessageService for MessageService {
             self.report(reports::parse(request, customer)?).await?;
             Ok(pb::ReportOutcomeResponse {})
         };
-        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::report_outcome)).await
+        self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::report_outcome)).await
     }
 
     async fn find(
         &self,
         request: Request<pb::FindMessagesRequest>,
     ) -> Result<Response<pb::FindMessagesResponse>, Status> {
-        answer(async { self.find_within(request.get_ref(), Deadline::of(request.metadata(), CALL_MAX)?).await }).await
+        grpc_response(async {
+            self.find_within(request.get_ref(), CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?)
+                .await
+        })
+        .await
     }
 
     async fn get_opt_out(&self, request: Request<pb::GetOptOutRequest>) -> Result<Response<pb::OptOut>, Status> {
         self.forwarder
-            .decide(request, |request| self.opt_out_here(request), method!(MessageServiceClient::get_opt_out))
+            .serve_on_system_leader(
+                request,
+                |request| self.opt_out_here(request),
+                method!(MessageServiceClient::get_opt_out),
+            )
             .await
     }
 
     async fn set_opt_out(
         &self,
         request: Request<pb::SetOptOutRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::SetOptOutResponse>, Status> {
         self.forwarder
-            .decide(request, |request| self.set_opt_out_here(request, by), method!(MessageServiceClient::set_opt_out))
+            .serve_on_system_leader(
+                request,
+                |request| self.set_opt_out_here(request, by),
+                method!(MessageServiceClient::set_opt_out),
+            )
             .await
     }
 
     async fn retry(
         &self,
         request: Request<pb::RetryMessageRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::RetryMessageResponse>, Status> {
         let here = |request: pb::RetryMessageRequest, customer| async move {
             let send = send_id(&request.message_id)?;
@@ -147,35 +159,35 @@ impl pb::message_service_server::MessageService for MessageService {
             }
             Ok(self.redeliver(customer, send, true, by.owner()?).await?)
         };
-        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::retry)).await
+        self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::retry)).await
     }
 
     async fn drop(
         &self,
         request: Request<pb::DropMessageRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::DropMessageResponse>, Status> {
         let here = |request: pb::DropMessageRequest, customer| async move {
             self.redeliver(customer, send_id(&request.message_id)?, false, by.owner()?).await?;
             Ok(pb::DropMessageResponse {})
         };
-        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::drop)).await
+        self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::drop)).await
     }
 
     async fn list_providers(
         &self,
         request: Request<pb::ListProvidersRequest>,
     ) -> Result<Response<pb::ListProvidersResponse>, Status> {
-        answer(self.provider_status(request)).await
+        grpc_response(self.provider_status(request)).await
     }
 
     async fn resend(
         &self,
         request: Request<pb::ResendMessageRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ResendMessageResponse>, Status> {
         let here = |request, customer| self.resend_here(request, customer, by);
-        self.forwarder.ask_owner(request, here, method!(MessageServiceClient::resend)).await
+        self.forwarder.serve_for_customer(request, here, method!(MessageServiceClient::resend)).await
     }
 }
 
@@ -192,5 +204,5 @@ impl MessageService {
 }
 
 fn send_id(text: &str) -> Result<SendId, RequestError> {
-    text.parse().map_err(|error| wrong("message_id", error))
+    text.parse().map_err(|error| invalid_field("message_id", error))
 }

@@ -12,11 +12,11 @@ use baton_jobs::embeddings::Embeddings;
 use baton_jobs::models::{Backend, Model, Models};
 use baton_model::format::DataFormat;
 use baton_ports::errors::DefinitionsError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
 use futures::future::BoxFuture;
@@ -33,19 +33,19 @@ pub(crate) struct ModelService {
 #[baton_macros::grpc_service]
 impl pb::model_service_server::ModelService for ModelService {
     async fn list(&self, request: Request<pb::ListModelsRequest>) -> Result<Response<pb::ListModelsResponse>, Status> {
-        answer(async {
+        grpc_response(async {
             let deadline = self.begin(request.get_ref().workspace, &request)?;
             let here = |request: pb::ListModelsRequest| async move { self.list_here(&request.id).await };
             self.publisher
                 .forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(ModelServiceClient::list))
+                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::list))
                 .await
         })
         .await
     }
 
     async fn fit(&self, request: Request<pb::FitModelRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
-        answer(async {
+        grpc_response(async {
             let deadline = self.begin(request.get_ref().workspace, &request)?;
             let here = |request: pb::FitModelRequest| async move {
                 self.models.guard(deadline, &Model::named(self.store().newest().current(), &request.id)?).await?;
@@ -55,7 +55,7 @@ impl pb::model_service_server::ModelService for ModelService {
             };
             self.publisher
                 .forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(ModelServiceClient::fit))
+                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::fit))
                 .await
         })
         .await
@@ -64,9 +64,9 @@ impl pb::model_service_server::ModelService for ModelService {
     async fn restore(
         &self,
         request: Request<pb::RestoreFitRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::FitModelResponse>, Status> {
-        answer(async {
+        grpc_response(async {
             let deadline = self.begin(request.get_ref().workspace, &request)?;
             let here = |pb::RestoreFitRequest { id, number, .. }| async move {
                 let library = self.store().newest();
@@ -74,7 +74,7 @@ impl pb::model_service_server::ModelService for ModelService {
             };
             self.publisher
                 .forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(ModelServiceClient::restore))
+                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::restore))
                 .await
         })
         .await
@@ -84,11 +84,15 @@ impl pb::model_service_server::ModelService for ModelService {
         &self,
         request: Request<pb::CountEngagementRequest>,
     ) -> Result<Response<pb::EngagementCounts>, Status> {
-        answer(async {
+        grpc_response(async {
             self.begin(request.get_ref().workspace, &request)?;
             let forwarder = &self.publisher.forwarder;
             self.models
-                .count(forwarder, forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?, request.get_ref())
+                .count(
+                    forwarder,
+                    forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?,
+                    request.get_ref(),
+                )
                 .await
         })
         .await
@@ -98,13 +102,13 @@ impl pb::model_service_server::ModelService for ModelService {
         &self,
         request: Request<pb::CountSignalsRequest>,
     ) -> Result<Response<pb::SignalCounts>, Status> {
-        answer(async {
+        grpc_response(async {
             self.begin(request.get_ref().workspace, &request)?;
             let forwarder = &self.publisher.forwarder;
             self.models
                 .count_patterns(
                     forwarder,
-                    forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?,
+                    forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?,
                     request.get_ref(),
                 )
                 .await
@@ -116,11 +120,15 @@ impl pb::model_service_server::ModelService for ModelService {
         &self,
         request: Request<pb::SampleBasketsRequest>,
     ) -> Result<Response<pb::Baskets>, Status> {
-        answer(async {
+        grpc_response(async {
             self.begin(request.get_ref().workspace, &request)?;
             let forwarder = &self.publisher.forwarder;
             self.models
-                .sample(forwarder, forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?, request.get_ref())
+                .sample(
+                    forwarder,
+                    forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?,
+                    request.get_ref(),
+                )
                 .await
         })
         .await
@@ -132,19 +140,19 @@ impl pb::model_service_server::ModelService for ModelService {
     ) -> Result<Response<pb::RecommendResponse>, Status> {
         self.begin(request.get_ref().workspace, &request)?;
         if request.get_ref().customer_id.is_empty() || !request.get_ref().item_ids.is_empty() {
-            return answer(self.recommend_here(request.into_inner(), None)).await;
+            return grpc_response(self.recommend_here(request.into_inner(), None)).await;
         }
         let here = |request, customer| self.recommend_here(request, Some(customer));
-        self.publisher.forwarder.ask_owner(request, here, method!(ModelServiceClient::recommend)).await
+        self.publisher.forwarder.serve_for_customer(request, here, method!(ModelServiceClient::recommend)).await
     }
 
     async fn train(&self, request: Request<pb::TrainRequest>) -> Result<Response<pb::FitModelResponse>, Status> {
-        answer(async {
+        grpc_response(async {
             let deadline = self.begin(request.get_ref().workspace, &request)?;
             let here = |request| self.train_here(request);
             self.publisher
                 .forwarder
-                .ask_system(deadline, request.into_inner(), here, method!(ModelServiceClient::train))
+                .call_system_leader(deadline, request.into_inner(), here, method!(ModelServiceClient::train))
                 .await
         })
         .await
@@ -152,7 +160,7 @@ impl pb::model_service_server::ModelService for ModelService {
 
     async fn classify(&self, request: Request<pb::ClassifyRequest>) -> Result<Response<pb::ClassifyResponse>, Status> {
         self.begin(request.get_ref().workspace, &request)?;
-        answer(self.classify_here(request.get_ref())).await
+        grpc_response(self.classify_here(request.get_ref())).await
     }
 }
 
@@ -162,19 +170,19 @@ impl ModelService {
     }
 
     /// Checks what all methods need, and gives the call's deadline.
-    fn begin<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<Deadline, Failure> {
+    fn begin<Q>(&self, workspace: u32, request: &Request<Q>) -> Result<CallDeadline, RpcError> {
         check_workspace(workspace)?;
         self.publisher.system.check_format(DataFormat::LEARNING)?;
-        Ok(Deadline::of(request.metadata(), WALK_MAX)?)
+        Ok(CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?)
     }
 }
 
 impl Backend for DefinitionService {
     fn stats<'a>(
         &'a self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &'a pb::StatsRequest,
-    ) -> BoxFuture<'a, Result<pb::StatsResponse, Failure>> {
+    ) -> BoxFuture<'a, Result<pb::StatsResponse, RpcError>> {
         Box::pin(self.journeys.stats_of_all(deadline, request))
     }
 

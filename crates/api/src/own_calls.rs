@@ -15,10 +15,10 @@ use baton_model::profile::{FormerAddress, StatedFact, Subscription};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_model::value::Fields;
 use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
-use baton_rpc::deadline::Deadline;
-use baton_rpc::events::answer;
-use baton_rpc::events::router::Router;
-use baton_rpc::observer::Observer;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::events::event_result;
+use baton_rpc::events::router::EventRouter;
+use baton_rpc::observer::RpcObserver;
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_server::CustomerService as _;
@@ -42,8 +42,8 @@ pub struct OwnCalls {
     pub(crate) messages: MessageService,
     pub(crate) inboxes: InboxService,
     pub(crate) cluster: ClusterService,
-    pub(crate) events: Router,
-    pub(crate) observer: Arc<dyn Observer>,
+    pub(crate) events: EventRouter,
+    pub(crate) observer: Arc<dyn RpcObserver>,
     pub(crate) addresses: Batcher<LookupAddress, Result<BTreeMap<LookupAddress, Holders>, String>>,
     pub(crate) provider_ids: Batcher<(String, String), messages::FoundSends>,
 }
@@ -106,8 +106,8 @@ impl OwnCalls {
         within: Duration,
     ) -> BoxFuture<'_, Vec<EventAnswer>> {
         let ingest = async move {
-            let answers = self.events.take(events, parked, Deadline::after(within)).await.answers;
-            answer::count(&*self.observer, &answers);
+            let answers = self.events.ingest(events, parked, CallDeadline::after(within)).await.results;
+            event_result::record_metrics(&*self.observer, &answers);
             answers
         };
         ingest.boxed()
@@ -137,7 +137,7 @@ impl OwnCalls {
 
     /// Counts the answer to an event that went to no shard.
     pub fn count(&self, answer: &EventAnswer) {
-        answer::count(&*self.observer, std::slice::from_ref(answer));
+        event_result::record_metrics(&*self.observer, std::slice::from_ref(answer));
     }
 
     /// What is known of a customer; nothing if there is no such customer.

@@ -13,15 +13,15 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{Epoch, NodeId, ShardId};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::forward::Forwarder;
-use baton_rpc::peer::admission::caller;
-use baton_rpc::peer::clock::{Configured, status_to_pb};
-use baton_rpc::peer::suppressions::Confirmation;
-use baton_rpc::peer::{access, attempts, join, recall, steer, transport};
-use baton_rpc::request::wrong;
-use baton_rpc::status::answer;
+use baton_rpc::peer::admission::claimed_node_id;
+use baton_rpc::peer::clock::{AdvertisedConfig, status_to_pb};
+use baton_rpc::peer::suppressions::GroupConfirmation;
+use baton_rpc::peer::{access, attempts, join, membership_step, recall, transport};
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::grpc_response;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::v1::SendTestResponse;
 use baton_worker::customers::LocalCustomers;
@@ -53,7 +53,7 @@ pub(crate) struct PeerService {
     pub(crate) syncs: baton_jobs::syncs::Syncs,
     /// The newest format that this node reads.
     pub(crate) format: DataFormat,
-    pub(crate) configured: Configured,
+    pub(crate) configured: AdvertisedConfig,
     pub(crate) forwarder: Forwarder,
     /// Becomes true when the server ends.
     pub(crate) ending: watch::Receiver<bool>,
@@ -71,12 +71,15 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn put_snapshot(&self, request: Request<pb::SnapshotPart>) -> Result<Response<pb::SnapshotAnswer>, Status> {
-        answer(transport::receive_snapshot(&*self.inbox, request)).await
+        grpc_response(transport::receive_snapshot(&*self.inbox, request)).await
     }
 
     async fn join(&self, request: Request<pb::JoinRequest>) -> Result<Response<pb::JoinResponse>, Status> {
         let system = &self.leadership.system;
-        answer(join::accept(&self.forwarder, request, |request| system.join(request, &self.forwarder.peers))).await
+        grpc_response(join::handle_join(&self.forwarder, request, |request| {
+            system.join(request, &self.forwarder.peers)
+        }))
+        .await
     }
 
     async fn read_clock(
@@ -85,8 +88,8 @@ impl pb::peer_service_server::PeerService for PeerService {
     ) -> Result<Response<pb::ReadClockResponse>, Status> {
         let leads = self.customers.led().into_iter();
         let leads = leads.map(|served| pb::Lead { shard: served.shard.0, epoch: served.group.gate().epoch.0 });
-        let Configured { grpc_address, zone, capacity } = self.configured.clone();
-        let caller = caller(request.metadata());
+        let AdvertisedConfig { grpc_address, zone, capacity } = self.configured.clone();
+        let caller = claimed_node_id(request.metadata());
         self.note_caller(caller);
         Ok(Response::new(pb::ReadClockResponse {
             status: Some(status_to_pb(self.leadership.system.own_status())),
@@ -103,16 +106,16 @@ impl pb::peer_service_server::PeerService for PeerService {
 
     async fn recall(&self, request: Request<pb::RecallRequest>) -> Result<Response<pb::RecallResponse>, Status> {
         let recalled = self.incarnations.recall(recall::request_from_pb(request.into_inner()));
-        Ok(Response::new(recall::recalled_to_pb(recalled)))
+        Ok(Response::new(recall::response_to_pb(recalled)))
     }
 
     async fn checksum(&self, request: Request<pb::ChecksumRequest>) -> Result<Response<pb::ChecksumResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
             let pb::ChecksumRequest { shard, index } = request.into_inner();
             let missing = || ClusterError::unavailable(format!("this node has no replica of shard {shard}"));
             let served = self.leadership.shards.get(ShardId(shard)).ok_or_else(missing)?;
-            let checksum = deadline.bound(checksum_here(&served, index)).await?;
+            let checksum = deadline.run(checksum_here(&served, index)).await?;
             let checksum = checksum.map(|checksum| checksum.to_vec().into()).unwrap_or_default();
             Ok(pb::ChecksumResponse { checksum })
         })
@@ -120,22 +123,22 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn read_sync_members(&self, request: Request<pb::SyncQuery>) -> Result<Response<pb::SyncMembers>, Status> {
-        answer(self.syncs.members_here(request.into_inner())).await
+        grpc_response(self.syncs.members_here(request.into_inner())).await
     }
 
     async fn requeue_erasures(
         &self,
         request: Request<pb::ErasureRequeue>,
     ) -> Result<Response<pb::ErasureRequeueResponse>, Status> {
-        answer(self.syncs.requeue_here(request.into_inner())).await
+        grpc_response(self.syncs.requeue_here(request.into_inner())).await
     }
 
     async fn read_feed(&self, request: Request<pb::FeedQuery>) -> Result<Response<pb::FeedPage>, Status> {
-        answer(self.syncs.feed.read_here(request.into_inner())).await
+        grpc_response(self.syncs.feed.read_here(request.into_inner())).await
     }
 
     async fn read_history_part(&self, request: Request<pb::HistoryQuery>) -> Result<Response<pb::HistoryPart>, Status> {
-        answer(self.merges.history_part(request.into_inner())).await
+        grpc_response(self.merges.history_part(request.into_inner())).await
     }
 
     async fn borrow_rates(
@@ -146,11 +149,11 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn steer(&self, request: Request<pb::SteerRequest>) -> Result<Response<pb::SteerResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-            let (shard, step) = steer::from_pb(request.into_inner());
-            let steered = deadline.bound(self.leadership.steer(shard, step)).await??;
-            Ok(steer::steered_to_pb(steered))
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+            let (shard, step) = membership_step::from_pb(request.into_inner());
+            let steered = deadline.run(self.leadership.steer(shard, step)).await??;
+            Ok(membership_step::report_to_pb(steered))
         })
         .await
     }
@@ -159,13 +162,13 @@ impl pb::peer_service_server::PeerService for PeerService {
         &self,
         request: Request<pb::HeldAttemptsRequest>,
     ) -> Result<Response<pb::HeldAttemptsResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let pb::HeldAttemptsRequest { shard, epoch } = request.into_inner();
             let Some(served) = self.leadership.shards.get(ShardId(shard)) else {
                 return Ok(pb::HeldAttemptsResponse::default());
             };
-            let held = deadline.bound(served.handle.unsettled_attempts(Epoch(epoch))).await?;
+            let held = deadline.run(served.handle.unsettled_attempts(Epoch(epoch))).await?;
             let held =
                 held.ok_or_else(|| ClusterError::unavailable(format!("shard {shard} is too busy to respond")))?;
             Ok(pb::HeldAttemptsResponse { attempts: held.into_iter().map(attempts::to_pb).collect() })
@@ -181,16 +184,17 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn confirm(&self, request: Request<pb::ConfirmRequest>) -> Result<Response<pb::ConfirmResponse>, Status> {
-        self.note_caller(caller(request.metadata()));
-        let Confirmation { index, digest, has_quorum, is_current } =
+        self.note_caller(claimed_node_id(request.metadata()));
+        let GroupConfirmation { index, digest, has_quorum, is_current } =
             self.leadership.list.confirmation(request.get_ref().suppression_list).await;
         Ok(Response::new(pb::ConfirmResponse { index, digest, has_quorum, is_current }))
     }
 
     async fn draw_budget(&self, request: Request<pb::BudgetDraw>) -> Result<Response<pb::BudgetGrant>, Status> {
-        answer(async {
-            let granted =
-                Deadline::of(request.metadata(), CALL_MAX)?.bound(self.budgets.grant(request.into_inner())).await?;
+        grpc_response(async {
+            let granted = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?
+                .run(self.budgets.grant(request.into_inner()))
+                .await?;
             Ok(granted.map_err(ClusterError::unavailable)?)
         })
         .await
@@ -200,9 +204,9 @@ impl pb::peer_service_server::PeerService for PeerService {
         &self,
         request: Request<pb::SuppressionChanges>,
     ) -> Result<Response<pb::SuppressionEffects>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-            let effects = deadline.bound(self.leadership.list.write_encoded(&request.get_ref().changes)).await?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+            let effects = deadline.run(self.leadership.list.write_encoded(&request.get_ref().changes)).await?;
             let effects = effects.map_err(ClusterError::from)?;
             Ok(pb::SuppressionEffects { effects })
         })
@@ -210,7 +214,7 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn archive(&self, request: Request<pb::ArchiveRound>) -> Result<Response<pb::ArchiveReport>, Status> {
-        answer(async {
+        grpc_response(async {
             let archiver =
                 self.archiver.as_ref().ok_or_else(|| ClusterError::refused("archive.location is not set"))?;
             let report = archiver.answer(&request.get_ref().manifest).await.map_err(ClusterError::refused)?;
@@ -228,9 +232,9 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn merge(&self, request: Request<pb::MergeCall>) -> Result<Response<pb::MergeReply>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-            deadline.bound(Box::pin(self.merges.answer_call(request.into_inner()))).await?
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+            deadline.run(Box::pin(self.merges.answer_call(request.into_inner()))).await?
         })
         .await
     }
@@ -238,11 +242,11 @@ impl pb::peer_service_server::PeerService for PeerService {
     async fn audit(
         &self,
         request: Request<pb::SupportAction>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::AuditResponse>, Status> {
         let pb::SupportAction { action, subject, reason, .. } = request.into_inner();
         let change = baton_model::audit::AuditChange { what: subject, before: String::new(), after: reason };
-        answer(async {
+        grpc_response(async {
             self.leadership
                 .system
                 .note(Call::new(action, by), vec![change])
@@ -254,8 +258,8 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn record(&self, request: Request<pb::RecordRequest>) -> Result<Response<pb::RecordResponse>, Status> {
-        answer(async {
-            let record = request.into_inner().record.ok_or_else(|| wrong("record", "is required"))?;
+        grpc_response(async {
+            let record = request.into_inner().record.ok_or_else(|| invalid_field("record", "is required"))?;
             self.leadership.system.record_here(record).await?;
             Ok(pb::RecordResponse {})
         })
@@ -266,8 +270,8 @@ impl pb::peer_service_server::PeerService for PeerService {
         &self,
         request: Request<pb::ChangeAddressRequest>,
     ) -> Result<Response<pb::ChangeAddressResponse>, Status> {
-        answer(async {
-            let node = caller(request.metadata()).unwrap_or_default();
+        grpc_response(async {
+            let node = claimed_node_id(request.metadata()).unwrap_or_default();
             self.leadership.system.accept_address(node, &request.get_ref().peer_address).await?;
             Ok(pb::ChangeAddressResponse {})
         })
@@ -277,11 +281,11 @@ impl pb::peer_service_server::PeerService for PeerService {
     async fn send_test(
         &self,
         request: Request<pb::TestMessage>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<SendTestResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-            deadline.bound(self.definitions.send_test_here(request.into_inner(), by)).await?
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+            deadline.run(self.definitions.send_test_here(request.into_inner(), by)).await?
         })
         .await
     }

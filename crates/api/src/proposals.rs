@@ -12,13 +12,13 @@ use baton_jobs::review::Reviewer;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, wrong};
-use baton_rpc::server::pass::Pass;
-use baton_rpc::status::faults::fault_to_pb;
-use baton_rpc::status::{Failure, answer};
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::server::admitted_call::AdmittedCall;
+use baton_rpc::status::document_errors::document_error_to_pb;
+use baton_rpc::status::{RpcError, grpc_response};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::proposal_service_client::ProposalServiceClient;
@@ -45,10 +45,10 @@ impl pb::proposal_service_server::ProposalService for ProposalService {
     async fn create(
         &self,
         request: Request<pb::CreateProposalRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Proposal>, Status> {
         let here = |deadline, request| self.create_here(deadline, request, by);
-        let may_read = Pass::key_without_read(&request).is_none();
+        let may_read = AdmittedCall::key_without_read(&request).is_none();
         let proposal =
             self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::create)).await?;
         Ok(if may_read { proposal } else { proposal.map(without_counts) })
@@ -60,9 +60,11 @@ impl pb::proposal_service_server::ProposalService for ProposalService {
     ) -> Result<Response<pb::ListProposalsResponse>, Status> {
         let here = |_, pb::ListProposalsRequest { state, .. }| async move {
             if !state.is_empty() && !STATES.contains(&state.as_str()) {
-                return Err(
-                    wrong("state", format!("`{state}` is unknown: expected one of {}", STATES.join(", "))).into()
-                );
+                return Err(invalid_field(
+                    "state",
+                    format!("`{state}` is unknown: expected one of {}", STATES.join(", ")),
+                )
+                .into());
             }
             let mut proposals = self.store().proposals().await?;
             proposals.retain(|proposal| state.is_empty() || proposal.state == state);
@@ -73,7 +75,7 @@ impl pb::proposal_service_server::ProposalService for ProposalService {
 
     async fn get(&self, request: Request<pb::GetProposalRequest>) -> Result<Response<pb::Proposal>, Status> {
         let here = |deadline, request: pb::GetProposalRequest| self.get_here(deadline, request.number);
-        let may_read = Pass::key_without_read(&request).is_none();
+        let may_read = AdmittedCall::key_without_read(&request).is_none();
         let proposal =
             self.at_leader(request.get_ref().workspace, request, here, method!(ProposalServiceClient::get)).await?;
         Ok(if may_read { proposal } else { proposal.map(without_counts) })
@@ -82,7 +84,7 @@ impl pb::proposal_service_server::ProposalService for ProposalService {
     async fn approve(
         &self,
         request: Request<pb::DecideProposalRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Proposal>, Status> {
         let here = |_, pb::DecideProposalRequest { number, comment, .. }| async move {
             self.publisher.check_disk()?;
@@ -96,12 +98,12 @@ impl pb::proposal_service_server::ProposalService for ProposalService {
     async fn reject(
         &self,
         request: Request<pb::DecideProposalRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::Proposal>, Status> {
         let here = |_, pb::DecideProposalRequest { number, comment, .. }| async move {
             let comment = bounded("comment", &comment, COMMENT_MAX)?;
             if comment.is_empty() && !self.store().proposal(number).await?.is_note {
-                return Err(wrong("comment", "is required: tell the author why you reject the proposal").into());
+                return Err(invalid_field("comment", "is required: tell the author why you reject the proposal").into());
             }
             Ok(self.store().reject(number, by, comment).await?)
         };
@@ -125,38 +127,38 @@ impl ProposalService {
         &self,
         workspace: u32,
         request: Request<Q>,
-        here: impl FnOnce(Deadline, Q) -> H,
+        here: impl FnOnce(CallDeadline, Q) -> H,
         there: impl FnOnce(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        answer(async {
+        grpc_response(async {
             check_workspace(workspace)?;
             self.publisher.system.check_format(DataFormat::ANALYTICS)?;
-            let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+            let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
             let here = |request| here(deadline, request);
-            self.publisher.forwarder.ask_system(deadline, request.into_inner(), here, there).await
+            self.publisher.forwarder.call_system_leader(deadline, request.into_inner(), here, there).await
         })
         .await
     }
 
     async fn create_here(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: pb::CreateProposalRequest,
-        by: &Actor,
-    ) -> Result<pb::Proposal, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::Proposal, RpcError> {
         let pb::CreateProposalRequest { files, title, reason, evidence, edited_version, .. } = request;
         let title = bounded("title", &title.split_whitespace().collect::<Vec<_>>().join(" "), TITLE_MAX)?;
         let reason = bounded("reason", &reason, REASON_MAX)?;
         let evidence = bounded("evidence", &evidence, REASON_MAX)?;
         if title.is_empty() {
-            return Err(wrong("title", "is required: say in one line what you propose").into());
+            return Err(invalid_field("title", "is required: say in one line what you propose").into());
         }
         if reason.is_empty() {
-            return Err(wrong("reason", "is required: tell the reviewer why you propose it").into());
+            return Err(invalid_field("reason", "is required: tell the reviewer why you propose it").into());
         }
         let proposal = pb::Proposal {
             title,
@@ -169,7 +171,7 @@ impl ProposalService {
     }
 
     /// Adds what is not stored: whether an open proposal can be published now, or what followed an approved one.
-    async fn get_here(&self, deadline: Deadline, number: u64) -> Result<pb::Proposal, Failure> {
+    async fn get_here(&self, deadline: CallDeadline, number: u64) -> Result<pb::Proposal, RpcError> {
         let mut proposal = self.store().proposal(number).await?;
         let is_fit = is_fit(&proposal);
         let details = proposal.details.get_or_insert_default();
@@ -181,7 +183,9 @@ impl ProposalService {
                     details.warning_details = warning_details(&report.consequences);
                     details.messages = report.consequences.messages;
                 }
-                Err(DefinitionsError::Invalid { faults }) => details.errors = faults.iter().map(fault_to_pb).collect(),
+                Err(DefinitionsError::Invalid { faults }) => {
+                    details.errors = faults.iter().map(document_error_to_pb).collect()
+                }
                 Err(other) => return Err(other.into()),
             }
             let others = self.store().proposals().await?.into_iter().filter(|other| {
@@ -203,7 +207,7 @@ impl ProposalService {
 /// The text without surrounding space, if it has at most `max` characters.
 fn bounded(field: &'static str, text: &str, max: usize) -> Result<String, RequestError> {
     if text.trim().chars().count() > max {
-        return Err(wrong(field, format!("is too long: expected at most {max} characters")));
+        return Err(invalid_field(field, format!("is too long: expected at most {max} characters")));
     }
     Ok(text.trim().to_owned())
 }

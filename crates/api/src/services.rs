@@ -31,12 +31,12 @@ use baton_jobs::syncs::{SyncProgress, Syncs};
 use baton_model::format::DataFormat;
 use baton_ports::clock::Clock;
 use baton_ports::routing::Routing;
-use baton_rpc::events::router::Router;
+use baton_rpc::events::router::EventRouter;
 use baton_rpc::forward::Forwarder;
-use baton_rpc::observer::Observer;
+use baton_rpc::observer::RpcObserver;
 use baton_rpc::peer::channels::PeerChannels;
-use baton_rpc::peer::clock::Configured;
-use baton_rpc::server::routes::Port;
+use baton_rpc::peer::clock::AdvertisedConfig;
+use baton_rpc::server::routes::PortKind;
 use baton_telemetry::Metrics;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::readiness::NodeReadiness;
@@ -78,7 +78,7 @@ use crate::suppressions::SuppressionService;
 #[expect(missing_docs, reason = "each field is described by its type")]
 pub struct Api {
     pub config: Arc<Config>,
-    pub configured: Configured,
+    pub configured: AdvertisedConfig,
     pub guard: Arc<Guard>,
     pub routing: Arc<dyn Routing>,
     pub peers: PeerChannels,
@@ -115,14 +115,14 @@ pub struct Api {
     pub warnings: Arc<EventWarnings>,
     pub names: Arc<NameCounter>,
     pub clicks: Arc<crate::messages::click_bursts::ClickBursts>,
-    pub observer: Arc<dyn Observer>,
+    pub observer: Arc<dyn RpcObserver>,
     pub metrics: Arc<Metrics>,
 }
 
 impl Api {
     /// The API for the node's own use.
     pub fn own_calls(&self) -> OwnCalls {
-        let port = Port::Public;
+        let port = PortKind::Public;
         OwnCalls {
             addresses: Batcher::default(),
             provider_ids: Batcher::default(),
@@ -137,7 +137,7 @@ impl Api {
 
     /// The jobs that are built from services. `merges` is the work that this node's shards request.
     pub fn jobs(&self, runner: &JobRunner, merges: Receiver<MergeWork>) -> Vec<Job> {
-        let port = Port::Public;
+        let port = PortKind::Public;
         let merger = Merger {
             service: self.customers(port),
             warnings: Arc::clone(&self.warnings),
@@ -166,7 +166,7 @@ impl Api {
         jobs
     }
 
-    fn forwarder(&self, port: Port) -> Forwarder {
+    fn forwarder(&self, port: PortKind) -> Forwarder {
         Forwarder { routing: Arc::clone(&self.routing), peers: self.peers.clone(), port }
     }
 
@@ -182,7 +182,7 @@ impl Api {
         Arc::new(LocalEvents {
             embeddings: Arc::clone(&self.embeddings),
             has_archive: self.archiver.is_some(),
-            forwarder: self.forwarder(Port::Public),
+            forwarder: self.forwarder(PortKind::Public),
             customers: Arc::clone(&self.customers),
             definitions: Arc::clone(&self.definitions),
             readiness: Arc::clone(&self.readiness),
@@ -195,19 +195,19 @@ impl Api {
         })
     }
 
-    fn router(&self, port: Port) -> Router {
-        Router { local: self.events(), forwarder: self.forwarder(port) }
+    fn router(&self, port: PortKind) -> EventRouter {
+        EventRouter { local: self.events(), forwarder: self.forwarder(port) }
     }
 
-    fn access(&self, port: Port) -> AccessService {
+    fn access(&self, port: PortKind) -> AccessService {
         AccessService { keys: self.keys(), forwarder: self.forwarder(port) }
     }
 
-    fn approvals(&self, port: Port) -> ApprovalService {
+    fn approvals(&self, port: PortKind) -> ApprovalService {
         ApprovalService { customers: Arc::clone(&self.customers), forwarder: self.forwarder(port) }
     }
 
-    fn backups(&self, port: Port) -> BackupService {
+    fn backups(&self, port: PortKind) -> BackupService {
         BackupService {
             has_archive: self.archiver.is_some(),
             system: Arc::clone(&self.system),
@@ -222,7 +222,7 @@ impl Api {
         }
     }
 
-    fn catalogs(&self, port: Port) -> CatalogService {
+    fn catalogs(&self, port: PortKind) -> CatalogService {
         CatalogService {
             system: Arc::clone(&self.system),
             definitions: Arc::clone(&self.definitions),
@@ -231,7 +231,7 @@ impl Api {
         }
     }
 
-    fn cluster(&self, port: Port) -> ClusterService {
+    fn cluster(&self, port: PortKind) -> ClusterService {
         ClusterService {
             system: Arc::clone(&self.system),
             customers: Arc::clone(&self.customers),
@@ -258,7 +258,7 @@ impl Api {
         }
     }
 
-    fn customers(&self, port: Port) -> CustomerService {
+    fn customers(&self, port: PortKind) -> CustomerService {
         CustomerService {
             links: signed_links(&self.config),
             customers: Arc::clone(&self.customers),
@@ -272,7 +272,7 @@ impl Api {
         }
     }
 
-    fn definitions(&self, port: Port) -> DefinitionService {
+    fn definitions(&self, port: PortKind) -> DefinitionService {
         DefinitionService {
             customers: Arc::clone(&self.customers),
             system: Arc::clone(&self.system),
@@ -280,7 +280,7 @@ impl Api {
             clock: Arc::clone(&self.clock),
             readiness: Arc::clone(&self.readiness),
             shards: Arc::clone(&self.shards),
-            journeys: self.journeys(Port::Public),
+            journeys: self.journeys(PortKind::Public),
             items: Arc::clone(&self.items),
             links: self.links.clone(),
             courier: self.courier.clone(),
@@ -289,7 +289,7 @@ impl Api {
         }
     }
 
-    fn inboxes(&self, port: Port) -> InboxService {
+    fn inboxes(&self, port: PortKind) -> InboxService {
         InboxService {
             customers: Arc::clone(&self.customers),
             clock: Arc::clone(&self.clock),
@@ -304,7 +304,7 @@ impl Api {
         }
     }
 
-    fn journeys(&self, port: Port) -> JourneyService {
+    fn journeys(&self, port: PortKind) -> JourneyService {
         JourneyService {
             items: Arc::clone(&self.items),
             links: self.links.clone(),
@@ -318,7 +318,7 @@ impl Api {
         }
     }
 
-    fn messages(&self, port: Port) -> MessageService {
+    fn messages(&self, port: PortKind) -> MessageService {
         MessageService {
             clicks: Arc::clone(&self.clicks),
             config: Arc::clone(&self.config),
@@ -335,12 +335,12 @@ impl Api {
         }
     }
 
-    fn models(&self, port: Port) -> ModelService {
+    fn models(&self, port: PortKind) -> ModelService {
         // A fit asks all nodes, also for a call that was forwarded to this one.
         let models = Models {
             customers: Arc::clone(&self.customers),
-            forwarder: self.forwarder(Port::Public),
-            backend: Box::new(self.definitions(Port::Public)),
+            forwarder: self.forwarder(PortKind::Public),
+            backend: Box::new(self.definitions(PortKind::Public)),
             attempts: Mutex::default(),
         };
         ModelService {
@@ -354,15 +354,15 @@ impl Api {
         Reviewer { customers: Arc::clone(&self.customers), reviewing: Arc::clone(&self.reviewing) }
     }
 
-    fn proposals(&self, port: Port) -> ProposalService {
+    fn proposals(&self, port: PortKind) -> ProposalService {
         ProposalService {
             publisher: self.definitions(port),
-            insights: InsightService(self.journeys(Port::Public)),
+            insights: InsightService(self.journeys(PortKind::Public)),
             reviewer: self.reviewer(),
         }
     }
 
-    fn sources(&self, port: Port) -> SourceService {
+    fn sources(&self, port: PortKind) -> SourceService {
         SourceService {
             customers: Arc::clone(&self.customers),
             system: Arc::clone(&self.system),
@@ -370,12 +370,12 @@ impl Api {
             clock: Arc::clone(&self.clock),
             credentials: Arc::clone(&self.credentials),
             activity: Arc::clone(&self.activity),
-            finder: self.customers(Port::Public),
+            finder: self.customers(PortKind::Public),
             forwarder: self.forwarder(port),
         }
     }
 
-    fn suppressions(&self, port: Port) -> SuppressionService {
+    fn suppressions(&self, port: PortKind) -> SuppressionService {
         SuppressionService {
             definitions: Arc::clone(&self.definitions),
             list: Arc::clone(&self.list),
@@ -385,7 +385,7 @@ impl Api {
         }
     }
 
-    fn list_leader(&self, port: Port) -> ListLeader {
+    fn list_leader(&self, port: PortKind) -> ListLeader {
         ListLeader { list: Arc::clone(&self.list), forwarder: self.forwarder(port) }
     }
 
@@ -397,7 +397,7 @@ impl Api {
             progress: Arc::clone(&self.feed_progress),
             links: signed_links(&self.config),
             metrics: Arc::clone(&self.metrics),
-            forwarder: self.forwarder(Port::Public),
+            forwarder: self.forwarder(PortKind::Public),
         }
     }
 
@@ -412,7 +412,7 @@ impl Api {
             default_country: self.config.delivery.default_country.clone(),
             metrics: Arc::clone(&self.metrics),
             feed: self.feed(),
-            forwarder: self.forwarder(Port::Public),
+            forwarder: self.forwarder(PortKind::Public),
         }
     }
 
@@ -429,12 +429,12 @@ impl Api {
             archiver: self.archiver.clone(),
             budgets: Arc::clone(&self.budgets),
             keys: self.keys(),
-            definitions: self.definitions(Port::Peer),
-            merges: self.customers(Port::Peer),
+            definitions: self.definitions(PortKind::Peer),
+            merges: self.customers(PortKind::Peer),
             syncs: self.syncs(),
             format: DataFormat(self.config.cluster.format_max),
             configured: self.configured.clone(),
-            forwarder: self.forwarder(Port::Peer),
+            forwarder: self.forwarder(PortKind::Peer),
             ending,
         }
     }

@@ -16,11 +16,11 @@ use baton_journey::definitions::Definitions;
 use baton_model::text_id::SourceId;
 use baton_ports::clock::Clock;
 use baton_ports::errors::AskError;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{check_workspace, optional};
-use baton_rpc::status::answer;
+use baton_rpc::request::{check_workspace, parse_optional_id};
+use baton_rpc::status::grpc_response;
 use baton_source::Source;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::source_service_client::SourceServiceClient;
@@ -51,26 +51,26 @@ impl pb::source_service_server::SourceService for SourceService {
         &self,
         request: Request<pb::ListSourcesRequest>,
     ) -> Result<Response<pb::ListSourcesResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             check_workspace(request.get_ref().workspace)?;
-            let only = optional("source", &request.get_ref().source, SourceId::new)?;
-            let here = async { Ok(deadline.bound(self.list_here(only)).await??) };
-            if !self.forwarder.forwards() {
+            let only = parse_optional_id("source", &request.get_ref().source, SourceId::new)?;
+            let here = async { Ok(deadline.run(self.list_here(only)).await??) };
+            if !self.forwarder.may_forward() {
                 return here.await;
             }
             let there = method!(SourceServiceClient::list);
             status::merge(
-                self.forwarder.ask_as_they_are(deadline.within(ANSWER_MAX), request.get_ref(), here, there).await,
+                self.forwarder.query_all_nodes(deadline.at_most(ANSWER_MAX), request.get_ref(), here, there).await,
             )
         })
         .await
     }
 
     async fn r#try(&self, request: Request<pb::TrySourceRequest>) -> Result<Response<pb::TrySourceResponse>, Status> {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-            deadline.bound(self.try_payload(request.into_inner())).await?
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+            deadline.run(self.try_payload(request.into_inner())).await?
         })
         .await
     }

@@ -19,11 +19,13 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, instant, note, optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{
+    RequestError, check_workspace, invalid_field, parse_optional_id, parse_optional_timestamp, validate_reason,
+};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::suppression_service_client::SuppressionServiceClient;
 use baton_worker::health::readiness::NodeReadiness;
@@ -52,70 +54,83 @@ impl pb::suppression_service_server::SuppressionService for SuppressionService {
         request: Request<pb::ListSuppressionsRequest>,
     ) -> Result<Response<pb::ListSuppressionsResponse>, Status> {
         self.forwarder
-            .decide(request, |request| self.page(request, None), method!(SuppressionServiceClient::list))
+            .serve_on_system_leader(
+                request,
+                |request| self.page(request, None),
+                method!(SuppressionServiceClient::list),
+            )
             .await
     }
 
     async fn add(
         &self,
         request: Request<pb::AddSuppressionRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::AddSuppressionResponse>, Status> {
         let here = |pb::AddSuppressionRequest { workspace, suppression, .. }| async move {
             check_workspace(workspace)?;
-            let entry =
-                parse(suppression.ok_or_else(|| wrong("suppression", "is required: specify at least `address`"))?)?;
+            let entry = parse(
+                suppression.ok_or_else(|| invalid_field("suppression", "is required: specify at least `address`"))?,
+            )?;
             Ok(pb::AddSuppressionResponse { changed: self.add_entry(entry, by).await? })
         };
-        self.forwarder.decide(request, here, method!(SuppressionServiceClient::add)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(SuppressionServiceClient::add)).await
     }
 
     async fn lift(
         &self,
         request: Request<pb::LiftSuppressionRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::LiftSuppressionResponse>, Status> {
         let here = |request| async move {
             Ok(pb::LiftSuppressionResponse { changed: self.lift_entries(parse_lift(request, by)?).await? })
         };
-        self.forwarder.decide(request, here, method!(SuppressionServiceClient::lift)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(SuppressionServiceClient::lift)).await
     }
 
     async fn import(
         &self,
         request: Request<pb::ImportSuppressionsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ImportSuppressionsResponse>, Status> {
         // A leader of an earlier release would ignore the field, and import.
         if request.get_ref().dry_run {
-            self.system.check_format(DataFormat::CONTACT_IMPORTS).map_err(Failure::from)?;
+            self.system.check_format(DataFormat::CONTACT_IMPORTS).map_err(RpcError::from)?;
         }
         self.forwarder
-            .decide(request, |request| self.import_here(request, by), method!(SuppressionServiceClient::import))
+            .serve_on_system_leader(
+                request,
+                |request| self.import_here(request, by),
+                method!(SuppressionServiceClient::import),
+            )
             .await
     }
 
     async fn undo_import(
         &self,
         request: Request<pb::UndoSuppressionImportRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::UndoSuppressionImportResponse>, Status> {
         self.forwarder
-            .decide(request, |request| self.undo_here(request, by), method!(SuppressionServiceClient::undo_import))
+            .serve_on_system_leader(
+                request,
+                |request| self.undo_here(request, by),
+                method!(SuppressionServiceClient::undo_import),
+            )
             .await
     }
 
     async fn export(
         &self,
         request: Request<pb::ExportSuppressionsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ListSuppressionsResponse>, Status> {
         let here = |pb::ExportSuppressionsRequest { filter, .. }| async move {
             let filter = filter.unwrap_or_default();
             let exported_by = filter.page_token.is_empty().then_some(by);
             self.page(filter, exported_by).await
         };
-        self.forwarder.decide(request, here, method!(SuppressionServiceClient::export)).await
+        self.forwarder.serve_on_system_leader(request, here, method!(SuppressionServiceClient::export)).await
     }
 }
 
@@ -133,7 +148,7 @@ impl SuppressionService {
         kinds.into_iter().filter_map(|kind| self.list.destination(kind, text, &Fields::new())).collect()
     }
 
-    async fn audit_list(&self, verb: &str, by: &Actor, changes: Vec<AuditChange>) -> Result<(), ClusterError> {
+    async fn audit_list(&self, verb: &str, by: &AuditActor, changes: Vec<AuditChange>) -> Result<(), ClusterError> {
         let noted = self.system.note(audited_call(verb, by), changes).await;
         noted.map_err(ClusterError::unavailable)
     }
@@ -142,7 +157,7 @@ impl SuppressionService {
 /// The id of a statement; `None` for a new one.
 pub(crate) fn statement_id(id: String) -> Result<Option<String>, RequestError> {
     if id.len() > TEXT_BYTES_MAX {
-        return Err(wrong("id", format!("is {} bytes long, but the limit is {TEXT_BYTES_MAX}", id.len())));
+        return Err(invalid_field("id", format!("is {} bytes long, but the limit is {TEXT_BYTES_MAX}", id.len())));
     }
     Ok(Some(id).filter(|id| !id.is_empty()))
 }
@@ -164,13 +179,13 @@ fn parse(suppression: pb::Suppression) -> Result<NewSuppression, RequestError> {
         address: written(address, &channel_type)?,
         cause,
         scope: parse_scope(&scope)?.unwrap_or(cause.default_scope()),
-        at: instant("time", time)?,
+        at: parse_optional_timestamp("time", time)?,
         id: statement_id(id)?,
         detail: one_line(&detail, DETAIL_CHARS_MAX),
     })
 }
 
-fn parse_lift(request: pb::LiftSuppressionRequest, by: &Actor) -> Result<LiftRequest, RequestError> {
+fn parse_lift(request: pb::LiftSuppressionRequest, by: &AuditActor) -> Result<LiftRequest, RequestError> {
     let pb::LiftSuppressionRequest { workspace, address, channel_type, cause, scope, reason, customer_id, id, .. } =
         request;
     check_workspace(workspace)?;
@@ -178,16 +193,16 @@ fn parse_lift(request: pb::LiftSuppressionRequest, by: &Actor) -> Result<LiftReq
         address: written(address, &channel_type)?,
         cause: parse_cause(&cause)?,
         scope: parse_scope(&scope)?,
-        customer: optional("customer_id", &customer_id, CustomerId::new)?,
+        customer: parse_optional_id("customer_id", &customer_id, CustomerId::new)?,
         id: statement_id(id)?,
         by: by.clone(),
-        reason: one_line(&note(reason)?, DETAIL_CHARS_MAX),
+        reason: one_line(&validate_reason(reason)?, DETAIL_CHARS_MAX),
     })
 }
 
 fn written(text: String, channel_type: &str) -> Result<WrittenAddress, RequestError> {
     if text.trim().is_empty() || text.len() > TEXT_BYTES_MAX || text.trim().contains(char::is_control) {
-        return Err(wrong(
+        return Err(invalid_field(
             "address",
             format!("must be one line of 1 to {TEXT_BYTES_MAX} bytes, such as `ada@example.org`"),
         ));
@@ -212,7 +227,7 @@ fn one_of<T: Copy>(
     let known = all.iter().copied().find(|one| name(*one).eq_ignore_ascii_case(written));
     if known.is_none() && !written.is_empty() {
         let names: Vec<&str> = all.iter().copied().map(name).collect();
-        return Err(wrong(
+        return Err(invalid_field(
             field,
             format!("unknown value `{}`: expected one of {}", one_line(written, 40), names.join(", ")),
         ));
@@ -225,14 +240,14 @@ fn parse_scope(written: &str) -> Result<Option<SuppressionScope>, RequestError> 
         ("", _) => return Ok(None),
         ("everything", _) => SuppressionScope::Everything,
         ("marketing", _) => SuppressionScope::Marketing,
-        (_, Some(topic)) => SuppressionScope::Topic(topic.parse().map_err(|error| wrong("scope", error))?),
+        (_, Some(topic)) => SuppressionScope::Topic(topic.parse().map_err(|error| invalid_field("scope", error))?),
         _ => {
             let instead = "expected `everything`, `marketing`, or `topic:` followed by a topic id";
-            return Err(wrong("scope", format!("unknown value `{}`: {instead}", one_line(written, 40))));
+            return Err(invalid_field("scope", format!("unknown value `{}`: {instead}", one_line(written, 40))));
         }
     }))
 }
 
-fn audited_call(verb: &str, by: &Actor) -> Call {
+fn audited_call(verb: &str, by: &AuditActor) -> Call {
     Call::new(format!("suppression {verb}"), by)
 }

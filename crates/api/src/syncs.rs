@@ -2,10 +2,10 @@
 
 use baton_jobs::syncs::{Control, Syncs};
 use baton_model::format::DataFormat;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::sync_service_client::SyncServiceClient;
 use tonic::{Request, Response, Status};
@@ -20,7 +20,7 @@ pub(crate) struct SyncService {
 #[baton_macros::grpc_service]
 impl pb::sync_service_server::SyncService for SyncService {
     async fn list(&self, request: Request<pb::ListSyncsRequest>) -> Result<Response<pb::ListSyncsResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         if self.syncs.system.format() < DataFormat::SYNCS {
             return Ok(Response::new(pb::ListSyncsResponse::default()));
         }
@@ -32,7 +32,7 @@ impl pb::sync_service_server::SyncService for SyncService {
         &self,
         request: Request<pb::PreviewSyncRequest>,
     ) -> Result<Response<pb::PreviewSyncResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::PreviewSyncRequest| async move { self.syncs.preview(&request.sync).await };
         self.leader.ask(request, here, method!(SyncServiceClient::preview)).await
     }
@@ -41,7 +41,7 @@ impl pb::sync_service_server::SyncService for SyncService {
         &self,
         request: Request<pb::ListRefusedRequest>,
     ) -> Result<Response<pb::ListRefusedResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::ListRefusedRequest| async move { self.syncs.refused(request).await };
         self.leader.ask(request, here, method!(SyncServiceClient::list_refused)).await
     }
@@ -49,9 +49,9 @@ impl pb::sync_service_server::SyncService for SyncService {
     async fn pause(
         &self,
         request: Request<pb::ControlSyncRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here =
             |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Pause, request, by).await };
         self.leader.ask(request, here, method!(SyncServiceClient::pause)).await
@@ -60,9 +60,9 @@ impl pb::sync_service_server::SyncService for SyncService {
     async fn resume(
         &self,
         request: Request<pb::ControlSyncRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here =
             |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Resume, request, by).await };
         self.leader.ask(request, here, method!(SyncServiceClient::resume)).await
@@ -71,9 +71,9 @@ impl pb::sync_service_server::SyncService for SyncService {
     async fn resync(
         &self,
         request: Request<pb::ControlSyncRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here =
             |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Resync, request, by).await };
         self.leader.ask(request, here, method!(SyncServiceClient::resync)).await
@@ -82,9 +82,9 @@ impl pb::sync_service_server::SyncService for SyncService {
     async fn confirm(
         &self,
         request: Request<pb::ControlSyncRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::ControlSyncResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here =
             |request: pb::ControlSyncRequest| async move { self.syncs.control(Control::Confirm, request, by).await };
         self.leader.ask(request, here, method!(SyncServiceClient::confirm)).await
@@ -93,9 +93,9 @@ impl pb::sync_service_server::SyncService for SyncService {
     async fn abandon(
         &self,
         request: Request<pb::AbandonListsRequest>,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Response<pb::AbandonListsResponse>, Status> {
-        check_workspace(request.get_ref().workspace).map_err(Failure::from)?;
+        check_workspace(request.get_ref().workspace).map_err(RpcError::from)?;
         let here = |request: pb::AbandonListsRequest| async move { self.syncs.abandon(&request.sync, by).await };
         self.leader.ask(request, here, method!(SyncServiceClient::abandon)).await
     }

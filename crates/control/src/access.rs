@@ -20,7 +20,7 @@ use baton_net::{Certificates, PeerTls};
 use baton_ports::clock::Clock;
 use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
 use baton_ports::public_paths::{CONFIRM, LINKS, SURVEY, TRACK};
-use baton_rpc::server::Entrance;
+use baton_rpc::server::ServerOptions;
 use baton_telemetry::Metrics;
 use jiff::Timestamp;
 use ring::rand::{SecureRandom, SystemRandom};
@@ -86,14 +86,14 @@ impl Guard {
     }
 
     /// For the gRPC servers.
-    pub fn entrance(self: &Arc<Self>, config: &Config) -> Entrance {
-        Entrance {
+    pub fn entrance(self: &Arc<Self>, config: &Config) -> ServerOptions {
+        ServerOptions {
             gatekeeper: Arc::clone(self) as _,
             certificates: self.certificates.clone(),
             socket: Some(config.storage.dir.join(SOCKET_FILE)),
             connections_max: config.limits.connections_max,
             streams_max: config.limits.streams_max,
-            request_max: Duration::from_secs(config.limits.request_seconds),
+            request_timeout: Duration::from_secs(config.limits.request_seconds),
             links: signed_links(config),
         }
     }

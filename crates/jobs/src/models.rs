@@ -23,10 +23,10 @@ use baton_learning::Fit;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{FitId, StepId};
 use baton_ports::errors::{AskError, DefinitionsError};
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_worker::customers::LocalCustomers;
 use futures::future::BoxFuture;
@@ -39,9 +39,9 @@ pub trait Backend: Send + Sync {
     /// The statistics of all shards.
     fn stats<'a>(
         &'a self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &'a pb::StatsRequest,
-    ) -> BoxFuture<'a, Result<pb::StatsResponse, Failure>>;
+    ) -> BoxFuture<'a, Result<pb::StatsResponse, RpcError>>;
 
     /// Publishes documents.
     fn publish(&self, request: ApplyRequest) -> BoxFuture<'_, Result<ApplyReport, DefinitionsError>>;
@@ -114,12 +114,12 @@ impl Models {
     }
 
     /// Computes a new fit, without publishing it.
-    pub async fn fit_model(&self, deadline: Deadline, model: &Model<'_>) -> Result<Fitted, Failure> {
+    pub async fn fit_model(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<Fitted, RpcError> {
         match model.learner {
             Learner::Split(split) => Box::pin(self.fit_split(deadline, model, split)).await,
             Learner::Score(prediction) => Box::pin(self.fit_score(deadline, model, prediction)).await,
             Learner::Recommender(_) => Box::pin(self.fit_recommender(deadline, model)).await,
-            Learner::Classifier(_) => Err(wrong(
+            Learner::Classifier(_) => Err(invalid_field(
                 "id",
                 format!("is a classifier, which learns from examples: run `baton model upload {} FILE`", model.id),
             )

@@ -28,7 +28,7 @@ pub async fn share(providers: Arc<ProviderHealth>, customers: Arc<LocalCustomers
             .filter(|node| can_borrow && !request.is_urgent.is_empty() && node.node != system.node());
         let loans = join_all(lenders.map(async |node| {
             let peers = &system.local().channels;
-            let mut client = PeerServiceClient::new(peers.to(&node.peer_address).ok()?);
+            let mut client = PeerServiceClient::new(peers.channel(&node.peer_address).ok()?);
             Some(
                 timeout_at(end, client.borrow_rates(peers.request(request.clone())))
                     .await

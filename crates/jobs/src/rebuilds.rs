@@ -14,7 +14,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::{AskError, ClusterError};
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::merged_into;
 use baton_storage::records::rebuilds::{tombstone_copies, tombstone_copy_write};
 use baton_storage::records::{erasures, receipts};
@@ -41,7 +41,7 @@ pub async fn copy_tombstone(
     customers: &LocalCustomers,
     list: &SuppressionList,
     customer: &CustomerId,
-) -> Result<(), Failure> {
+) -> Result<(), RpcError> {
     if customers.system.format() < DataFormat::REBUILDS {
         return Ok(());
     }
@@ -70,7 +70,7 @@ impl ErasureReplay {
         Job::per_shard(NAME, &self.customers, POLL_EVERY, self, occasion, Self::replay)
     }
 
-    async fn replay(self: Arc<Self>, served: Arc<ServedShard>) -> Result<(), Failure> {
+    async fn replay(self: Arc<Self>, served: Arc<ServedShard>) -> Result<(), RpcError> {
         let mut missed = self.missed(&served).await?;
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
         let epoch = served.handle.status().epoch;
@@ -103,7 +103,7 @@ impl ErasureReplay {
     }
 
     /// The erasures that are newer than what the shard knows.
-    async fn missed(&self, served: &ServedShard) -> Result<BTreeMap<ErasureId, Tombstone>, Failure> {
+    async fn missed(&self, served: &ServedShard) -> Result<BTreeMap<ErasureId, Tombstone>, RpcError> {
         self.list.catch_up().await.map_err(ClusterError::from)?;
         let mut missed = BTreeMap::new();
         let mut after = None;

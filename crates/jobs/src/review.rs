@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use baton_model::format::DataFormat;
 use baton_ports::errors::DefinitionsError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::request::RequestError;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{DAILY_REVIEW, OPEN, OUTDATED};
 use baton_worker::customers::LocalCustomers;
@@ -36,15 +36,15 @@ const WITHDRAWN: &str = "The statistics no longer support this proposal.";
 /// What a review needs of the services.
 pub trait Backend: Send + Sync {
     /// The statistics of all shards.
-    fn evidence(&self, deadline: Deadline) -> BoxFuture<'_, Result<Evidence, Failure>>;
+    fn evidence(&self, deadline: CallDeadline) -> BoxFuture<'_, Result<Evidence, RpcError>>;
 
     /// Completes a proposal with its changes and preview, and stores it.
     fn propose(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         proposal: pb::Proposal,
         files: Vec<pb::DocumentFile>,
-    ) -> BoxFuture<'_, Result<pb::Proposal, Failure>>;
+    ) -> BoxFuture<'_, Result<pb::Proposal, RpcError>>;
 }
 
 /// What a review draws its conclusions from.
@@ -72,12 +72,12 @@ impl Reviewer {
         };
         Job::scheduled("daily-review", &system, LOOK_EVERY, &Arc::new((self, backend)), occasion, |state| async move {
             let (this, backend) = &*state;
-            this.review(&**backend, Deadline::after(WALK_MAX)).await.map(drop)
+            this.review(&**backend, CallDeadline::after(SCAN_TIMEOUT_MAX)).await.map(drop)
         })
     }
 
     /// Gives the proposals that it has added, newest first.
-    pub async fn review(&self, backend: &dyn Backend, deadline: Deadline) -> Result<Vec<pb::Proposal>, Failure> {
+    pub async fn review(&self, backend: &dyn Backend, deadline: CallDeadline) -> Result<Vec<pb::Proposal>, RpcError> {
         let _alone = self.reviewing.lock().await;
         let base_version = self.customers.definitions.version().0;
         let known = self.customers.definitions.proposals().await?;
@@ -103,14 +103,14 @@ impl Reviewer {
             };
             match backend.propose(deadline, proposal, files).await {
                 Ok(proposal) => added.insert(0, pb::Proposal { details: None, ..proposal }),
-                Err(Failure::Definitions(DefinitionsError::Proposal { reason })) => {
+                Err(RpcError::Definitions(DefinitionsError::Proposal { reason })) => {
                     tracing::warn!(reason, "the daily review cannot store its findings");
                     break;
                 }
                 // The journey has just been published, is too large, or cannot take the change. Others are not affected.
                 Err(
-                    failure @ (Failure::Request(RequestError::Field { .. })
-                    | Failure::Definitions(
+                    failure @ (RpcError::Request(RequestError::InvalidField { .. })
+                    | RpcError::Definitions(
                         DefinitionsError::Overtaken { .. } | DefinitionsError::Invalid { .. },
                     )),
                 ) => {
@@ -134,7 +134,7 @@ impl Reviewer {
                 match self
                     .customers
                     .definitions
-                    .reject(proposal.number, &Actor::component(DAILY_REVIEW), WITHDRAWN.to_owned())
+                    .reject(proposal.number, &AuditActor::component(DAILY_REVIEW), WITHDRAWN.to_owned())
                     .await
                 {
                     // Somebody has just approved it.

@@ -49,7 +49,7 @@ fn extract_handler(method: &mut ImplItemFn) -> syn::Result<ImplItemFn> {
     let request_name = &request.pat;
     let authenticate = callers.iter().map(|caller| quote! {
         let mut #request_name = #request_name;
-        let #caller = &::baton_rpc::actor::Actor::of(&mut #request_name).map_err(::baton_rpc::status::Failure::from)?;
+        let #caller = &::baton_rpc::audit_actor::AuditActor::from_request(&mut #request_name).map_err(::baton_rpc::status::RpcError::from)?;
     });
     let statements = &block.stmts;
     let handler = parse_quote! {

@@ -18,7 +18,7 @@ use baton_control::membership::identity::Identity;
 use baton_model::format::DataFormat;
 use baton_net::Certificates;
 use baton_ports::readiness::Obstacle;
-use baton_rpc::server::founding::FoundRequest;
+use baton_rpc::server::bootstrap::BootstrapRequest;
 
 use crate::start_error::StartError;
 
@@ -48,7 +48,7 @@ pub(crate) async fn identity(
         check_founding(config)?;
     }
     match birth {
-        Birth::Alone => Ok(found(config, &FoundRequest { nodes: 1, cluster: None, by: BY_ITSELF.to_owned() })?.0),
+        Birth::Alone => Ok(found(config, &BootstrapRequest { nodes: 1, cluster: None, by: BY_ITSELF.to_owned() })?.0),
         Birth::AsConfigured if config.cluster.join_token.is_some() => {
             let detail = format!(
                 "this node is joining its cluster, but no seed has accepted it yet: {} (cluster.seeds). {}",

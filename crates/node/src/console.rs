@@ -9,13 +9,13 @@ use baton_delivery::links::Links;
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
 use baton_ports::gatekeeper::Gatekeeper;
-use baton_rpc::server::OwnApi;
+use baton_rpc::server::InProcessApi;
 use baton_worker::job_runner::JobRunner;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 
 pub(crate) struct ConsoleNode {
-    pub(crate) api: OwnApi,
+    pub(crate) api: InProcessApi,
     pub(crate) gatekeeper: Arc<dyn Gatekeeper>,
     pub(crate) links: Links,
     pub(crate) system: Arc<SystemGroup>,

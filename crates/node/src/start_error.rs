@@ -94,7 +94,7 @@ pub enum StartError {
     Connection(#[from] baton_control::source_credentials::ConnectionError),
     /// The gRPC address cannot be used.
     #[error(transparent)]
-    Rpc(#[from] baton_rpc::server::ServerError),
+    Rpc(#[from] baton_rpc::server::RpcServerError),
     /// The HTTP address cannot be used.
     #[error(transparent)]
     Http(#[from] baton_http::BindError),

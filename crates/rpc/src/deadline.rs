@@ -1,5 +1,5 @@
-//! How long a call may take: what the client says in `grpc-timeout`, less a margin for the answer to arrive, and never
-//! longer than a bound.
+//! Call deadlines: the client's `grpc-timeout`, less a margin for the response to reach the client, and capped by a
+//! server-side maximum.
 
 use std::future::Future;
 use std::time::Duration;
@@ -9,72 +9,69 @@ use tonic::metadata::MetadataMap;
 
 use crate::request::RequestError;
 
-/// The longest that a call about customers, sends or documents may take. It outlives an election; what takes longer hangs.
-pub const CALL_MAX: Duration = Duration::from_secs(30);
+/// The timeout of an ordinary call. It is longer than a leader election, so a call that exceeds it is stuck.
+pub const CALL_TIMEOUT_MAX: Duration = Duration::from_secs(30);
 
-/// The longest that a call over the whole cluster may take: it walks every customer, or steps through months.
-pub const WALK_MAX: Duration = Duration::from_hours(1);
+/// The timeout of a cluster-wide call that scans every customer, or advances the test clock by months.
+pub const SCAN_TIMEOUT_MAX: Duration = Duration::from_hours(1);
 
-/// A part of the client's time that is kept for the way back: a tenth, and at most [`MARGIN_MAX`].
+/// A tenth of the client's timeout, up to [`MARGIN_MAX`], is reserved for the response to reach the client.
 const MARGIN_DIVISOR: u32 = 10;
 
-/// The most time that is kept for the way back.
 const MARGIN_MAX: Duration = Duration::from_millis(100);
 
 /// The most digits that gRPC allows in a timeout.
 const DIGITS_MAX: usize = 8;
 
-/// When a call must be answered.
+/// The instant by which a call must complete.
 #[derive(Debug, Clone, Copy)]
-pub struct Deadline(Instant);
+pub struct CallDeadline(Instant);
 
-impl Deadline {
-    /// The deadline of a call with that metadata that began now.
-    pub fn of(metadata: &MetadataMap, call_max: Duration) -> Result<Self, RequestError> {
-        let asked = match metadata.get("grpc-timeout") {
-            None => call_max,
+impl CallDeadline {
+    /// Returns the deadline of a call that starts now, from its `grpc-timeout` header.
+    pub fn from_metadata(metadata: &MetadataMap, timeout_max: Duration) -> Result<Self, RequestError> {
+        let requested = match metadata.get("grpc-timeout") {
+            None => timeout_max,
             Some(value) => {
                 let text = value.to_str().unwrap_or_default();
-                parse(text).ok_or_else(|| RequestError::Timeout { text: text.to_owned() })?
+                parse_timeout(text).ok_or_else(|| RequestError::InvalidTimeout { text: text.to_owned() })?
             }
         };
-        Ok(Self::after(shrink(asked).min(call_max)))
+        Ok(Self::after(subtract_margin(requested).min(timeout_max)))
     }
 
-    /// The deadline that is `duration` from now.
+    /// Returns the deadline that is `duration` from now.
     pub fn after(duration: Duration) -> Self {
         Self(Instant::now() + duration)
     }
 
-    /// This deadline, or that of `duration` from now if it is earlier.
+    /// Returns the earlier of this deadline and `duration` from now.
     #[must_use]
-    pub fn within(self, duration: Duration) -> Self {
+    pub fn at_most(self, duration: Duration) -> Self {
         Self(self.0.min(Instant::now() + duration))
     }
 
-    /// The remaining time.
+    /// Returns the remaining time, which is zero after the deadline.
     pub fn remaining(self) -> Duration {
         self.0.saturating_duration_since(Instant::now())
     }
 
-    /// Whether it has passed.
     pub(crate) fn has_passed(self) -> bool {
         Instant::now() >= self.0
     }
 
-    /// What `work` comes to, unless the deadline passes first.
-    pub async fn bound<T>(self, work: impl Future<Output = T>) -> Result<T, RequestError> {
-        tokio::time::timeout_at(self.0, work).await.map_err(|_| RequestError::Deadline)
+    /// Awaits `work`. If the deadline passes first, drops `work` and returns an error.
+    pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, RequestError> {
+        tokio::time::timeout_at(self.0, work).await.map_err(|_| RequestError::DeadlineExceeded)
     }
 }
 
-/// The client's time without the margin.
-fn shrink(timeout: Duration) -> Duration {
+fn subtract_margin(timeout: Duration) -> Duration {
     timeout.saturating_sub((timeout / MARGIN_DIVISOR).min(MARGIN_MAX))
 }
 
-/// A timeout as the gRPC protocol writes it: `250m` is 250 ms.
-fn parse(text: &str) -> Option<Duration> {
+/// Parses a `grpc-timeout` value, such as `250m` for 250 ms.
+fn parse_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
     if digits.is_empty() || digits.len() > DIGITS_MAX || !digits.bytes().all(|digit| digit.is_ascii_digit()) {
         return None;
@@ -96,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn timeouts_are_read_as_grpc_writes_them() {
+    fn grpc_timeout_headers_are_parsed() {
         let cases = [
             ("1H", Some(Duration::from_hours(1))),
             ("2M", Some(Duration::from_mins(2))),
@@ -113,14 +110,14 @@ mod tests {
             ("1ä", None),
         ];
         for (text, expected) in cases {
-            assert_eq!(parse(text), expected, "{text}");
+            assert_eq!(parse_timeout(text), expected, "{text}");
         }
     }
 
     #[test]
     fn the_margin_is_a_tenth_and_at_most_100_ms() {
-        assert_eq!(shrink(Duration::from_millis(200)), Duration::from_millis(180));
-        assert_eq!(shrink(Duration::from_secs(10)), Duration::from_millis(9_900));
-        assert_eq!(shrink(Duration::ZERO), Duration::ZERO);
+        assert_eq!(subtract_margin(Duration::from_millis(200)), Duration::from_millis(180));
+        assert_eq!(subtract_margin(Duration::from_secs(10)), Duration::from_millis(9_900));
+        assert_eq!(subtract_margin(Duration::ZERO), Duration::ZERO);
     }
 }

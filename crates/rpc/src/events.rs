@@ -1,8 +1,9 @@
-//! `baton.v1.EventService`: each event gets its own answer, in order; one bad event does not harm the others.
+//! Event ingestion over gRPC (`baton.v1.EventService`). Each event gets its own result, in request order, so an invalid
+//! event does not affect the others.
 
-pub mod answer;
 mod batch;
-mod broken;
+mod blocked_customers;
+pub mod event_result;
 pub mod router;
 pub(crate) mod server;
 mod stream;
@@ -18,39 +19,40 @@ use tokio::sync::watch;
 use tonic::metadata::MetadataMap;
 use tonic::{Request, Response, Status, Streaming};
 
-use crate::deadline::{CALL_MAX, Deadline};
-use crate::observer::Observer;
+use crate::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
+use crate::observer::RpcObserver;
 use crate::request::check_workspace;
-use crate::server::pass::Pass;
+use crate::server::admitted_call::AdmittedCall;
 use crate::status;
-use router::{Router, Taken};
+use router::{BatchResults, EventRouter};
 
-/// The service.
+/// Implements the unary and streaming ingest methods, which pass events to the leaders of their customers' shards.
 pub struct EventService {
-    router: Arc<Router>,
-    observer: Arc<dyn Observer>,
-    ending: watch::Receiver<bool>,
+    router: Arc<EventRouter>,
+    observer: Arc<dyn RpcObserver>,
+    shutting_down: watch::Receiver<bool>,
 }
 
 impl EventService {
-    /// `ending` becomes true when the server ends.
-    pub fn new(router: Router, observer: Arc<dyn Observer>, ending: watch::Receiver<bool>) -> Self {
-        Self { router: Arc::new(router), observer, ending }
+    /// Creates the service. `shutting_down` becomes true when the server starts to shut down.
+    pub fn new(router: EventRouter, observer: Arc<dyn RpcObserver>, shutting_down: watch::Receiver<bool>) -> Self {
+        Self { router: Arc::new(router), observer, shutting_down }
     }
 
-    async fn take(
+    /// Handles an `Ingest` request whose events are already parsed.
+    async fn ingest_parsed(
         &self,
         metadata: &MetadataMap,
         request: DirectRequest,
     ) -> Result<Response<pb::IngestResponse>, Status> {
-        status::answer(async {
-            let deadline = Deadline::of(metadata, CALL_MAX)?;
+        status::grpc_response(async {
+            let deadline = CallDeadline::from_metadata(metadata, CALL_TIMEOUT_MAX)?;
             check_workspace(request.workspace)?;
-            let parked = if request.store_if_parked { WhenParked::Store } else { WhenParked::Retry };
-            let events = request.events.into_iter().map(|event| event.map(batch::for_ingest)).collect();
-            let Taken { answers, hints } = batch::take(&self.router, events, parked, deadline).await;
-            answer::count(&*self.observer, &answers);
-            Ok(pb::IngestResponse { results: answers.iter().map(answer::to_pb).collect(), hints })
+            let when_parked = if request.store_if_parked { WhenParked::Store } else { WhenParked::Retry };
+            let events = request.events.into_iter().map(|event| event.map(batch::to_ingest_event)).collect();
+            let BatchResults { results, hints } = batch::ingest(&self.router, events, when_parked, deadline).await;
+            event_result::record_metrics(&*self.observer, &results);
+            Ok(pb::IngestResponse { results: results.iter().map(event_result::to_pb).collect(), hints })
         })
         .await
     }
@@ -64,30 +66,30 @@ impl pb::event_service_server::EventService for EventService {
         let (metadata, _, pb::IngestRequest { workspace, events, store_if_parked }) = request.into_parts();
         let has_visitors = self.router.local.has_visitors();
         let events = events.into_iter().map(|event| CustomerEvent::parse(event, has_visitors)).collect();
-        self.take(&metadata, DirectRequest { workspace, events, store_if_parked }).await
+        self.ingest_parsed(&metadata, DirectRequest { workspace, events, store_if_parked }).await
     }
 
     async fn ingest_stream(
         &self,
         request: Request<Streaming<pb::IngestStreamRequest>>,
     ) -> Result<Response<Self::IngestStreamStream>, Status> {
-        let pass = request.extensions().get::<Arc<Pass>>().cloned();
+        let admitted = request.extensions().get::<Arc<AdmittedCall>>().cloned();
         let headers = request.metadata().clone().into_headers();
         let requests = request.into_inner().then(move |request| {
-            let pass = pass.clone();
+            let admitted = admitted.clone();
             async move {
-                if let Some(pass) = pass {
-                    pass.paced().await;
+                if let Some(admitted) = admitted {
+                    admitted.wait_for_rate_limit().await;
                 }
                 request
             }
         });
-        let session = stream::Session::new(
+        let session = stream::IngestSession::new(
             Arc::clone(&self.router),
             Arc::clone(&self.observer),
             requests.boxed(),
-            self.ending.clone(),
-            stream::ANSWER_WITHIN,
+            self.shutting_down.clone(),
+            stream::RESULT_TIMEOUT,
             headers,
         );
         Ok(Response::new(session.responses().boxed()))

@@ -1,7 +1,10 @@
-//! Forwarding of calls to the node that leads, over at most one hop.
+//! Forwards calls to the leader of a Raft group, over at most one hop.
 //!
-//! The public server forwards; the peer port answers what this node leads, and never forwards. The raw request
-//! is sent on with the caller's remaining time, and the answer comes back unchanged.
+//! Only the public port forwards. The peer port, on which forwarded calls arrive, always handles them locally. The
+//! request is passed on with the caller's remaining time, and the response comes back unchanged.
+//!
+//! The forwarding methods take two handlers: `local` runs if this node is the leader, and `remote` makes the gRPC call
+//! otherwise.
 
 pub(crate) mod customer;
 pub mod fan_out;
@@ -16,89 +19,91 @@ use baton_ports::routing::{PeerNode, Route, Routing};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
-use crate::deadline::{CALL_MAX, Deadline};
+use crate::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use crate::peer::PeerChannels;
-use crate::server::routes::Port;
-use crate::status::{Failure, answer};
-pub use peer::{Peer, PeerError};
+use crate::server::routes::PortKind;
+use crate::status::{RpcError, grpc_response};
+pub use peer::{PeerClient, PeerError};
 
-/// The longest chain of aliases that is followed. The limit on a customer's ids keeps chains shorter.
+/// The longest chain of aliases (ids merged into another customer) that a call follows. The limit on a customer's ids
+/// keeps real chains shorter.
 pub const ALIAS_HOPS_MAX: usize = 32;
 
-/// How long a call waits for a leader during an election: the other events of its batch wait, too.
+/// How long a call waits for a leader during an election. It is short because the other events of a batch wait too.
 const LEADER_WAIT_MAX: Duration = Duration::from_millis(100);
 
-/// Knows which node leads what, and forwards calls there. What it has answered here ends at the deadline of the call.
+/// Runs a call on the node that leads the relevant Raft group. The call's deadline also applies to local handlers.
 #[derive(Clone)]
 pub struct Forwarder {
-    /// Which node leads what.
+    /// Looks up the leader of each group.
     pub routing: Arc<dyn Routing>,
     /// The connections to the other nodes.
     pub peers: PeerChannels,
     /// The port on which calls arrive.
-    pub port: Port,
+    pub port: PortKind,
 }
 
 impl Forwarder {
-    /// Whether calls are forwarded to other nodes.
-    pub fn forwards(&self) -> bool {
-        self.port == Port::Public
+    /// Returns whether calls may be forwarded, which is the case only on the public port.
+    pub fn may_forward(&self) -> bool {
+        self.port == PortKind::Public
     }
 
-    /// The forwarder for a new call that a handler makes to another shard. It forwards even if the handler's own call was forwarded.
+    /// Returns a forwarder for a new call that a handler makes to another shard. It forwards even if the handler's own
+    /// call was forwarded.
     #[must_use]
     pub fn for_new_call(&self) -> Self {
-        Self { port: Port::Public, ..self.clone() }
+        Self { port: PortKind::Public, ..self.clone() }
     }
 
-    /// That route to a shard, or the next one if there is no leader and soon is one.
-    pub async fn once_led(&self, route: Route, shard: ShardId, deadline: Deadline) -> Route {
+    /// Returns `route`, unless it has no leader and the shard elects one within a short wait.
+    pub async fn wait_for_leader(&self, route: Route, shard: ShardId, deadline: CallDeadline) -> Route {
         if !matches!(route, Route::NoLeader { .. }) {
             return route;
         }
-        let led = deadline.within(LEADER_WAIT_MAX).bound(self.routing.shard_once_led(shard));
+        let led = deadline.at_most(LEADER_WAIT_MAX).run(self.routing.shard_once_led(shard));
         led.await.unwrap_or(route)
     }
 
-    /// A node to ask.
-    pub fn peer(&self, node: PeerNode) -> Peer {
-        Peer { node, peers: self.peers.clone() }
+    /// Returns a client for calls to `node`.
+    pub fn peer(&self, node: PeerNode) -> PeerClient {
+        PeerClient { node, peers: self.peers.clone() }
     }
 
-    /// Answers a call about the cluster, here or by the leader of the system group.
-    pub async fn decide<Q, A, H, P>(
+    /// Serves a gRPC request with [`Self::call_system_leader`], under the request's own deadline.
+    pub async fn serve_on_system_leader<Q, A, H, P>(
         &self,
         request: Request<Q>,
-        here: impl FnOnce(Q) -> H,
-        there: impl FnOnce(Channel, Request<Q>) -> P,
+        local: impl FnOnce(Q) -> H,
+        remote: impl FnOnce(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        answer(async {
-            let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
-            self.ask_system(deadline, request.into_inner(), here, there).await
+        grpc_response(async {
+            let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
+            self.call_system_leader(deadline, request.into_inner(), local, remote).await
         })
         .await
     }
 
-    /// Answers a call about documents, here or by the leader of the system group.
-    pub async fn ask_system<Q, A, H, P>(
+    /// Runs a call on the leader of the system group, the Raft group that stores the cluster's topology and documents.
+    pub async fn call_system_leader<Q, A, H, P>(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: Q,
-        here: impl FnOnce(Q) -> H,
-        there: impl FnOnce(Channel, Request<Q>) -> P,
-    ) -> Result<A, Failure>
+        local: impl FnOnce(Q) -> H,
+        remote: impl FnOnce(Channel, Request<Q>) -> P,
+    ) -> Result<A, RpcError>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        let route = if self.forwards() { self.routing.system() } else { Route::Here };
+        let route = if self.may_forward() { self.routing.system() } else { Route::Here };
         match route {
-            Route::Here => deadline.bound(Box::pin(here(request))).await?,
-            Route::Peer(node) => Ok(self.peer(node).ask(deadline, request, there).await?),
+            Route::Here => deadline.run(Box::pin(local(request))).await?,
+            Route::Peer(node) => Ok(self.peer(node).call(deadline, request, remote).await?),
             Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         }
     }

@@ -1,23 +1,23 @@
-//! Who counts what the API answers.
+//! The hook through which the API reports metrics.
 
 use std::time::Duration;
 
-/// Sees the answers to events and calls. Called on the way out of each: cheap and without waiting.
-pub trait Observer: Send + Sync {
-    /// `count` more events were answered `result`: `accepted`, `duplicate`, `rejected`, `retry` or `unknown`.
-    fn events(&self, result: &'static str, count: u64);
+/// Records the results of events and calls. It runs on the response path, so it must be cheap and must not block.
+pub trait RpcObserver: Send + Sync {
+    /// Records `count` events with this `result`: `accepted`, `duplicate`, `rejected`, `retry` or `unknown`.
+    fn record_events(&self, result: &'static str, count: u64);
 
-    /// A call of a client was answered with this gRPC code, such as `unavailable`. `method` is one that exists, as `EventService/Ingest`. A
-    /// stream has `took` so long until it began.
-    fn call(&self, method: &str, code: &'static str, took: Duration);
+    /// Records a client's call with its gRPC `code`, such as `unavailable`. `method` always names an existing method,
+    /// such as `EventService/Ingest`. For a stream, the duration is the time until it opened.
+    fn record_call(&self, method: &str, code: &'static str, duration: Duration);
 }
 
-/// Counts nothing.
+/// An observer that records nothing.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct NoObserver;
+pub struct NoopRpcObserver;
 
-impl Observer for NoObserver {
-    fn events(&self, _result: &'static str, _count: u64) {}
+impl RpcObserver for NoopRpcObserver {
+    fn record_events(&self, _result: &'static str, _count: u64) {}
 
-    fn call(&self, _method: &str, _code: &'static str, _took: Duration) {}
+    fn record_call(&self, _method: &str, _code: &'static str, _duration: Duration) {}
 }

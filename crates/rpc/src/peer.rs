@@ -1,67 +1,66 @@
-//! Between the nodes of one cluster: the peer port, and the connections to those of the others.
+//! Communication between the nodes of a cluster: the peer port, on which a node serves the others, and its clients.
 //!
-//! ```text
-//! PeerTransport ─┐                                          ┌─► PeerService ─► Raft, joining
-//!                ├─► PeerChannels ══ one HTTP/2 connection ═► admission
-//! forwarding  ───┘      per peer                            └─► the API, answered here and never forwarded
-//! ```
+//! Raft traffic and forwarded API calls share one HTTP/2 connection per peer ([`PeerChannels`]). The receiver checks
+//! each call in [`admission`]. It then passes the call to `PeerService` (Raft, joining and other internal calls) or to
+//! the API, which handles it locally and never forwards it again.
 //!
-//! Every call says which cluster it comes from; a node of another one is refused, and so is one whose certificate is not its own.
+//! Every call names the caller's cluster. A node of another cluster is refused, as is one that presents another host's
+//! certificate.
 
 pub mod access;
 pub mod admission;
 pub mod archive;
-pub(crate) mod aside;
 pub mod attempts;
 pub mod budgets;
 pub mod channels;
 pub mod checksum;
 pub mod clock;
 pub mod join;
+pub mod membership_step;
+pub(crate) mod offload;
 pub mod recall;
 pub mod scrub;
 pub mod server;
-pub mod steer;
 pub mod suppressions;
 pub mod system;
 pub mod transport;
 
-pub(crate) use admission::Admission;
+pub(crate) use admission::PeerAdmission;
 pub use admission::PeerRefusal;
-pub use channels::{Caller, PeerChannels};
+pub use channels::{PeerChannels, PeerIdentity};
 
 use std::error::Error;
 use std::time::Duration;
 
 use tonic::Status;
 
-/// The most bytes of one frame of Raft. Consensus makes them of 2 MiB and at most one larger message, which is one entry.
-/// A larger one ends the stream.
+/// The size limit of a Raft frame; a larger frame ends the stream. The consensus layer fills a frame with 2 MiB of
+/// messages, plus at most one larger message that carries a single log entry.
 const FRAME_BYTES_MAX: usize = 16 << 20;
 
-/// The most bytes of any other message on the peer port: a part of a snapshot with a single large row, or a batch of as many
-/// events of the largest size as a stream collects. A larger one is refused.
+/// The size limit of any other message on the peer port. It fits a snapshot part with one large row, or a full batch of
+/// maximum-size events from an ingest stream.
 pub const MESSAGE_BYTES_MAX: usize = 72 << 20;
 
-/// What one call may have on its way unread, so that a stream is not held back by the time of a round trip.
+/// The HTTP/2 flow-control window of a stream, large enough that round trips do not limit throughput.
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 
-/// What one connection may have on its way unread: that of many calls, of which one may be slow to read.
+/// The HTTP/2 flow-control window of a connection. It covers many streams, so one slow reader does not block the rest.
 const CONNECTION_WINDOW_BYTES: u32 = 64 << 20;
 
-/// How often a silent peer is asked whether it lives, in both directions.
-const KEEPALIVE_AFTER: Duration = Duration::from_secs(1);
+/// How often each side pings a silent peer.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a peer may take to say so; then the connection is given up, and its calls fail. A link that is open
-/// on one side only would look like a slow one for ever.
-const KEEPALIVE_WITHIN: Duration = Duration::from_secs(2);
+/// How long a peer may take to acknowledge a ping before the connection is closed and its calls fail. Without this, a
+/// half-open connection would look merely slow for ever.
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How long handing over one part of a snapshot may take. The last one is answered when all is installed; consensus gives
-/// the others less.
-const PART_MAX: Duration = Duration::from_mins(10);
+/// The timeout for sending one part of a snapshot. It is long because the last part is acknowledged only after the
+/// snapshot is installed. The consensus layer applies a shorter timeout to the other parts.
+const SNAPSHOT_PART_TIMEOUT: Duration = Duration::from_mins(10);
 
-/// What a peer said, or what happened on the way to it with its first cause, such as `tcp connect error: Connection refused`.
-pub fn reason(status: &Status) -> String {
+/// Returns the message of a status with its root cause, such as `tcp connect error: Connection refused`.
+pub fn describe_status(status: &Status) -> String {
     let mut cause = status.source();
     while let Some(deeper) = cause.and_then(Error::source) {
         cause = Some(deeper);

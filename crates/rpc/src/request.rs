@@ -1,4 +1,4 @@
-//! What every request has in common: the workspace, and fields that are wrong.
+//! Validation of fields that many requests share, and the errors of the RPC layer itself.
 
 use std::fmt;
 
@@ -7,71 +7,74 @@ use baton_wire::limits::NOTE_BYTES_MAX;
 use baton_wire::pb::google;
 use jiff::Timestamp;
 
-/// Why a request was refused at the edge. Nothing was tried.
+/// Why the RPC layer refused or abandoned a request. Except after `DeadlineExceeded`, the request had no effect.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
-    /// A field is wrong.
+    /// A field is invalid.
     #[error("{field}: {message}")]
-    Field {
-        /// Which.
+    InvalidField {
+        /// The field's name.
         field: &'static str,
-        /// What is wrong and what to write instead.
+        /// What is wrong, and what was expected.
         message: String,
     },
-    /// The deadline passed before there was an answer. What was asked may still happen.
+    /// The deadline passed before the call completed. The request may still take effect.
     #[error("the deadline expired before the call completed; it is safe to retry")]
-    Deadline,
-    /// The `grpc-timeout` header is not as gRPC says.
+    DeadlineExceeded,
+    /// The `grpc-timeout` header is malformed.
     #[error("invalid grpc-timeout header `{text}`: expected up to 8 digits followed by one of H, M, S, m, u or n")]
-    Timeout {
-        /// As it was sent.
+    InvalidTimeout {
+        /// The header's value.
         text: String,
     },
-    /// The server ends.
+    /// The server is shutting down.
     #[error("the server is shutting down: use another node, or retry when this one is back")]
     ShuttingDown,
-    /// A bound of one stream is reached.
+    /// A stream exceeded one of its limits.
     #[error("{message}")]
-    StreamBound {
-        /// Which, and what to do.
+    StreamLimit {
+        /// Describes the limit and how to recover.
         message: String,
     },
 }
 
-/// Refuses a field.
-pub fn wrong(field: &'static str, message: impl fmt::Display) -> RequestError {
-    RequestError::Field { field, message: message.to_string() }
+/// Returns the error for an invalid field.
+pub fn invalid_field(field: &'static str, message: impl fmt::Display) -> RequestError {
+    RequestError::InvalidField { field, message: message.to_string() }
 }
 
-/// One cluster serves workspace 0.
+/// Checks that `workspace` is 0, the only workspace that a cluster has.
 pub fn check_workspace(workspace: u32) -> Result<(), RequestError> {
     match workspace {
         0 => Ok(()),
-        other => Err(wrong(
+        other => Err(invalid_field(
             "workspace",
             format!("{other} does not exist; this cluster has only workspace 0, so omit the field"),
         )),
     }
 }
 
-/// A required customer id.
-pub fn customer(text: &str) -> Result<CustomerId, RequestError> {
-    CustomerId::new(text).map_err(|error| wrong("customer_id", error))
+/// Parses the required `customer_id` field.
+pub fn parse_customer_id(text: &str) -> Result<CustomerId, RequestError> {
+    CustomerId::new(text).map_err(|error| invalid_field("customer_id", error))
 }
 
-/// Why somebody acts, for whoever reads it later.
-pub fn note(text: String) -> Result<String, RequestError> {
+/// Validates the required `reason` field, in which the caller explains a change for later readers.
+pub fn validate_reason(text: String) -> Result<String, RequestError> {
     if text.trim().is_empty() {
-        return Err(wrong("reason", "is required: explain why you are making this change"));
+        return Err(invalid_field("reason", "is required: explain why you are making this change"));
     }
     if text.len() > NOTE_BYTES_MAX {
-        return Err(wrong("reason", format!("is {} bytes long, but the limit is {NOTE_BYTES_MAX}", text.len())));
+        return Err(invalid_field(
+            "reason",
+            format!("is {} bytes long, but the limit is {NOTE_BYTES_MAX}", text.len()),
+        ));
     }
     Ok(text)
 }
 
-/// A text id that may be left out.
-pub fn optional<T>(
+/// Parses an optional id field. An empty string yields `None`.
+pub fn parse_optional_id<T>(
     field: &'static str,
     text: &str,
     parse: impl Fn(&str) -> Result<T, TextIdError>,
@@ -79,10 +82,13 @@ pub fn optional<T>(
     if text.is_empty() {
         return Ok(None);
     }
-    parse(text).map(Some).map_err(|error| wrong(field, error))
+    parse(text).map(Some).map_err(|error| invalid_field(field, error))
 }
 
-/// An instant that may be left out.
-pub fn instant(field: &'static str, message: Option<google::Timestamp>) -> Result<Option<Timestamp>, RequestError> {
-    message.map(baton_wire::instant::from_pb).transpose().map_err(|error| wrong(field, error))
+/// Parses an optional timestamp field.
+pub fn parse_optional_timestamp(
+    field: &'static str,
+    message: Option<google::Timestamp>,
+) -> Result<Option<Timestamp>, RequestError> {
+    message.map(baton_wire::instant::from_pb).transpose().map_err(|error| invalid_field(field, error))
 }

@@ -1,9 +1,9 @@
-//! The one table from what can go wrong to gRPC: code, reason word and `google.rpc` details.
+//! The single mapping from Baton's errors to gRPC statuses: a code, a reason and `google.rpc` details.
 //!
-//! Every status has an `ErrorInfo` whose reason is stable. What a client can mend has `BadRequest`, what it can wait for
-//! `RetryInfo`, what does not exist `ResourceInfo`. Internals are logged here and not told.
+//! Every status has an `ErrorInfo` with a stable reason. Invalid fields add `BadRequest`, temporary errors `RetryInfo`,
+//! and missing resources `ResourceInfo`. The details of internal errors are logged here and never sent to the client.
 
-pub mod faults;
+pub mod document_errors;
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -19,162 +19,177 @@ use tonic_types::{ErrorDetails, StatusExt};
 use crate::forward::PeerError;
 use crate::peer::PeerRefusal;
 use crate::request::RequestError;
-use crate::server::json::JsonError;
+use crate::server::json::JsonRequestError;
 
-/// Who speaks in `ErrorInfo`.
+/// The `domain` of every `ErrorInfo`.
 const DOMAIN: &str = "baton";
 
-/// The reason by which a node learns that it was removed.
+/// The reason that tells a calling node that it was removed from the cluster.
 pub(crate) const NODE_REMOVED: &str = "NODE_REMOVED";
 
 const MERGED: &str = "MERGED";
 
-/// When to ask again if the error does not say.
+/// The suggested retry delay for errors that do not specify one.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Everything that can go wrong with a call.
+/// Any error that a gRPC handler can return.
 #[derive(Debug)]
-pub enum Failure {
-    /// At the edge.
+pub enum RpcError {
+    /// The RPC layer refused the request, or its deadline passed.
     Request(RequestError),
-    /// At the edge of those who speak JSON.
-    Json(JsonError),
-    /// About a customer or a send.
-    Ask(AskError),
-    /// About documents.
+    /// A JSON request could not be converted to a gRPC call.
+    Json(JsonRequestError),
+    /// A query or command to a shard failed, such as one about a customer or a message.
+    Shard(AskError),
+    /// Reading or publishing documents (journeys, segments and so on) failed.
     Definitions(DefinitionsError),
-    /// About the cluster.
+    /// A cluster operation failed.
     Cluster(ClusterError),
-    /// About who belongs to it.
+    /// Initialising or joining the cluster failed.
     Membership(MembershipError),
-    /// The caller does not.
-    Refused(PeerRefusal),
-    /// The caller may not, or not now.
+    /// A caller on the peer port was not accepted as a node of this cluster.
+    PeerRefused(PeerRefusal),
+    /// A client is not authenticated, not authorised, or over a limit.
     Access(AccessError),
-    /// The caller has no key to an inbox.
+    /// The key for a customer's in-app inbox was not accepted.
     InboxKey(InboxKeyError),
     /// A consumer of the change feed cannot continue.
     Feed(FeedCursorError),
-    /// At another node, or on the way to it.
+    /// A call that was forwarded to another node failed.
     Peer(PeerError),
 }
 
-/// Gives what a call comes to as gRPC does.
-pub async fn answer<T>(call: impl Future<Output = Result<T, Failure>>) -> Result<Response<T>, Status> {
+/// Awaits a handler, and converts its result to a gRPC response or status.
+pub async fn grpc_response<T>(call: impl Future<Output = Result<T, RpcError>>) -> Result<Response<T>, Status> {
     Ok(Response::new(call.await?))
 }
 
-/// The customer to whom an alias refers a call.
+/// If `status` reports that the customer was merged into another one, returns that other customer's id.
 pub fn merged_into(status: &Status) -> Option<CustomerId> {
     let details = (status.code() == Code::Aborted).then(|| status.get_error_details())?;
     details.error_info().filter(|info| info.reason == MERGED)?;
     CustomerId::new(&details.resource_info()?.resource_name).ok()
 }
 
-/// What a client needs beside code and reason.
+/// The `google.rpc` detail that a status carries in addition to `ErrorInfo`.
 enum Detail {
-    /// A field is wrong.
-    Field { field: String, message: String },
-    /// It makes sense to try again.
-    Retry { after: Duration },
-    /// It does not exist.
-    Resource { kind: String, name: String },
-    /// The state of the cluster does not allow it.
-    Precondition { description: String },
-    /// Nothing.
+    /// `BadRequest`: a field is invalid.
+    Field {
+        field: String,
+        message: String,
+    },
+    /// `RetryInfo`: the call may succeed after this delay.
+    Retry {
+        after: Duration,
+    },
+    /// `ResourceInfo`: the resource that is missing, or the customer to use instead of a merged one.
+    Resource {
+        kind: String,
+        name: String,
+    },
+    /// `PreconditionFailure`: the cluster's state does not allow the call.
+    Precondition {
+        description: String,
+    },
     None,
 }
 
-/// One row of the table.
-fn row(failure: &Failure) -> (Code, &'static str, Detail) {
+/// Returns the gRPC code, the `ErrorInfo` reason and the additional detail for an error.
+fn classify(failure: &RpcError) -> (Code, &'static str, Detail) {
     let retry = |after: Duration| Detail::Retry { after };
     match failure {
-        Failure::Request(RequestError::Field { field, message })
-        | Failure::Ask(AskError::Invalid { field, message }) => {
+        RpcError::Request(RequestError::InvalidField { field, message })
+        | RpcError::Shard(AskError::Invalid { field, message }) => {
             (Code::InvalidArgument, "INVALID_FIELD", field_detail(field, message))
         }
-        Failure::Request(RequestError::Timeout { .. }) => (Code::InvalidArgument, "INVALID_TIMEOUT", Detail::None),
-        Failure::Request(RequestError::Deadline) => (Code::DeadlineExceeded, "DEADLINE", retry(RETRY_AFTER)),
-        Failure::Request(RequestError::ShuttingDown) => (Code::Unavailable, "SHUTTING_DOWN", retry(RETRY_AFTER)),
-        Failure::Request(RequestError::StreamBound { .. }) => {
+        RpcError::Request(RequestError::InvalidTimeout { .. }) => {
+            (Code::InvalidArgument, "INVALID_TIMEOUT", Detail::None)
+        }
+        RpcError::Request(RequestError::DeadlineExceeded) => (Code::DeadlineExceeded, "DEADLINE", retry(RETRY_AFTER)),
+        RpcError::Request(RequestError::ShuttingDown) => (Code::Unavailable, "SHUTTING_DOWN", retry(RETRY_AFTER)),
+        RpcError::Request(RequestError::StreamLimit { .. }) => {
             (Code::ResourceExhausted, "BOUND_REACHED", retry(RETRY_AFTER))
         }
-        Failure::Ask(
+        RpcError::Shard(
             AskError::NotFound { what, id } | AskError::Deleted { what, id } | AskError::Misspelt { what, id, .. },
-        ) => (Code::NotFound, "NOT_FOUND", resource(what, id)),
-        Failure::Ask(AskError::Merged { into }) => (Code::Aborted, MERGED, resource("customer", into.as_str())),
-        Failure::Ask(AskError::Conversation { .. }) => (Code::Aborted, "CONVERSATION_CONFLICT", Detail::None),
-        Failure::Ask(AskError::Merging) => (Code::Unavailable, "MERGING", retry(RETRY_AFTER / 20)),
-        Failure::Ask(AskError::Unavailable { after, .. }) => (Code::Unavailable, "SHARD_UNAVAILABLE", retry(*after)),
-        Failure::Ask(AskError::Exhausted { after, .. }) => (Code::ResourceExhausted, "BOUND_REACHED", retry(*after)),
-        Failure::Ask(AskError::Unknown) => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),
-        Failure::Ask(AskError::Internal { .. }) => (Code::Internal, "INTERNAL", Detail::None),
-        Failure::Definitions(DefinitionsError::Invalid { .. }) => {
+        ) => (Code::NotFound, "NOT_FOUND", resource_detail(what, id)),
+        RpcError::Shard(AskError::Merged { into }) => {
+            (Code::Aborted, MERGED, resource_detail("customer", into.as_str()))
+        }
+        RpcError::Shard(AskError::Conversation { .. }) => (Code::Aborted, "CONVERSATION_CONFLICT", Detail::None),
+        RpcError::Shard(AskError::Merging) => (Code::Unavailable, "MERGING", retry(RETRY_AFTER / 20)),
+        RpcError::Shard(AskError::Unavailable { after, .. }) => (Code::Unavailable, "SHARD_UNAVAILABLE", retry(*after)),
+        RpcError::Shard(AskError::Exhausted { after, .. }) => (Code::ResourceExhausted, "BOUND_REACHED", retry(*after)),
+        RpcError::Shard(AskError::Unknown) => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),
+        RpcError::Shard(AskError::Internal { .. }) => (Code::Internal, "INTERNAL", Detail::None),
+        RpcError::Definitions(DefinitionsError::Invalid { .. }) => {
             (Code::InvalidArgument, "INVALID_DOCUMENTS", Detail::None)
         }
-        Failure::Definitions(DefinitionsError::NotFound { kind, id } | DefinitionsError::Deleted { kind, id, .. }) => {
-            (Code::NotFound, "NOT_FOUND", resource(kind, id))
+        RpcError::Definitions(DefinitionsError::NotFound { kind, id } | DefinitionsError::Deleted { kind, id, .. }) => {
+            (Code::NotFound, "NOT_FOUND", resource_detail(kind, id))
         }
-        Failure::Definitions(error @ DefinitionsError::Overtaken { .. }) => {
+        RpcError::Definitions(error @ DefinitionsError::Overtaken { .. }) => {
             (Code::FailedPrecondition, "EDITED_MEANWHILE", Detail::Precondition { description: error.to_string() })
         }
-        Failure::Definitions(DefinitionsError::Referenced { .. }) => {
+        RpcError::Definitions(DefinitionsError::Referenced { .. }) => {
             (Code::FailedPrecondition, "STILL_REFERENCED", Detail::None)
         }
-        Failure::Definitions(DefinitionsError::Refused { .. }) => {
+        RpcError::Definitions(DefinitionsError::Refused { .. }) => {
             (Code::FailedPrecondition, "NOT_DELETED", Detail::None)
         }
-        Failure::Definitions(DefinitionsError::DraftChanged { .. }) => (Code::Aborted, "DRAFT_CHANGED", Detail::None),
-        Failure::Definitions(DefinitionsError::Proposal { .. }) => {
+        RpcError::Definitions(DefinitionsError::DraftChanged { .. }) => (Code::Aborted, "DRAFT_CHANGED", Detail::None),
+        RpcError::Definitions(DefinitionsError::Proposal { .. }) => {
             (Code::FailedPrecondition, "PROPOSAL_STATE", Detail::None)
         }
-        Failure::Definitions(DefinitionsError::Unavailable { .. }) => {
+        RpcError::Definitions(DefinitionsError::Unavailable { .. }) => {
             (Code::Unavailable, "DEFINITIONS_UNAVAILABLE", retry(RETRY_AFTER))
         }
-        Failure::Cluster(ClusterError::Refused { reason } | ClusterError::Setting { reason, .. })
-        | Failure::Ask(AskError::NotYet { reason }) => {
+        RpcError::Cluster(ClusterError::Refused { reason } | ClusterError::Setting { reason, .. })
+        | RpcError::Shard(AskError::NotYet { reason }) => {
             (Code::FailedPrecondition, "CLUSTER_STATE", Detail::Precondition { description: reason.clone() })
         }
-        Failure::Cluster(ClusterError::Unavailable { .. }) => {
+        RpcError::Cluster(ClusterError::Unavailable { .. }) => {
             (Code::Unavailable, "CLUSTER_UNAVAILABLE", retry(RETRY_AFTER))
         }
-        Failure::Feed(_) => (Code::FailedPrecondition, "FEED_INTERRUPTED", Detail::None),
-        Failure::Json(error) => json_row(error),
-        Failure::Membership(error) => membership_row(error),
-        Failure::Refused(refusal) => admission_row(refusal),
-        Failure::Access(refusal) => access_row(refusal),
-        Failure::InboxKey(InboxKeyError::Unknown) => (Code::Unauthenticated, "INBOX_KEY_UNKNOWN", Detail::None),
-        Failure::InboxKey(InboxKeyError::Expired) => (Code::Unauthenticated, "INBOX_KEY_EXPIRED", Detail::None),
-        Failure::InboxKey(InboxKeyError::Revoked) => (Code::Unauthenticated, "INBOX_KEY_REVOKED", Detail::None),
-        Failure::InboxKey(InboxKeyError::OutOfTouch) => access_row(&AccessError::StaleKeyring),
-        Failure::Peer(error) => peer_row(error),
+        RpcError::Feed(_) => (Code::FailedPrecondition, "FEED_INTERRUPTED", Detail::None),
+        RpcError::Json(error) => classify_json(error),
+        RpcError::Membership(error) => classify_membership(error),
+        RpcError::PeerRefused(refusal) => classify_peer_refusal(refusal),
+        RpcError::Access(refusal) => classify_access(refusal),
+        RpcError::InboxKey(InboxKeyError::Unknown) => (Code::Unauthenticated, "INBOX_KEY_UNKNOWN", Detail::None),
+        RpcError::InboxKey(InboxKeyError::Expired) => (Code::Unauthenticated, "INBOX_KEY_EXPIRED", Detail::None),
+        RpcError::InboxKey(InboxKeyError::Revoked) => (Code::Unauthenticated, "INBOX_KEY_REVOKED", Detail::None),
+        RpcError::InboxKey(InboxKeyError::OutOfTouch) => classify_access(&AccessError::StaleKeyring),
+        RpcError::Peer(error) => classify_peer(error),
     }
 }
 
-fn json_row(error: &JsonError) -> (Code, &'static str, Detail) {
+fn classify_json(error: &JsonRequestError) -> (Code, &'static str, Detail) {
     match error {
-        JsonError::NoMethod => (Code::NotFound, "NO_METHOD", Detail::None),
-        JsonError::Stream => (Code::Unimplemented, "GRPC_REQUIRED", Detail::None),
-        JsonError::Verb(_) | JsonError::ContentType | JsonError::Compressed => {
+        JsonRequestError::NoMethod => (Code::NotFound, "NO_METHOD", Detail::None),
+        JsonRequestError::Stream => (Code::Unimplemented, "GRPC_REQUIRED", Detail::None),
+        JsonRequestError::Verb(_) | JsonRequestError::ContentType | JsonRequestError::Compressed => {
             (Code::InvalidArgument, "INVALID_REQUEST", Detail::None)
         }
-        JsonError::TooLarge => (Code::OutOfRange, "REQUEST_TOO_LARGE", Detail::None),
-        JsonError::Body(fault) => (Code::InvalidArgument, "INVALID_FIELD", field_detail(&fault.field, &fault.message)),
+        JsonRequestError::TooLarge => (Code::OutOfRange, "REQUEST_TOO_LARGE", Detail::None),
+        JsonRequestError::Body(fault) => {
+            (Code::InvalidArgument, "INVALID_FIELD", field_detail(&fault.field, &fault.message))
+        }
     }
 }
 
-fn admission_row(refusal: &PeerRefusal) -> (Code, &'static str, Detail) {
+fn classify_peer_refusal(refusal: &PeerRefusal) -> (Code, &'static str, Detail) {
     match refusal {
         PeerRefusal::OtherCluster { .. } => (Code::FailedPrecondition, "OTHER_CLUSTER", Detail::None),
-        PeerRefusal::NoPeer => (Code::FailedPrecondition, "NO_PEER", Detail::None),
+        PeerRefusal::NotAPeer => (Code::FailedPrecondition, "NO_PEER", Detail::None),
         PeerRefusal::Plaintext => (Code::PermissionDenied, "TLS_REQUIRED", Detail::None),
-        PeerRefusal::WrongName => (Code::PermissionDenied, "WRONG_CERTIFICATE", Detail::None),
+        PeerRefusal::WrongCertificate => (Code::PermissionDenied, "WRONG_CERTIFICATE", Detail::None),
         PeerRefusal::Removed => (Code::Unavailable, NODE_REMOVED, Detail::None),
-        PeerRefusal::Unlisted => (Code::Unavailable, "NODE_UNLISTED", Detail::Retry { after: RETRY_AFTER }),
+        PeerRefusal::NotAMember => (Code::Unavailable, "NODE_UNLISTED", Detail::Retry { after: RETRY_AFTER }),
     }
 }
 
-fn access_row(refusal: &AccessError) -> (Code, &'static str, Detail) {
+fn classify_access(refusal: &AccessError) -> (Code, &'static str, Detail) {
     let retry = |after: Duration| Detail::Retry { after };
     match refusal {
         AccessError::Plaintext => (Code::Unauthenticated, "TLS_REQUIRED", Detail::None),
@@ -195,18 +210,18 @@ fn access_row(refusal: &AccessError) -> (Code, &'static str, Detail) {
     }
 }
 
-fn peer_row(error: &PeerError) -> (Code, &'static str, Detail) {
+fn classify_peer(error: &PeerError) -> (Code, &'static str, Detail) {
     let retry = |after: Duration| Detail::Retry { after };
     match error {
-        // Given back as it came: see `From<Failure>`.
-        PeerError::Answered(status) => (status.code(), "ANSWERED_ELSEWHERE", Detail::None),
-        PeerError::NotReached { .. } => (Code::Unavailable, "NODE_UNREACHABLE", retry(RETRY_AFTER)),
-        PeerError::Unknown { .. } => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),
+        // Never sent: the conversion to `Status` returns the other node's status unchanged.
+        PeerError::Remote(status) => (status.code(), "ANSWERED_ELSEWHERE", Detail::None),
+        PeerError::Unreachable { .. } => (Code::Unavailable, "NODE_UNREACHABLE", retry(RETRY_AFTER)),
+        PeerError::OutcomeUnknown { .. } => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),
         PeerError::NoLeader { after, .. } => (Code::Unavailable, "NO_LEADER", retry(*after)),
     }
 }
 
-fn membership_row(error: &MembershipError) -> (Code, &'static str, Detail) {
+fn classify_membership(error: &MembershipError) -> (Code, &'static str, Detail) {
     match error {
         MembershipError::Founded { .. } => (Code::FailedPrecondition, "CLUSTER_STATE", Detail::None),
         MembershipError::WrongToken => (Code::PermissionDenied, "WRONG_TOKEN", Detail::None),
@@ -220,12 +235,12 @@ fn membership_row(error: &MembershipError) -> (Code, &'static str, Detail) {
     }
 }
 
-fn metadata(failure: &Failure) -> HashMap<String, String> {
+fn metadata(failure: &RpcError) -> HashMap<String, String> {
     let cause = match failure {
-        Failure::Ask(AskError::Deleted { .. }) | Failure::Definitions(DefinitionsError::Deleted { .. }) => {
+        RpcError::Shard(AskError::Deleted { .. }) | RpcError::Definitions(DefinitionsError::Deleted { .. }) => {
             cause::DELETED
         }
-        Failure::Cluster(ClusterError::Setting { cause, .. }) => cause,
+        RpcError::Cluster(ClusterError::Setting { cause, .. }) => cause,
         _ => return HashMap::new(),
     };
     HashMap::from([(cause::KEY.to_owned(), cause.to_owned())])
@@ -235,48 +250,50 @@ fn field_detail(field: &str, message: &str) -> Detail {
     Detail::Field { field: field.to_owned(), message: message.to_owned() }
 }
 
-fn resource(kind: &str, name: &str) -> Detail {
+fn resource_detail(kind: &str, name: &str) -> Detail {
     Detail::Resource { kind: kind.to_owned(), name: name.to_owned() }
 }
 
-impl From<Failure> for Status {
-    fn from(failure: Failure) -> Self {
-        if let Failure::Peer(PeerError::Answered(status)) = failure {
+impl From<RpcError> for Status {
+    fn from(failure: RpcError) -> Self {
+        if let RpcError::Peer(PeerError::Remote(status)) = failure {
             return *status;
         }
-        let (code, reason, detail) = row(&failure);
+        let (code, reason, detail) = classify(&failure);
         let mut details = ErrorDetails::with_error_info(reason, DOMAIN, metadata(&failure));
         match detail {
             Detail::Field { field, message } => {
-                details.add_bad_request_violation(field, shortened(message));
+                details.add_bad_request_violation(field, truncate_middle(message));
             }
             Detail::Retry { after } => {
                 details.set_retry_info(Some(after));
             }
             Detail::Resource { kind, name } => {
-                details.set_resource_info(kind, shortened(name), "", "");
+                details.set_resource_info(kind, truncate_middle(name), "", "");
             }
             Detail::Precondition { description } => {
-                details.add_precondition_failure_violation(reason, DOMAIN, shortened(description));
+                details.add_precondition_failure_violation(reason, DOMAIN, truncate_middle(description));
             }
             Detail::None => {}
         }
         match failure {
-            Failure::Definitions(DefinitionsError::Invalid { faults }) => faults::status(code, details, &faults),
-            other => Self::with_error_details(code, shortened(message(&other)), details),
+            RpcError::Definitions(DefinitionsError::Invalid { faults }) => {
+                document_errors::status(code, details, &faults)
+            }
+            other => Self::with_error_details(code, truncate_middle(message(&other)), details),
         }
     }
 }
 
-impl std::fmt::Display for Failure {
+impl std::fmt::Display for RpcError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str(&message(self))
     }
 }
 
-/// Cuts the middle out of a long text, which is usually an echoed field. A status travels in metadata, of which clients accept 8 KiB.
-/// It has the text three times: once percent-encoded, and twice in Base64.
-fn shortened(mut text: String) -> String {
+/// Cuts the middle out of a long string, which is usually an echoed field. A status travels in headers, of which
+/// clients accept 8 KiB, and contains the string three times: once percent-encoded, and twice in Base64.
+fn truncate_middle(mut text: String) -> String {
     const KEPT_BYTES: usize = 600;
     if text.len() > 2 * KEPT_BYTES {
         text.replace_range(
@@ -287,65 +304,65 @@ fn shortened(mut text: String) -> String {
     text
 }
 
-/// What a person reads. The details of an internal fault stay in the log of the node.
-fn message(failure: &Failure) -> String {
+/// Returns the human-readable message. For an internal error, logs the details and returns a generic message.
+fn message(failure: &RpcError) -> String {
     match failure {
-        Failure::Request(error) => error.to_string(),
-        Failure::Json(error) => error.to_string(),
-        Failure::Feed(error) => error.to_string(),
-        Failure::Ask(AskError::Internal { detail }) => {
+        RpcError::Request(error) => error.to_string(),
+        RpcError::Json(error) => error.to_string(),
+        RpcError::Feed(error) => error.to_string(),
+        RpcError::Shard(AskError::Internal { detail }) => {
             let detail = baton_model::redaction::without_values(detail);
             tracing::error!(detail, "a call failed with an internal error");
             "internal error: see the node's log for details".to_owned()
         }
-        Failure::Ask(error) => error.to_string(),
-        Failure::Definitions(error) => error.to_string(),
-        Failure::Cluster(error) => error.to_string(),
-        Failure::Membership(error) => error.to_string(),
-        Failure::Refused(error) => error.to_string(),
-        Failure::Access(error) => error.to_string(),
-        Failure::InboxKey(error) => error.to_string(),
-        Failure::Peer(error) => error.to_string(),
+        RpcError::Shard(error) => error.to_string(),
+        RpcError::Definitions(error) => error.to_string(),
+        RpcError::Cluster(error) => error.to_string(),
+        RpcError::Membership(error) => error.to_string(),
+        RpcError::PeerRefused(error) => error.to_string(),
+        RpcError::Access(error) => error.to_string(),
+        RpcError::InboxKey(error) => error.to_string(),
+        RpcError::Peer(error) => error.to_string(),
     }
 }
 
-impl From<RequestError> for Failure {
+impl From<RequestError> for RpcError {
     fn from(error: RequestError) -> Self {
         Self::Request(error)
     }
 }
 
-impl From<AskError> for Failure {
+impl From<AskError> for RpcError {
     fn from(error: AskError) -> Self {
-        Self::Ask(error)
+        Self::Shard(error)
     }
 }
 
-impl From<DefinitionsError> for Failure {
+impl From<DefinitionsError> for RpcError {
     fn from(error: DefinitionsError) -> Self {
         Self::Definitions(error)
     }
 }
 
-impl From<ClusterError> for Failure {
+impl From<ClusterError> for RpcError {
     fn from(error: ClusterError) -> Self {
         Self::Cluster(error)
     }
 }
 
-impl From<MembershipError> for Failure {
+impl From<MembershipError> for RpcError {
     fn from(error: MembershipError) -> Self {
         Self::Membership(error)
     }
 }
 
-impl From<PeerRefusal> for Failure {
+impl From<PeerRefusal> for RpcError {
     fn from(error: PeerRefusal) -> Self {
-        Self::Refused(error)
+        Self::PeerRefused(error)
     }
 }
 
-impl From<PeerError> for Failure {
+impl From<PeerError> for RpcError {
     fn from(error: PeerError) -> Self {
         Self::Peer(error)
     }

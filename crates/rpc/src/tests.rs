@@ -1,14 +1,15 @@
-//! A real server on a real loopback connection, over scripted services: codes, details, order, streams, forwarding.
+//! Tests of status codes, event order, streams and forwarding. They run real servers on loopback, with fake services
+//! behind them.
 
+mod bootstrap;
 mod errors;
 mod events;
+mod fake_access;
+pub(crate) mod fake_cluster;
+pub(crate) mod fake_node;
+mod fake_services;
 pub(crate) mod fixture;
 mod forwarding;
-mod founding;
 pub(crate) mod peers;
-pub(crate) mod scripted;
-mod scripted_access;
-pub(crate) mod scripted_cluster;
-mod scripted_services;
 mod server;
 mod streams;

@@ -24,7 +24,7 @@ use baton_placement::pacing::{Pacing, WarmStandby};
 use baton_placement::plan;
 use baton_placement::successor::{Candidates, Follower};
 use baton_rpc::peer::channels::PeerChannels;
-use baton_rpc::peer::steer::steer;
+use baton_rpc::peer::membership_step::request_step;
 use futures::future::join_all;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
@@ -245,7 +245,7 @@ async fn standby(served: &ServedShard, successor: Follower, topology: &Topology,
     }
     let there = async {
         let node = topology.nodes.get(&successor.node)?;
-        steer(peers, &node.peer_address, served.shard, Step::Look, ANSWER_MAX).await.ok()
+        request_step(peers, &node.peer_address, served.shard, Step::Look, ANSWER_MAX).await.ok()
     };
     let there = there.await.map(|there| (there.standby_customers, there.customers_to_read));
     let (cached, unread) = there.unwrap_or((0, u64::MAX));

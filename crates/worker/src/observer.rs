@@ -113,15 +113,15 @@ pub struct CallsObserver {
     pub metrics: Arc<Metrics>,
 }
 
-impl baton_rpc::observer::Observer for CallsObserver {
-    fn events(&self, result: &'static str, count: u64) {
+impl baton_rpc::observer::RpcObserver for CallsObserver {
+    fn record_events(&self, result: &'static str, count: u64) {
         if let Some(result) = EventResult::ALL.iter().find(|known| known.name() == result) {
             self.metrics.event(*result, count);
             self.metrics.accepted.0.inc_by(if *result == EventResult::Accepted { count } else { 0 });
         }
     }
 
-    fn call(&self, method: &str, code: &'static str, took: Duration) {
+    fn record_call(&self, method: &str, code: &'static str, took: Duration) {
         self.metrics.call(method, code, took.as_secs_f64());
     }
 }

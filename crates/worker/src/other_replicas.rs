@@ -7,7 +7,7 @@ use std::time::Duration;
 use baton_control::system::SystemGroup;
 use baton_model::ids::{Epoch, ShardId};
 use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
-use baton_rpc::peer::attempts::held_attempts;
+use baton_rpc::peer::attempts::fetch_unrecorded_attempts;
 use baton_rpc::peer::channels::PeerChannels;
 use futures::FutureExt;
 use futures::future::{BoxFuture, join_all};
@@ -55,7 +55,8 @@ impl OtherReplicas for Others {
         let shard = self.shard;
         let addresses = self.neighbours.addresses(shard);
         async move {
-            let ask = async |address: &String| held_attempts(&peers, address, (shard, epoch), ANSWER_MAX).await;
+            let ask =
+                async |address: &String| fetch_unrecorded_attempts(&peers, address, (shard, epoch), ANSWER_MAX).await;
             let answers = join_all(addresses.iter().map(ask)).await;
             let is_all = answers.iter().all(Option::is_some);
             HeldElsewhere { attempts: answers.into_iter().flatten().flatten().collect(), is_all }

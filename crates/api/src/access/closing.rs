@@ -12,10 +12,10 @@ use baton_model::access::Role;
 use baton_model::format::DataFormat;
 use baton_net::PeerTls;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::peer::access::{OpenCaller, report_access};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::peer::access::{InsecureCaller, fetch_access_report};
 
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::admin::v1 as pb;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
@@ -29,14 +29,18 @@ const PROBE_MAX: Duration = Duration::from_secs(2);
 const STILL_CALLS: SignedDuration = SignedDuration::from_mins(1);
 
 impl KeyStore {
-    pub(super) async fn close(&self, request: pb::CloseClusterRequest, by: &Actor) -> Result<pb::Closing, Failure> {
+    pub(super) async fn close(
+        &self,
+        request: pb::CloseClusterRequest,
+        by: &AuditActor,
+    ) -> Result<pb::Closing, RpcError> {
         let reports = self.reports(true).await;
         let topology = self.system.topology();
         let now = self.system.now();
-        let mut callers: Vec<OpenCaller> =
+        let mut callers: Vec<InsecureCaller> =
             reports.values().flatten().flat_map(|report| report.callers.clone()).collect();
-        callers.sort_by_key(|caller| Reverse(caller.last));
-        let last_call = callers.first().map(|caller| caller.last);
+        callers.sort_by_key(|caller| Reverse(caller.last_call_at));
+        let last_call = callers.first().map(|caller| caller.last_call_at);
         let callers = callers.into_iter().map(Into::into).collect();
         if topology.keyring.is_secured {
             return Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers });
@@ -79,7 +83,7 @@ impl KeyStore {
         let peers = self.peers.with_tls(tls);
         let topology = self.system.topology();
         let probes = topology.nodes.values().filter(|node| node.node != here).map(async |node| {
-            let reason = report_access(&peers, &node.peer_address, false, PROBE_MAX).await.err()?;
+            let reason = fetch_access_report(&peers, &node.peer_address, false, PROBE_MAX).await.err()?;
             Some(format!("node {here} cannot reach node {} over mutual TLS: {reason}", node.node))
         });
         join_all(probes).await.into_iter().flatten().collect()

@@ -11,7 +11,7 @@ use baton_model::access::{Keyring, KeyringError};
 use baton_model::ids::NodeId;
 use baton_model::time::to_millis;
 use baton_ports::errors::ClusterError;
-use baton_rpc::peer::access::{AccessReport, report_access};
+use baton_rpc::peer::access::{AccessReport, fetch_access_report};
 use baton_rpc::peer::channels::PeerChannels;
 use baton_storage::records::keyring_write;
 use futures::future::join_all;
@@ -45,7 +45,7 @@ impl KeyStore {
         let mut usage = self.guard.usage();
         AccessReport {
             keyring_version: topology.keyring.version,
-            uses: usage.uses(&self.guard.all_keys(&topology)),
+            keys_last_used: usage.uses(&self.guard.all_keys(&topology)),
             callers: usage.open_callers(self.system.node()),
             nodes: topology.nodes.values().map(|node| (node.node, node.peer_address.clone())).collect(),
             obstacles,
@@ -77,8 +77,9 @@ impl KeyStore {
     pub(super) async fn reports(&self, probe: bool) -> Reports {
         let topology = self.system.topology();
         let others = topology.nodes.values().filter(|node| node.node != self.system.node());
-        let asked = others
-            .map(async |node| (node.node, report_access(&self.peers, &node.peer_address, probe, REPORT_MAX).await));
+        let asked = others.map(async |node| {
+            (node.node, fetch_access_report(&self.peers, &node.peer_address, probe, REPORT_MAX).await)
+        });
         let (own, others) = futures::join!(self.report(probe), join_all(asked));
         others.into_iter().chain([(self.system.node(), Ok(own))]).collect()
     }
@@ -109,7 +110,7 @@ impl KeyStore {
 /// The keyring with the uses that nodes report.
 pub(super) fn with_uses(keyring: &Keyring, reports: &Reports) -> Keyring {
     let mut keyring = keyring.clone();
-    for (name, at) in reports.values().flatten().flat_map(|report| &report.uses) {
+    for (name, at) in reports.values().flatten().flat_map(|report| &report.keys_last_used) {
         keyring.record_use(name, to_millis(*at));
     }
     keyring

@@ -5,10 +5,10 @@ use baton_model::ids::{EnrolmentId, ShardId};
 use baton_model::text_id::{CustomerId, JourneyId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::CALL_MAX;
-use baton_rpc::places::{self, Page, Place};
-use baton_rpc::request::{check_workspace, optional};
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CALL_TIMEOUT_MAX;
+use baton_rpc::request::{check_workspace, parse_optional_id};
+use baton_rpc::sharded_list::{self, ListCursor, ShardedPage};
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::{ReadRowError, approvals, load_customer};
 use baton_wire::pb::v1 as pb;
@@ -25,7 +25,7 @@ const ROWS_AT_ONCE: usize = 100;
 type Row = (CustomerId, EnrolmentId);
 
 /// A question with its place in the list.
-type Listed = (Place<EnrolmentId>, pb::Approval);
+type Listed = (ListCursor<EnrolmentId>, pb::Approval);
 
 /// Which questions to list.
 #[derive(Clone)]
@@ -39,33 +39,36 @@ impl ApprovalService {
     pub(super) async fn list_of_all(
         &self,
         request: Request<pb::ListApprovalsRequest>,
-    ) -> Result<pb::ListApprovalsResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+    ) -> Result<pb::ListApprovalsResponse, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let pb::ListApprovalsRequest { workspace, who, journey, page_size, page_token } = request.get_ref();
         check_workspace(*workspace)?;
-        let list = page::by_shard(format!("approvals {who}\0{journey}"), &self.customers.system.topology().slots);
+        let list =
+            page::sharded_list_name(format!("approvals {who}\0{journey}"), &self.customers.system.topology().slots);
         let who = Some(who.clone()).filter(|who| !who.is_empty());
-        let filter = Filter { who, journey: optional("journey", journey, JourneyId::new)? };
-        let after = places::after(&list, page_token)?;
+        let filter = Filter { who, journey: parse_optional_id("journey", journey, JourneyId::new)? };
+        let after = sharded_list::cursor_from_token(&list, page_token)?;
         let limit = page::size(*page_size)?;
-        let response = |page: Page<EnrolmentId, _>| {
-            let (approvals, next_page_token) = page.with_token(&list);
+        let response = |page: ShardedPage<EnrolmentId, _>| {
+            let (approvals, next_page_token) = page.into_items_and_token(&list);
             pb::ListApprovalsResponse { approvals, next_page_token }
         };
         let here = async { Ok(response(self.list_here(&filter, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListApprovalsResponse>| {
             let pages = pages.into_iter().map(|page| (page.approvals, page.next_page_token));
-            Ok(response(places::merge(&list, pages, place_of, limit)?))
+            Ok(response(sharded_list::merge(&list, pages, place_of, limit)?))
         };
-        self.forwarder.ask_leaders(deadline, request.get_ref(), here, method!(ApprovalServiceClient::list), merge).await
+        self.forwarder
+            .query_all_leaders(deadline, request.get_ref(), here, method!(ApprovalServiceClient::list), merge)
+            .await
     }
 
     async fn list_here(
         &self,
         filter: &Filter,
-        after: Option<Place<EnrolmentId>>,
+        after: Option<ListCursor<EnrolmentId>>,
         limit: usize,
-    ) -> Result<Page<EnrolmentId, pb::Approval>, AskError> {
+    ) -> Result<ShardedPage<EnrolmentId, pb::Approval>, AskError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut found = Vec::new();
         for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {
@@ -80,7 +83,7 @@ impl ApprovalService {
                 after = Some(last);
             }
         }
-        Ok(Page::first(found, limit))
+        Ok(ShardedPage::first(found, limit))
     }
 }
 
@@ -125,6 +128,6 @@ fn approval(shard: ShardId, customer: &Customer, enrolment: EnrolmentId, filter:
     })
 }
 
-fn place_of(approval: &pb::Approval) -> Option<Place<EnrolmentId>> {
+fn place_of(approval: &pb::Approval) -> Option<ListCursor<EnrolmentId>> {
     Some((ShardId(approval.shard?), CustomerId::new(&approval.customer_id).ok()?, approval.id.parse().ok()?))
 }

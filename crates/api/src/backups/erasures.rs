@@ -15,8 +15,8 @@ use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
 use baton_rpc::page;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{ReadRowError, erasures, receipts};
 use baton_wire::pb::admin::v1 as pb;
@@ -45,16 +45,17 @@ impl BackupService {
     pub(super) async fn restore_erasures_here(
         &self,
         request: pb::RestoreErasuresRequest,
-    ) -> Result<pb::RestoreErasuresResponse, Failure> {
+    ) -> Result<pb::RestoreErasuresResponse, RpcError> {
         let pb::RestoreErasuresRequest { backup, shard, as_of, secret_id, records, page_token } = request;
         let shard = ShardId(shard);
-        let after = page::number::<CustomerId>(LIST, &page_token)?;
-        let as_of = as_of_from_pb(as_of.ok_or_else(|| wrong("as_of", "is required"))?)?;
+        let after = page::decode_numeric_token::<CustomerId>(LIST, &page_token)?;
+        let as_of = as_of_from_pb(as_of.ok_or_else(|| invalid_field("as_of", "is required"))?)?;
         let mut tombstones = BTreeMap::<ErasureId, Tombstone>::new();
         for record in records {
             let read = from_record(&record).filter(|read| self.system.topology().slots.owner(read.id.slot) == shard);
-            let read =
-                read.ok_or_else(|| wrong("records", "has an erasure that is damaged or belongs to another shard"))?;
+            let read = read.ok_or_else(|| {
+                invalid_field("records", "has an erasure that is damaged or belongs to another shard")
+            })?;
             let known = tombstones.remove(&read.id);
             tombstones.insert(read.id, known.into_iter().fold(read, Tombstone::merged));
         }
@@ -73,7 +74,7 @@ impl BackupService {
         if !writes.is_empty() {
             self.restore_shard(shard, &backup, as_of, |_| Ok(writes)).await?;
         }
-        let next_page_token = last.map(|last| page::token(LIST, last.as_str())).unwrap_or_default();
+        let next_page_token = last.map(|last| page::encode_token(LIST, last.as_str())).unwrap_or_default();
         Ok(pb::RestoreErasuresResponse { customers, next_page_token })
     }
 }

@@ -8,7 +8,7 @@ use baton_jobs::archive::pieces;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Rows;
 use baton_ports::replica::read_rows;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_shard_protocol::gate::Gate;
 use baton_storage::records::suppression_list::backed_up_group_rows;
 use baton_storage::records::{keyring_rows, offset_rows, shard_rows, system_group_rows};
@@ -65,7 +65,7 @@ impl BackupService {
         let first = pb::PartPiece { as_of, unconfirmed, ..pb::PartPiece::default() };
         let pieces = pieces(chunks).map(|piece| match piece {
             Ok(rows) => Ok(pb::PartPiece { rows, ..pb::PartPiece::default() }),
-            Err(error) => Err(Failure::from(error).into()),
+            Err(error) => Err(RpcError::from(error).into()),
         });
         Ok(once(async { Ok(first) }).chain(pieces).boxed())
     }

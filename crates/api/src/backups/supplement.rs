@@ -10,7 +10,7 @@ use baton_worker::shards::ServedShard;
 
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::chunk::RowChunk;
 use baton_storage::records::suppression_list::backed_up_rows;
 use baton_storage::records::{CustomerScan, ScanDetail, supplement};
@@ -56,7 +56,7 @@ impl BackupService {
         Ok(first
             .chain(pieces)
             .map_ok(|rows| pb::PartPiece { rows, ..Default::default() })
-            .map_err(|error| Failure::from(error).into())
+            .map_err(|error| RpcError::from(error).into())
             .boxed())
     }
 }

@@ -9,7 +9,7 @@ use baton_model::kill_switch::KillSwitchScope;
 use baton_model::profile::SendingPause;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::JourneyId;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, profile};
 use futures::FutureExt;
@@ -61,7 +61,7 @@ impl JourneyService {
 
     /// Of one journey, or of all if its id is empty.
     async fn counts(&self, journey: &str) -> Option<Counts> {
-        let deadline = Deadline::after(WAIT_MAX);
+        let deadline = CallDeadline::after(WAIT_MAX);
         let request = pb::GetStatsRequest { workspace: 0, journey: journey.to_owned() };
         let is_adopting = self.enrolments(deadline, &request).boxed().await.ok()?.is_adopting;
         let request = pb::StatsRequest { journey: journey.to_owned(), ..Default::default() };

@@ -3,7 +3,7 @@
 use baton_model::audit::{AuditChange, AuditRecord};
 use baton_ports::errors::ClusterError;
 use baton_rpc::page;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 
@@ -13,8 +13,8 @@ use super::ClusterService;
 const AUDIT: &str = "audit";
 
 impl ClusterService {
-    pub(super) async fn audit_log(&self, request: pb::GetAuditLogRequest) -> Result<pb::AuditLog, Failure> {
-        let before = page::number(AUDIT, &request.page_token)?;
+    pub(super) async fn audit_log(&self, request: pb::GetAuditLogRequest) -> Result<pb::AuditLog, RpcError> {
+        let before = page::decode_numeric_token(AUDIT, &request.page_token)?;
         let size = page::size(request.page_size)?;
         // One more tells whether there is another page.
         let mut entries = self.system.audit(before, size + 1).await.map_err(ClusterError::unavailable)?;
@@ -22,7 +22,8 @@ impl ClusterService {
         entries.truncate(size);
         let entries = self.list.resolve(entries).await.map_err(ClusterError::from)?;
         let last = entries.last().filter(|_| more);
-        let next_page_token = last.map(|entry| page::token(AUDIT, &entry.number.to_string())).unwrap_or_default();
+        let next_page_token =
+            last.map(|entry| page::encode_token(AUDIT, &entry.number.to_string())).unwrap_or_default();
         Ok(pb::AuditLog { entries: entries.into_iter().map(entry_to_pb).collect(), next_page_token })
     }
 }

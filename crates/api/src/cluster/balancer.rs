@@ -5,9 +5,9 @@ use std::ops::RangeInclusive;
 use baton_control::system::audit::Call;
 use baton_control::system::placing::requests::BalancerRequest;
 use baton_placement::balancer::{Balancer, Pause};
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use jiff::SignedDuration;
@@ -24,7 +24,11 @@ const MOVES_AT_ONCE: RangeInclusive<u32> = 1..=1_000;
 const SNAPSHOT_RATE: RangeInclusive<u32> = 0..=100_000;
 
 impl ClusterService {
-    pub(super) async fn set_balancer(&self, by: &Actor, request: BalancerRequest) -> Result<pb::Balancer, Failure> {
+    pub(super) async fn set_balancer(
+        &self,
+        by: &AuditActor,
+        request: BalancerRequest,
+    ) -> Result<pb::Balancer, RpcError> {
         let action = match request {
             BalancerRequest::Pause { .. } => "pause-balancer",
             BalancerRequest::Resume => "resume-balancer",
@@ -43,10 +47,10 @@ pub(super) fn pause(reason: String, duration_ms: i64) -> Result<BalancerRequest,
 /// Why something is held, and for how long.
 pub(super) fn because(reason: String, duration_ms: i64) -> Result<(String, SignedDuration), RequestError> {
     if reason.is_empty() {
-        return Err(wrong("reason", "is required: explain why you are making this change"));
+        return Err(invalid_field("reason", "is required: explain why you are making this change"));
     }
     if !(1..=PAUSE_MAX_MS).contains(&duration_ms) {
-        return Err(wrong(
+        return Err(invalid_field(
             "duration_ms",
             format!("{duration_ms} is out of range: expected 1 to {PAUSE_MAX_MS} (30 days)"),
         ));
@@ -59,7 +63,7 @@ pub(super) fn throttle(request: &pb::SetThrottlesRequest) -> Result<BalancerRequ
         *request;
     let within = |field, value: Option<u32>, range: RangeInclusive<u32>| match value {
         Some(value) if !range.contains(&value) => {
-            Err(wrong(field, format!("{value} is out of range: expected {} to {}", range.start(), range.end())))
+            Err(invalid_field(field, format!("{value} is out of range: expected {} to {}", range.start(), range.end())))
         }
         value => Ok(value),
     };

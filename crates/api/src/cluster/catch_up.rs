@@ -14,12 +14,12 @@ use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, m
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
 use baton_rpc::method;
 use baton_rpc::request;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, backlog_events, backlogs, load_customer};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
@@ -33,10 +33,10 @@ impl ClusterService {
     pub(super) async fn release_restore_here(
         &self,
         request: pb::ReleaseRestoreRequest,
-        by: &Actor,
-    ) -> Result<pb::ReleaseRestoreResponse, Failure> {
-        let failed_at = request::instant("failure_time", request.failure_time)?
-            .ok_or_else(|| wrong("failure_time", "is required"))?;
+        by: &AuditActor,
+    ) -> Result<pb::ReleaseRestoreResponse, RpcError> {
+        let failed_at = request::parse_optional_timestamp("failure_time", request.failure_time)?
+            .ok_or_else(|| invalid_field("failure_time", "is required"))?;
         let finish = CatchUpFinish { at: self.clock.now(), drop_before: Some(failed_at) };
         self.system.administer(Call::new("release", by), |placing| placing.release_restore(finish)).await?;
         Ok(pb::ReleaseRestoreResponse {})
@@ -45,15 +45,15 @@ impl ClusterService {
     pub(super) async fn preview_all(
         &self,
         request: Request<pb::PreviewCatchUpRequest>,
-    ) -> Result<pb::CatchUpPreview, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
-        let here = self.preview_led(request::instant("drop_before", request.get_ref().drop_before)?);
+    ) -> Result<pb::CatchUpPreview, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
+        let here = self.preview_led(request::parse_optional_timestamp("drop_before", request.get_ref().drop_before)?);
         let there = method!(ClusterServiceClient::preview_catch_up);
-        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts))).await
+        self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |parts| Ok(sum(parts))).await
     }
 
     /// What finishing now would do in the shards that this node leads.
-    async fn preview_led(&self, drop_before: Option<Timestamp>) -> Result<pb::CatchUpPreview, Failure> {
+    async fn preview_led(&self, drop_before: Option<Timestamp>) -> Result<pb::CatchUpPreview, RpcError> {
         let topology = self.system.topology();
         let catch_up_of =
             |shard| topology.catch_up().or(topology.unreleased_rebuild(shard).map(|rebuild| rebuild.catch_up));

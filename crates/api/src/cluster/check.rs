@@ -14,9 +14,9 @@ use baton_model::text_id::CustomerId;
 use baton_model::time::saturating_add;
 use baton_ports::errors::{AskError, ClusterError};
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_stats::{Amount, Figure, JournalEntry, Subject};
 use baton_storage::records::{
     CustomerScan, GaugeCoverage, ReadRowError, ScanDetail, gauge_correction, gauge_coverage, has_timer, is_released,
@@ -39,8 +39,8 @@ const VIOLATIONS_MAX: usize = 1_000;
 const LOOK_EVERY: Duration = Duration::from_mins(1);
 
 impl ClusterService {
-    pub(super) async fn check_all(&self, request: Request<pb::CheckRequest>) -> Result<pb::CheckResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
+    pub(super) async fn check_all(&self, request: Request<pb::CheckRequest>) -> Result<pb::CheckResponse, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
         let here = async {
             let mut total = pb::CheckResponse::default();
             for served in self.customers.led() {
@@ -49,7 +49,7 @@ impl ClusterService {
             Ok(total)
         };
         let there = method!(ClusterServiceClient::check);
-        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |reports| Ok(sum(reports))).await
+        self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |reports| Ok(sum(reports))).await
     }
 
     /// Walks over a shard, tells the log what is wrong, and counts the enrolments that nothing will wake.

@@ -11,7 +11,7 @@ use baton_model::redaction::{Pseudonym, redacted, replace_word};
 use baton_ports::clock::Clock;
 use baton_ports::routing::PeerNode;
 use baton_rpc::forward::Forwarder;
-use baton_rpc::request::{RequestError, wrong};
+use baton_rpc::request::{RequestError, invalid_field};
 use baton_telemetry::{Metrics, log};
 use baton_wire::pb::admin::v1 as pb;
 use serde_json::{Map, Value, json};
@@ -21,12 +21,12 @@ const CUSTOMER: &str = "customer";
 
 /// The node that is meant, unless it is this one.
 pub(super) fn elsewhere(forwarder: &Forwarder, node: u64) -> Result<Option<PeerNode>, RequestError> {
-    if !forwarder.forwards() || node == 0 || forwarder.routing.here().node == NodeId(node) {
+    if !forwarder.may_forward() || node == 0 || forwarder.routing.here().node == NodeId(node) {
         return Ok(None);
     }
     let mut peers = forwarder.routing.peers().into_iter();
     let found = peers.find(|peer| peer.node == NodeId(node));
-    found.map(Some).ok_or_else(|| wrong("node", format!("node {node} does not exist")))
+    found.map(Some).ok_or_else(|| invalid_field("node", format!("node {node} does not exist")))
 }
 
 /// Everything that this node says of itself.

@@ -1,7 +1,7 @@
 //! The background jobs of all nodes.
 
 use baton_model::time::to_millis;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
@@ -12,22 +12,22 @@ use super::ClusterService;
 use super::view::VIEW_MAX;
 
 impl ClusterService {
-    pub(super) async fn jobs(&self, deadline: Deadline) -> pb::ListJobsResponse {
+    pub(super) async fn jobs(&self, deadline: CallDeadline) -> pb::ListJobsResponse {
         let jobs = self.readiness.jobs.statuses().into_iter().map(|job| self.job_to_pb(job)).collect();
         let own = pb::ListJobsResponse { jobs, missing_nodes: Vec::new() };
-        if !self.forwarder.forwards() {
+        if !self.forwarder.may_forward() {
             return own;
         }
         let there = method!(ClusterServiceClient::list_jobs);
-        let parts = self.forwarder.ask_as_they_are(
-            deadline.within(VIEW_MAX),
+        let parts = self.forwarder.query_all_nodes(
+            deadline.at_most(VIEW_MAX),
             &pb::ListJobsRequest {},
             async { Ok(own) },
             there,
         );
         let mut all = pb::ListJobsResponse::default();
         for part in parts.await {
-            match part.answer {
+            match part.result {
                 Ok(response) => all.jobs.extend(response.jobs),
                 Err(_) => all.missing_nodes.push(part.node.node.0),
             }

@@ -3,16 +3,16 @@
 use baton_control::membership::join_secrets::draw_token;
 use baton_control::system::audit::Call;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::join_token;
 use baton_wire::pb::admin::v1 as pb;
 
 use super::ClusterService;
 
 impl ClusterService {
-    pub(super) async fn join_token(&self) -> Result<pb::JoinToken, Failure> {
+    pub(super) async fn join_token(&self) -> Result<pb::JoinToken, RpcError> {
         // The node that may write has everything that was written.
         self.system.writer().await.map_err(ClusterError::unavailable)?;
         // The `Init` call returns before the first rows are written, and the token is one of them.
@@ -24,7 +24,7 @@ impl ClusterService {
         Ok(self.invitation(read.ok_or_else(|| ClusterError::refused(reason))?.token))
     }
 
-    pub(super) async fn renew_token(&self, by: &Actor) -> Result<pb::JoinToken, Failure> {
+    pub(super) async fn renew_token(&self, by: &AuditActor) -> Result<pb::JoinToken, RpcError> {
         let call = Call::new("token --renew", by);
         let token = draw_token();
         self.system.administer(call, |placing| placing.renew_join_token(&token)).await?;

@@ -8,9 +8,9 @@ use baton_model::profile::SendingPause;
 use baton_model::text_id::{ChannelId, JourneyId};
 use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{self, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{self, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 
@@ -21,21 +21,21 @@ impl ClusterService {
     pub(super) async fn turn_kill_switch(
         &self,
         request: pb::SetKillSwitchRequest,
-        by: &Actor,
-    ) -> Result<pb::KillSwitches, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::KillSwitches, RpcError> {
         let pb::SetKillSwitchRequest { scope, off, reason, duration_ms, drop_before, .. } = request;
         let scope = match scope {
             Some(pb::set_kill_switch_request::Scope::Journey(id)) => {
-                KillSwitchScope::Journey(JourneyId::new(&id).map_err(|error| wrong("journey", error))?)
+                KillSwitchScope::Journey(JourneyId::new(&id).map_err(|error| invalid_field("journey", error))?)
             }
             Some(pb::set_kill_switch_request::Scope::Channel(id)) => {
-                KillSwitchScope::Channel(ChannelId::new(&id).map_err(|error| wrong("channel", error))?)
+                KillSwitchScope::Channel(ChannelId::new(&id).map_err(|error| invalid_field("channel", error))?)
             }
             Some(pb::set_kill_switch_request::Scope::Everything(true)) => KillSwitchScope::Everything,
-            _ => return Err(wrong("scope", "is required: specify a journey, a channel or `everything`").into()),
+            _ => return Err(invalid_field("scope", "is required: specify a journey, a channel or `everything`").into()),
         };
         let on = if off { None } else { Some(because(reason, duration_ms)?) };
-        let drop_before = request::instant("drop_before", drop_before)?;
+        let drop_before = request::parse_optional_timestamp("drop_before", drop_before)?;
         let owner = by.owner()?;
         let now = self.clock.now();
         let off = if on.is_some() { "" } else { " --off" };

@@ -2,18 +2,18 @@
 
 use std::collections::BTreeMap;
 
-use baton_rpc::forward::fan_out::{Part, name};
-use baton_rpc::status::Failure;
+use baton_rpc::forward::fan_out::{NodeResponse, unknown_as_unreachable};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::google;
 
 /// The cluster as its nodes see themselves. The first part is that of the node that was asked: what it knows of nodes and
 /// shards holds where no node knows better. A node knows itself, and the shards that it leads, best; how far it is behind, and since when
 /// it is away, is for the others to say.
-pub(super) fn views(parts: Vec<Part<pb::Cluster>>) -> Result<pb::Cluster, Failure> {
+pub(super) fn views(parts: Vec<NodeResponse<pb::Cluster>>) -> Result<pb::Cluster, RpcError> {
     let told = SeenByOthers::in_parts(&parts);
     let mut parts = parts.into_iter();
-    let Some(Part { node: this, answer }) = parts.next() else {
+    let Some(NodeResponse { node: this, result: answer }) = parts.next() else {
         return Ok(pb::Cluster::default());
     };
     let mut view = answer?;
@@ -21,7 +21,7 @@ pub(super) fn views(parts: Vec<Part<pb::Cluster>>) -> Result<pb::Cluster, Failur
     let mut shards: BTreeMap<_, _> = view.shards.into_iter().map(|shard| (shard.id, shard)).collect();
     // Around a split, nodes differ in which shards exist. This node's table counts if it has one.
     let has_table = shards.values().any(|shard| shard.slot_count > 0);
-    for Part { node, answer } in parts {
+    for NodeResponse { node, result: answer } in parts {
         let id = node.node.0;
         match answer {
             Ok(theirs) => {
@@ -42,7 +42,7 @@ pub(super) fn views(parts: Vec<Part<pb::Cluster>>) -> Result<pb::Cluster, Failur
                 }
             }
             Err(failure) => {
-                let status = tonic::Status::from(name(&node, failure));
+                let status = tonic::Status::from(unknown_as_unreachable(&node, failure));
                 let node = nodes.entry(id).or_insert_with(|| pb::Node {
                     id,
                     address: node.grpc_address.clone(),
@@ -71,9 +71,9 @@ struct SeenByOthers {
 }
 
 impl SeenByOthers {
-    fn in_parts(parts: &[Part<pb::Cluster>]) -> Self {
+    fn in_parts(parts: &[NodeResponse<pb::Cluster>]) -> Self {
         let mut seen = Self::default();
-        for node in parts.iter().filter_map(|part| part.answer.as_ref().ok()).flat_map(|view| &view.nodes) {
+        for node in parts.iter().filter_map(|part| part.result.as_ref().ok()).flat_map(|view| &view.nodes) {
             *seen.lag.entry(node.id).or_default() += node.lag_entries;
             if let Some(google::Timestamp { seconds, nanos }) = node.away_since_time {
                 let since = seen.away_since.entry(node.id).or_insert((seconds, nanos));
@@ -105,17 +105,20 @@ mod tests {
         pb::Node { id, ready, zone: format!("zone-{id}"), ..Default::default() }
     }
 
-    fn seen_by(number: u64, nodes: Vec<pb::Node>, shards: &[(u32, u64, u64)]) -> Part<pb::Cluster> {
+    fn seen_by(number: u64, nodes: Vec<pb::Node>, shards: &[(u32, u64, u64)]) -> NodeResponse<pb::Cluster> {
         let shard =
             |&(id, leader, epoch)| pb::Shard { id, leader, epoch, replicas: vec![leader, 9], ..Default::default() };
         let shards = shards.iter().map(shard).collect();
-        Part { node: peer(number), answer: Ok(pb::Cluster { nodes, shards, ..Default::default() }) }
+        NodeResponse { node: peer(number), result: Ok(pb::Cluster { nodes, shards, ..Default::default() }) }
     }
 
-    fn unreachable(number: u64) -> Part<pb::Cluster> {
+    fn unreachable(number: u64) -> NodeResponse<pb::Cluster> {
         let address = "peer:7401".to_owned();
         let reason = "refused".to_owned();
-        Part { node: peer(number), answer: Err(PeerError::NotReached { node: NodeId(number), address, reason }.into()) }
+        NodeResponse {
+            node: peer(number),
+            result: Err(PeerError::Unreachable { node: NodeId(number), address, reason }.into()),
+        }
     }
 
     #[test]

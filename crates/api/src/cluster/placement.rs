@@ -9,9 +9,9 @@ use baton_control::system::placing::requests::Drained;
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::operation::{Operation, OperationId, Seat, Sending};
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 
@@ -51,7 +51,11 @@ impl ClusterService {
         pb::Operations { operations }
     }
 
-    pub(super) async fn drain_here(&self, request: pb::DrainRequest, by: &Actor) -> Result<pb::DrainResponse, Failure> {
+    pub(super) async fn drain_here(
+        &self,
+        request: pb::DrainRequest,
+        by: &AuditActor,
+    ) -> Result<pb::DrainResponse, RpcError> {
         let call = Call::new("drain", by);
         let node = node("node", request.node)?;
         let led = self.led_by(node);
@@ -75,10 +79,10 @@ impl ClusterService {
         &self,
         number: u64,
         duty: NodeDuty,
-        by: &Actor,
+        by: &AuditActor,
         reason: String,
         dry_run: bool,
-    ) -> Result<pb::Operations, Failure> {
+    ) -> Result<pb::Operations, RpcError> {
         let node = node("node", number)?;
         if duty == NodeDuty::Follows {
             // A report from a second ago may not show that another node has just restarted, or has just caught up.
@@ -119,7 +123,7 @@ impl ClusterService {
 
 /// A node that is required.
 pub(super) fn node(field: &'static str, node: u64) -> Result<NodeId, RequestError> {
-    if node == 0 { Err(wrong(field, "is required: specify a node number")) } else { Ok(NodeId(node)) }
+    if node == 0 { Err(invalid_field(field, "is required: specify a node number")) } else { Ok(NodeId(node)) }
 }
 
 pub(super) fn lead_to_pb((shard, node): (ShardId, NodeId)) -> pb::Lead {

@@ -6,8 +6,8 @@ use std::sync::{Mutex, PoisonError};
 use baton_model::ids::NodeId;
 use baton_placement::layout::Layout;
 use baton_placement::plan::{Move, Plan, plan};
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::admin::v1 as pb;
 
 use super::ClusterService;
@@ -35,11 +35,11 @@ impl ShownPlans {
 }
 
 impl ClusterService {
-    pub(super) fn plan(&self, request: pb::PlanRebalanceRequest) -> Result<pb::Plan, Failure> {
+    pub(super) fn plan(&self, request: pb::PlanRebalanceRequest) -> Result<pb::Plan, RpcError> {
         let topology = self.system.topology();
         let lost = (request.without_node != 0).then_some(NodeId(request.without_node));
         if let Some(node) = lost.filter(|node| !topology.nodes.contains_key(node)) {
-            return Err(wrong(
+            return Err(invalid_field(
                 "without_node",
                 format!("{node} does not exist: `baton cluster status` lists the nodes"),
             )

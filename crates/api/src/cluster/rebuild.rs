@@ -6,9 +6,9 @@ use baton_jobs::rebuilds::is_replay_pending;
 use baton_model::catch_up::CatchUpFinish;
 use baton_model::ids::ShardId;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 
@@ -18,8 +18,8 @@ impl ClusterService {
     pub(super) async fn rebuild_here(
         &self,
         request: pb::RebuildShardRequest,
-        by: &Actor,
-    ) -> Result<pb::ShardRebuild, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::ShardRebuild, RpcError> {
         let shard = ShardId(request.shard);
         let started = !request.confirmation.is_empty();
         self.system.poll_peers().await;
@@ -46,11 +46,13 @@ impl ClusterService {
     pub(super) async fn release_here(
         &self,
         request: pb::ReleaseShardRequest,
-        by: &Actor,
-    ) -> Result<pb::ReleaseShardResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::ReleaseShardResponse, RpcError> {
         let shard = ShardId(request.shard);
-        let finish =
-            CatchUpFinish { at: self.clock.now(), drop_before: request::instant("drop_before", request.drop_before)? };
+        let finish = CatchUpFinish {
+            at: self.clock.now(),
+            drop_before: request::parse_optional_timestamp("drop_before", request.drop_before)?,
+        };
         if is_replay_pending(&self.system.topology(), shard) {
             let reason = format!("shard {shard} is still applying the known erasures: see `baton cluster jobs`");
             return Err(ClusterError::unavailable(reason).into());

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use baton_model::ids::ShardId;
 use baton_ports::record_store::{KeyRange, RecordError, Records};
-use baton_rpc::peer::checksum::{Checksum, checksum};
+use baton_rpc::peer::checksum::{ReplicaChecksum, fetch_checksum};
 use baton_storage::records::NodeRecord;
 use baton_wire::pb::admin::v1 as pb;
 use baton_worker::shards::ServedShard;
@@ -35,7 +35,7 @@ impl ClusterService {
         for _ in 0..TRIES_MAX {
             let index = applied(served) + ahead;
             let ask = async |node: NodeRecord| {
-                let told = checksum(&self.forwarder.peers, &node.peer_address, shard, index).await;
+                let told = fetch_checksum(&self.forwarder.peers, &node.peer_address, shard, index).await;
                 (node, told)
             };
             let (own, told) = tokio::join!(checksum_here(served, index), join_all(others.drain(..).map(ask)));
@@ -70,7 +70,7 @@ impl ClusterService {
 }
 
 /// The checksum of the rows here, right after the entry at `index`. `None` if they have changed since, or cannot be read.
-pub(crate) async fn checksum_here(served: &ServedShard, index: u64) -> Option<Checksum> {
+pub(crate) async fn checksum_here(served: &ServedShard, index: u64) -> Option<ReplicaChecksum> {
     let checksum = served.group.scan_at(index, REACH_MAX, checksum_of).await;
     checksum.unwrap_or_else(|error| {
         tracing::debug!(shard = %served.shard, %error, "failed to compare the data of a replica");
@@ -88,7 +88,7 @@ fn differing(shard: ShardId, node: &NodeRecord) -> pb::Violation {
 }
 
 /// Over all rows of the group's own.
-fn checksum_of(records: &dyn Records) -> Result<Checksum, RecordError> {
+fn checksum_of(records: &dyn Records) -> Result<ReplicaChecksum, RecordError> {
     let mut sum = Sha256::new();
     for row in records.range(KeyRange::all().after(vec![OF_CONSENSUS, u8::MAX])) {
         let row = row?;

@@ -3,9 +3,9 @@
 use baton_control::system::audit::Call;
 use baton_control::system::placing::Placing;
 use baton_model::format::DataFormat;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::scrubs::{ScrubSchedule, ScrubStage};
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use super::ClusterService;
 
 impl ClusterService {
-    pub(super) async fn start_scrub_here(&self, by: &Actor) -> Result<pb::Scrub, Failure> {
+    pub(super) async fn start_scrub_here(&self, by: &AuditActor) -> Result<pb::Scrub, RpcError> {
         let call = Call::new("scrub", by);
         let now = self.clock.now();
         self.system.check_format(DataFormat::ERASURES)?;

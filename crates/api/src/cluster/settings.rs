@@ -5,9 +5,9 @@ use baton_control::system::placing::requests::SettingsChange;
 use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::admin::v1 as pb;
 
 use super::ClusterService;
@@ -18,7 +18,7 @@ const HOUR_MS: i64 = 3_600_000;
 const BLOCKED_IDS_BYTES_MAX: usize = 4_096;
 
 impl ClusterService {
-    pub(super) fn settings(&self) -> Result<pb::Settings, Failure> {
+    pub(super) fn settings(&self) -> Result<pb::Settings, RpcError> {
         let topology = self.system.topology();
         let unknown = || ClusterError::unavailable("this node has not received the cluster settings yet");
         let cluster = topology.cluster.as_ref().ok_or_else(unknown)?;
@@ -41,8 +41,8 @@ impl ClusterService {
     pub(super) async fn change_settings(
         &self,
         request: pb::SetSettingsRequest,
-        by: &Actor,
-    ) -> Result<pb::Settings, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::Settings, RpcError> {
         let pb::SetSettingsRequest {
             fallback_zone,
             trigger_max_age_hours,
@@ -56,9 +56,12 @@ impl ClusterService {
             merge_blocked_ids,
             ..
         } = request;
-        let merge = merge.map(|mode| mode.parse::<MergeMode>().map_err(|error| wrong("merge", error))).transpose()?;
+        let merge =
+            merge.map(|mode| mode.parse::<MergeMode>().map_err(|error| invalid_field("merge", error))).transpose()?;
         if merge_blocked_ids.as_ref().is_some_and(|ids| ids.len() > BLOCKED_IDS_BYTES_MAX) {
-            return Err(wrong("merge_blocked_ids", format!("must be at most {BLOCKED_IDS_BYTES_MAX} bytes")).into());
+            return Err(
+                invalid_field("merge_blocked_ids", format!("must be at most {BLOCKED_IDS_BYTES_MAX} bytes")).into()
+            );
         }
         let merge_blocked_ids = merge_blocked_ids
             .map(|ids| ids.split(',').map(str::trim).filter(|id| !id.is_empty()).map(str::to_owned).collect());
@@ -75,7 +78,7 @@ impl ClusterService {
             merge_blocked_ids,
         };
         if change == SettingsChange::default() {
-            return Err(wrong("fallback_zone", "nothing to change: specify at least one setting").into());
+            return Err(invalid_field("fallback_zone", "nothing to change: specify at least one setting").into());
         }
         if erase_days.or(visitor_days).or(silent_days).is_some() {
             self.system.check_format(DataFormat::ERASURES)?;

@@ -7,9 +7,9 @@ use baton_control::system::placing::Placing;
 use baton_control::system::placing::splitting::SplitTarget;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_storage::records::splits::SplitRecord;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
@@ -21,13 +21,15 @@ impl ClusterService {
     pub(super) async fn split_here(
         &self,
         request: pb::SplitShardsRequest,
-        by: &Actor,
-    ) -> Result<pb::Operations, Failure> {
-        let target =
-            match request.target.ok_or_else(|| wrong("shard", "is required: specify a shard, or `shard_count`"))? {
-                Target::Shard(shard) => SplitTarget::Shard(ShardId(shard)),
-                Target::ShardCount(count) => SplitTarget::Count(count),
-            };
+        by: &AuditActor,
+    ) -> Result<pb::Operations, RpcError> {
+        let target = match request
+            .target
+            .ok_or_else(|| invalid_field("shard", "is required: specify a shard, or `shard_count`"))?
+        {
+            Target::Shard(shard) => SplitTarget::Shard(ShardId(shard)),
+            Target::ShardCount(count) => SplitTarget::Count(count),
+        };
         let decide = |placing: &mut Placing| {
             if self.system.group().gate().definitions_version == DefinitionsVersion(0) {
                 return Err(ClusterError::refused(

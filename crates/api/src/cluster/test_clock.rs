@@ -5,13 +5,13 @@ use std::time::Duration;
 use baton_control::clock::TestClock;
 use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::WALK_MAX;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
 use baton_rpc::forward::PeerError;
-use baton_rpc::forward::fan_out::Part;
+use baton_rpc::forward::fan_out::NodeResponse;
 use baton_rpc::method;
-use baton_rpc::request::{self, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{self, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::admin::v1 as pb;
 use baton_wire::pb::admin::v1::cluster_service_client::ClusterServiceClient;
@@ -28,24 +28,24 @@ impl ClusterService {
     pub(super) async fn advance_all(
         &self,
         request: Request<pb::AdvanceClockRequest>,
-        by: &Actor,
-    ) -> Result<pb::AdvanceClockResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), WALK_MAX)?;
-        let to = request::instant("to", request.get_ref().to)?;
-        let to = to.ok_or_else(|| wrong("to", "is required: specify the time to advance the clock to"))?;
+        by: &AuditActor,
+    ) -> Result<pb::AdvanceClockResponse, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), SCAN_TIMEOUT_MAX)?;
+        let to = request::parse_optional_timestamp("to", request.get_ref().to)?;
+        let to = to.ok_or_else(|| invalid_field("to", "is required: specify the time to advance the clock to"))?;
         let step = |to, settle| async move {
             let stepped = async { if settle { self.settle(to, by).await } else { self.advance(to).await } };
-            deadline.bound(stepped).await??;
+            deadline.run(stepped).await??;
             Ok(pb::AdvanceClockResponse {})
         };
-        if !self.forwarder.forwards() {
+        if !self.forwarder.may_forward() {
             return step(to, request.get_ref().settle).await;
         }
         let there = method!(ClusterServiceClient::advance_clock);
         let ask = |to, settle| pb::AdvanceClockRequest { to: Some(instant::to_pb(to)), settle, by: by.to_string() };
         let walk = async |to| {
             let done = |_| Ok(pb::AdvanceClockResponse {});
-            self.forwarder.ask_leaders(deadline, &ask(to, false), step(to, false), there, done).await
+            self.forwarder.query_all_leaders(deadline, &ask(to, false), step(to, false), there, done).await
         };
         if self.system.topology().merge.mode != MergeMode::Off {
             // Merges end before time moves on either shard. One that waits for an attempt needs the second round.
@@ -57,7 +57,7 @@ impl ClusterService {
         // between begins where all of them began.
         walk(to).await?;
         // A node that is away learns it when it is back.
-        let parts = self.forwarder.ask_as_they_are(deadline, &ask(to, true), step(to, true), there).await;
+        let parts = self.forwarder.query_all_nodes(deadline, &ask(to, true), step(to, true), there).await;
         settled(parts)
     }
 
@@ -76,7 +76,7 @@ impl ClusterService {
     }
 
     /// Every shard of the cluster has come to `to`, so customer time is `to` on this node, also after a restart.
-    async fn settle(&self, to: Timestamp, by: &Actor) -> Result<(), ClusterError> {
+    async fn settle(&self, to: Timestamp, by: &AuditActor) -> Result<(), ClusterError> {
         let clock = self.test_clock()?;
         let mut topology = self.system.watch_topology();
         loop {
@@ -100,10 +100,10 @@ impl ClusterService {
 
 /// The clock stands where it was stepped to, on the node that was asked, and for good. One that is away learns it when it is
 /// back; one that says no is told of.
-fn settled(parts: Vec<Part<pb::AdvanceClockResponse>>) -> Result<pb::AdvanceClockResponse, Failure> {
-    for Part { answer, .. } in parts {
+fn settled(parts: Vec<NodeResponse<pb::AdvanceClockResponse>>) -> Result<pb::AdvanceClockResponse, RpcError> {
+    for NodeResponse { result: answer, .. } in parts {
         match answer {
-            Ok(_) | Err(Failure::Peer(PeerError::NotReached { .. } | PeerError::Unknown { .. })) => {}
+            Ok(_) | Err(RpcError::Peer(PeerError::Unreachable { .. } | PeerError::OutcomeUnknown { .. })) => {}
             Err(refused) => return Err(refused),
         }
     }
@@ -120,9 +120,9 @@ mod tests {
     #[test]
     fn a_node_that_is_away_does_not_fail_a_step_but_one_that_refuses_does() {
         let node = PeerNode { node: NodeId(2), peer_address: String::new(), grpc_address: String::new() };
-        let answered = |failure: Failure| settled(vec![Part { node: node.clone(), answer: Err(failure) }]);
+        let answered = |failure: RpcError| settled(vec![NodeResponse { node: node.clone(), result: Err(failure) }]);
         assert!(
-            answered(PeerError::NotReached { node: node.node, address: String::new(), reason: String::new() }.into())
+            answered(PeerError::Unreachable { node: node.node, address: String::new(), reason: String::new() }.into())
                 .is_ok()
         );
         assert!(answered(ClusterError::refused("no test clock").into()).is_err());

@@ -12,9 +12,9 @@ use baton_placement::balancer::Balancer;
 use baton_placement::observed::{ObservedState, RaftGroup};
 use baton_ports::gatekeeper::Gatekeeper;
 use baton_ports::readiness::Readiness;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::NodeRecord;
 use baton_storage::records::archive::{ArchiveStatus, RestoreSource};
 use baton_wire::instant;
@@ -32,14 +32,14 @@ pub(super) const VIEW_MAX: Duration = Duration::from_secs(2);
 
 impl ClusterService {
     /// The cluster as its nodes see it.
-    pub(super) async fn view(&self, deadline: Deadline) -> Result<pb::Cluster, Failure> {
-        if !self.forwarder.forwards() {
+    pub(super) async fn view(&self, deadline: CallDeadline) -> Result<pb::Cluster, RpcError> {
+        if !self.forwarder.may_forward() {
             return Ok(self.view_here());
         }
         let here = async { Ok(self.view_here()) };
         let there = method!(ClusterServiceClient::get_cluster);
         merge::views(
-            self.forwarder.ask_as_they_are(deadline.within(VIEW_MAX), &pb::GetClusterRequest {}, here, there).await,
+            self.forwarder.query_all_nodes(deadline.at_most(VIEW_MAX), &pb::GetClusterRequest {}, here, there).await,
         )
     }
 

@@ -7,7 +7,7 @@ use baton_model::printable::one_line;
 use baton_model::profile::Subscription;
 use baton_model::suppression::SuppressionCause;
 use baton_model::taxonomy::Taxonomy;
-use baton_rpc::request::{RequestError, instant, wrong};
+use baton_rpc::request::{RequestError, invalid_field, parse_optional_timestamp};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 
@@ -30,15 +30,18 @@ impl Contact {
         let opt_outs: Vec<_> =
             causes.into_iter().filter(|cause| contact.opt_outs.iter().any(|name| name == cause.name())).collect();
         if opt_outs.len() < contact.opt_outs.len() {
-            return Err(wrong("opt_outs", "expected `unsubscribe`, `complaint` or `bounce`, each at most once"));
+            return Err(invalid_field(
+                "opt_outs",
+                "expected `unsubscribe`, `complaint` or `bounce`, each at most once",
+            ));
         }
         Ok(Self {
-            email: email.ok_or_else(|| wrong("email", "expected one address, such as `ada@example.org`"))?,
+            email: email.ok_or_else(|| invalid_field("email", "expected one address, such as `ada@example.org`"))?,
             is_subscribed: contact.subscribed && opt_outs.is_empty(),
             opt_outs,
-            update_time: instant("update_time", contact.update_time)?,
-            consent_time: instant("consent_time", contact.consent_time)?,
-            opt_out_time: instant("opt_out_time", contact.opt_out_time)?,
+            update_time: parse_optional_timestamp("update_time", contact.update_time)?,
+            consent_time: parse_optional_timestamp("consent_time", contact.consent_time)?,
+            opt_out_time: parse_optional_timestamp("opt_out_time", contact.opt_out_time)?,
         })
     }
 }
@@ -53,7 +56,7 @@ pub(super) fn consent(
     }
     let Taxonomy { topics, purposes, .. } = &definitions.taxonomy;
     if purposes.is_empty() {
-        return Err(wrong(
+        return Err(invalid_field(
             "purposes",
             "subscribers consent to a purpose, but none is published: publish a `Purpose`, or name your list in the console's first steps",
         ));
@@ -88,13 +91,16 @@ fn choose<Id: ToString>(
 ) -> Result<Vec<Id>, RequestError> {
     let known: Vec<_> = published.iter().map(Id::to_string).collect();
     if let Some(unknown) = named.iter().find(|name| !known.contains(name)) {
-        return Err(wrong(
+        return Err(invalid_field(
             field,
             format!("`{}` is not published: expected one of {}", one_line(unknown, 100), known.join(", ")),
         ));
     }
     if named.is_empty() && candidates.len() > 1 {
-        return Err(wrong(field, format!("name those that the subscribers agreed to, out of {}", known.join(", "))));
+        return Err(invalid_field(
+            field,
+            format!("name those that the subscribers agreed to, out of {}", known.join(", ")),
+        ));
     }
     published.retain(|id| named.contains(&id.to_string()));
     Ok(if named.is_empty() { candidates } else { published })

@@ -21,8 +21,8 @@ use baton_ports::errors::ClusterError;
 use baton_ports::events::Events as _;
 use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::record_store::Records;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{ReadRowError, erasures, has_customer, merged_into, profile_of};
 use baton_wire::fields;
 use baton_wire::pb::v1::{self as pb, ContactChange};
@@ -60,7 +60,7 @@ impl ContactService {
     pub(super) async fn update_here(
         &self,
         request: &pb::ImportContactsRequest,
-    ) -> Result<pb::ImportContactsResponse, Failure> {
+    ) -> Result<pb::ImportContactsResponse, RpcError> {
         let now = self.0.clock.now();
         let mut results = vec![pb::ContactResult::default(); request.contacts.len()];
         let mut updates = Vec::new();
@@ -108,7 +108,7 @@ impl ContactService {
         updates: Vec<Update>,
         request: &pb::ImportContactsRequest,
         results: &mut [pb::ContactResult],
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let library = self.0.definitions.newest();
         let consent = consent(request, library.current())?;
         let now = self.0.clock.now();
@@ -147,11 +147,12 @@ impl ContactService {
         Ok(())
     }
 
-    async fn read(&self, request: &pb::ImportContactsRequest) -> Result<Vec<(usize, CustomerId, Stored)>, Failure> {
+    async fn read(&self, request: &pb::ImportContactsRequest) -> Result<Vec<(usize, CustomerId, Stored)>, RpcError> {
         let mut by_shard = BTreeMap::<_, Vec<_>>::new();
         let hasher = self.0.list.hasher().map_err(ClusterError::from)?;
         for (index, contact) in request.contacts.iter().enumerate() {
-            let customer = CustomerId::new(&contact.customer_id).map_err(|error| wrong("customer_id", error))?;
+            let customer =
+                CustomerId::new(&contact.customer_id).map_err(|error| invalid_field("customer_id", error))?;
             by_shard.entry(self.0.customers.shard_of(&customer)).or_default().push((
                 index,
                 hasher.erasure_id(&customer),

@@ -7,9 +7,9 @@ use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
 use baton_ports::errors::AskError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use sha2::{Digest, Sha256};
 
@@ -25,8 +25,8 @@ impl ConversationService {
         action: AgentAction,
         request: pb::ConversationAction,
         id: CustomerId,
-        by: &Actor,
-    ) -> Result<pb::ConversationActionResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::ConversationActionResponse, RpcError> {
         check(action, &request)?;
         let customers = &self.messages.customers;
         let mut properties = self.properties(action, &request, &self.view(&id).await?).await?;
@@ -53,7 +53,7 @@ impl ConversationService {
         action: AgentAction,
         request: &pb::ConversationAction,
         customer: &ConversationView,
-    ) -> Result<Fields, Failure> {
+    ) -> Result<Fields, RpcError> {
         let conversation = &customer.conversation;
         let text = request.text.trim().to_owned();
         let mut properties = Fields::new();
@@ -89,16 +89,16 @@ impl ConversationService {
 
 fn check(action: AgentAction, request: &pb::ConversationAction) -> Result<(), RequestError> {
     if request.revision == 0 {
-        return Err(wrong("revision", "is required: specify that of the conversation as you have read it"));
+        return Err(invalid_field("revision", "is required: specify that of the conversation as you have read it"));
     }
     if request.text.trim().is_empty() && matches!(action, AgentAction::Reply | AgentAction::Note) {
-        return Err(wrong("text", "is required"));
+        return Err(invalid_field("text", "is required"));
     }
     for (field, text, bytes_max) in
         [("text", &request.text, TEXT_BYTES_MAX), ("sender_name", &request.sender_name, NAME_BYTES_MAX)]
     {
         if text.len() > bytes_max {
-            return Err(wrong(field, format!("is too long: expected at most {bytes_max} bytes")));
+            return Err(invalid_field(field, format!("is too long: expected at most {bytes_max} bytes")));
         }
     }
     Ok(())
@@ -115,9 +115,9 @@ fn choose(routes: Vec<pb::ReplyRoute>, request: &pb::ConversationAction) -> Resu
     match routes.into_iter().find(|route| request.channel.is_empty() || route.channel == request.channel) {
         Some(route) if route.refusal.is_empty() => Ok(route),
         Some(route) => {
-            Err(wrong("channel", format!("cannot reply on `{}` ({}): {advice}", route.channel, route.refusal)))
+            Err(invalid_field("channel", format!("cannot reply on `{}` ({}): {advice}", route.channel, route.refusal)))
         }
-        None => Err(wrong(
+        None => Err(invalid_field(
             "channel",
             format!("no such channel is published, or the customer has no address on it: {advice}"),
         )),

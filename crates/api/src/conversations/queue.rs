@@ -4,10 +4,10 @@ use baton_model::conversation::{ConversationQueueEntry, ConversationState};
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::CALL_MAX;
-use baton_rpc::request::{RequestError, check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::CALL_TIMEOUT_MAX;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::conversations::queue;
 use baton_storage::records::{ReadRowError, load_customer_lazily};
@@ -40,10 +40,10 @@ impl ConversationService {
     pub(super) async fn queue(
         &self,
         request: Request<pb::ListConversationsRequest>,
-        by: &Actor,
-    ) -> Result<pb::ListConversationsResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::ListConversationsResponse, RpcError> {
         let forwarder = &self.messages.forwarder;
-        let deadline = forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+        let deadline = forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let query = QueueQuery::parse(request.get_ref(), by)?;
         self.messages.system.check_format(DataFormat::CONVERSATIONS)?;
         let merge = |pages: Vec<pb::ListConversationsResponse>| {
@@ -62,12 +62,12 @@ impl ConversationService {
             if let Some((rank, customer)) =
                 all.conversations.last().and_then(position_of).filter(|_| all.count > query.limit as u64)
             {
-                all.next_page_token = page::token(LIST, &format!("{rank} {customer}"));
+                all.next_page_token = page::encode_token(LIST, &format!("{rank} {customer}"));
             }
             Ok(all)
         };
         forwarder
-            .ask_leaders(
+            .query_all_leaders(
                 deadline,
                 request.get_ref(),
                 self.queue_here(&query),
@@ -77,7 +77,7 @@ impl ConversationService {
             .await
     }
 
-    async fn queue_here(&self, query: &QueueQuery) -> Result<pb::ListConversationsResponse, Failure> {
+    async fn queue_here(&self, query: &QueueQuery) -> Result<pb::ListConversationsResponse, RpcError> {
         let shards = self.messages.customers.led();
         let mut scans = Vec::new();
         for served in &shards {
@@ -103,25 +103,25 @@ impl ConversationService {
 }
 
 impl QueueQuery {
-    fn parse(request: &pb::ListConversationsRequest, by: &Actor) -> Result<Self, RequestError> {
+    fn parse(request: &pb::ListConversationsRequest, by: &AuditActor) -> Result<Self, RequestError> {
         check_workspace(request.workspace)?;
         let is_wanted = |state: &ConversationState| {
             state.name() == request.state || (request.state.is_empty() && *state != ConversationState::Closed)
         };
         let states: Vec<_> = ConversationState::ALL.into_iter().filter(is_wanted).collect();
         if states.is_empty() {
-            return Err(wrong("state", "expected `open`, `waiting` or `closed`"));
+            return Err(invalid_field("state", "expected `open`, `waiting` or `closed`"));
         }
         let parse = |text: String| {
             text.split_once(' ')
                 .and_then(|(rank, customer)| rank.parse().ok().zip(customer.parse().ok()))
-                .ok_or_else(page::invalid)
+                .ok_or_else(page::invalid_token)
         };
         Ok(Self {
             states,
             team: Some(request.team.clone()).filter(|team| !team.is_empty()),
             owner: request.mine.then(|| by.to_string()),
-            after: page::place(LIST, &request.page_token)?.map(parse).transpose()?,
+            after: page::decode_token(LIST, &request.page_token)?.map(parse).transpose()?,
             limit: page::size(request.page_size)?,
         })
     }

@@ -7,7 +7,7 @@ use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, m
 use baton_model::send::OutboundMessage;
 use baton_model::taxonomy::ChannelKind;
 use baton_ports::errors::ClusterError;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 
@@ -16,7 +16,7 @@ use super::view::ConversationView;
 
 impl ConversationService {
     /// The channels of the type on which the customer last wrote come first, and among those the one that last reached them.
-    pub(super) async fn routes(&self, customer: &ConversationView) -> Result<Vec<pb::ReplyRoute>, Failure> {
+    pub(super) async fn routes(&self, customer: &ConversationView) -> Result<Vec<pb::ReplyRoute>, RpcError> {
         let library = self.messages.definitions.newest();
         let taxonomy = &library.current().taxonomy;
         let conversation = customer.conversation.clone();

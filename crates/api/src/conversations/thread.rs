@@ -6,7 +6,7 @@ use baton_model::history::StoredEvent;
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::CustomerId;
 use baton_rpc::page;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{fields, instant, message};
 
@@ -25,11 +25,11 @@ impl ConversationService {
         &self,
         request: pb::GetConversationRequest,
         id: CustomerId,
-    ) -> Result<pb::Thread, Failure> {
+    ) -> Result<pb::Thread, RpcError> {
         let customer = self.view(&id).await?;
         let conversation = customer.to_pb();
         let mut all = self.entries(&customer, &conversation);
-        all.truncate(page::number(LIST, &request.page_token)?.unwrap_or(usize::MAX));
+        all.truncate(page::decode_numeric_token(LIST, &request.page_token)?.unwrap_or(usize::MAX));
         let mut entries = all.split_off(all.len().saturating_sub(PAGE_ENTRIES));
         for entry in &mut entries {
             // A message whose text is no longer retained keeps its entry.
@@ -45,7 +45,8 @@ impl ConversationService {
         let payload = customer.payload.as_ref().map(fields::to_pb);
         let waiting_messages =
             customer.sends.iter().filter(|send| is_cancellable(send)).map(|send| message::to_pb(&id, send)).collect();
-        let earlier_page_token = if all.is_empty() { String::new() } else { page::token(LIST, &all.len().to_string()) };
+        let earlier_page_token =
+            if all.is_empty() { String::new() } else { page::encode_token(LIST, &all.len().to_string()) };
         Ok(pb::Thread {
             conversation: Some(conversation),
             entries,

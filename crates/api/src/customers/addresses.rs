@@ -14,11 +14,11 @@ use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_storage::records::{
     AddressIndexProgress, ReadRowError, address_index_progress, customers_with_address, profile_of,
 };
@@ -61,7 +61,7 @@ impl CustomerService {
     pub(crate) async fn find_all(&self, addresses: Vec<LookupAddress>) -> Result<Vec<Holders>, String> {
         let mut all = Vec::with_capacity(addresses.len());
         for some in addresses.chunks(PAGE_SIZE_MAX) {
-            let found = self.holders(some, false, Deadline::after(OWN_CALL_MAX)).await;
+            let found = self.holders(some, false, CallDeadline::after(OWN_CALL_MAX)).await;
             all.extend(found.map_err(|failure| Status::from(failure).message().to_owned())?);
         }
         Ok(all)
@@ -72,8 +72,8 @@ impl CustomerService {
         &self,
         addresses: &[LookupAddress],
         include_former: bool,
-        deadline: Deadline,
-    ) -> Result<Vec<Holders>, Failure> {
+        deadline: CallDeadline,
+    ) -> Result<Vec<Holders>, RpcError> {
         let request =
             pb::FindCustomersRequest { workspace: 0, include_former, addresses: addresses.iter().map(to_pb).collect() };
         let found = self.find_within(&self.forwarder.for_new_call(), &request, deadline).await?;
@@ -84,8 +84,8 @@ impl CustomerService {
         &self,
         forwarder: &Forwarder,
         request: &pb::FindCustomersRequest,
-        deadline: Deadline,
-    ) -> Result<pb::FindCustomersResponse, Failure> {
+        deadline: CallDeadline,
+    ) -> Result<pb::FindCustomersResponse, RpcError> {
         let addresses = parse(request)?;
         let mut all = vec![Holders::default(); addresses.len()];
         let mut searched = BTreeSet::new();
@@ -100,14 +100,16 @@ impl CustomerService {
             Ok(response(&all, searched.into_iter().collect()))
         };
         let there = method!(CustomerServiceClient::find);
-        forwarder.ask_leaders(deadline, request, self.find_here(addresses, request.include_former), there, merge).await
+        forwarder
+            .query_all_leaders(deadline, request, self.find_here(addresses, request.include_former), there, merge)
+            .await
     }
 
     async fn find_here(
         &self,
         addresses: Vec<LookupAddress>,
         include_former: bool,
-    ) -> Result<pb::FindCustomersResponse, Failure> {
+    ) -> Result<pb::FindCustomersResponse, RpcError> {
         self.system.check_format(DataFormat::ADDRESS_INDEX)?;
         let led = self.customers.led();
         let mut all = vec![Holders::default(); addresses.len()];
@@ -189,7 +191,7 @@ fn parse(request: &pb::FindCustomersRequest) -> Result<Vec<LookupAddress>, Reque
             Written::Phone(text) => LookupAddress::new(AddressKind::Phone, text),
         });
         read.ok_or_else(|| {
-            wrong(
+            invalid_field(
                 "addresses",
                 format!(
                     "entry [{place}] is not a valid address: expected an `email`, or a `phone` that contains digits"

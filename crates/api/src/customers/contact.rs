@@ -8,9 +8,9 @@ use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::ClusterError;
 use baton_ports::events::WhenParked;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::update_contact_request::Change;
@@ -27,8 +27,8 @@ impl CustomerService {
         &self,
         request: pb::UpdateContactRequest,
         customer: CustomerId,
-        by: &Actor,
-    ) -> Result<pb::UpdateContactResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::UpdateContactResponse, RpcError> {
         let (verb, event) = parse(&request, &by.owner()?, &self.definitions.newest().current().taxonomy)?;
 
         let known = self.customers.customer(&customer).await?;
@@ -61,7 +61,7 @@ impl CustomerService {
         &self,
         request: &pb::UpdateContactRequest,
         profile: &Profile,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Vec<SuppressionStatement> {
         let Some(Change::Unsubscribe(topic)) = &request.change else { return Vec::new() };
         let entry = |kind: ChannelKind| {
@@ -82,7 +82,10 @@ impl CustomerService {
 fn parse(request: &pb::UpdateContactRequest, by: &Owner, taxonomy: &Taxonomy) -> Result<(String, Event), RequestError> {
     let pb::UpdateContactRequest { customer_id, reason, request_id, change, .. } = request;
     if !(1..=REQUEST_ID_BYTES_MAX).contains(&request_id.len()) {
-        return Err(wrong("request_id", format!("expected a unique string of 1 to {REQUEST_ID_BYTES_MAX} bytes")));
+        return Err(invalid_field(
+            "request_id",
+            format!("expected a unique string of 1 to {REQUEST_ID_BYTES_MAX} bytes"),
+        ));
     }
     let identify = |name: &str, value: &str| {
         let traits_json = json!({name: value.trim()}).to_string();
@@ -101,20 +104,22 @@ fn parse(request: &pb::UpdateContactRequest, by: &Owner, taxonomy: &Taxonomy) ->
         Some(Change::Email(email)) if !email.contains('<') && baton_templates::mailbox(email.trim()).is_ok() => {
             identify("email", email)
         }
-        Some(Change::Email(_)) => return Err(wrong("email", "expected one address, such as `ada@example.com`")),
+        Some(Change::Email(_)) => {
+            return Err(invalid_field("email", "expected one address, such as `ada@example.com`"));
+        }
         Some(Change::Phone(phone)) if is_phone(phone.trim()) => identify("phone", phone),
-        Some(Change::Phone(_)) => return Err(wrong("phone", "expected `+`, a country code and the number")),
+        Some(Change::Phone(_)) => return Err(invalid_field("phone", "expected `+`, a country code and the number")),
         Some(Change::Unsubscribe(topic)) if topic == ALL_TOPICS || taxonomy.topics.contains_key(topic.as_str()) => {
             (format!("unsubscribe {topic}"), track("Subscription Changed", "topic", topic, "unsubscribed"))
         }
         Some(Change::Unsubscribe(_)) => {
-            return Err(wrong("unsubscribe", "expected the id of a published topic, or `*`"));
+            return Err(invalid_field("unsubscribe", "expected the id of a published topic, or `*`"));
         }
         Some(Change::Withdraw(purpose)) if taxonomy.purposes.contains_key(purpose.as_str()) => {
             (format!("withdraw {purpose}"), track("Consent Changed", "purpose", purpose, "denied"))
         }
-        Some(Change::Withdraw(_)) => return Err(wrong("withdraw", "expected the id of a published purpose")),
-        None => return Err(wrong("change", "is required: set `email`, `phone`, `unsubscribe` or `withdraw`")),
+        Some(Change::Withdraw(_)) => return Err(invalid_field("withdraw", "expected the id of a published purpose")),
+        None => return Err(invalid_field("change", "is required: set `email`, `phone`, `unsubscribe` or `withdraw`")),
     };
     let event = pb::Event {
         customer_id: customer_id.clone(),
@@ -122,7 +127,7 @@ fn parse(request: &pb::UpdateContactRequest, by: &Owner, taxonomy: &Taxonomy) ->
         context_json: json!({SUPPORT: {"by": by.as_str(), "reason": reason}}).to_string(),
         ..event
     };
-    Ok((verb, CustomerEvent::try_from(event).map_err(|error| wrong("change", error))?.event))
+    Ok((verb, CustomerEvent::try_from(event).map_err(|error| invalid_field("change", error))?.event))
 }
 
 fn is_phone(text: &str) -> bool {

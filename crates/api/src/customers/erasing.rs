@@ -22,11 +22,11 @@ use baton_model::time::{saturating_add, to_millis};
 use baton_model::value::Fields;
 use baton_ports::errors::{AskError, ClusterError};
 use baton_ports::record_store::Records;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
-use baton_rpc::request::{note, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{invalid_field, validate_reason};
+use baton_rpc::status::RpcError;
 use baton_storage::records::suppression_list::is_copied;
 use baton_storage::records::{backlog, backlog_events, erasures, identity_of, is_known_customer};
 use baton_wire::pb::v1 as pb;
@@ -47,8 +47,8 @@ impl CustomerService {
         &self,
         request: pb::EraseCustomerRequest,
         customer: CustomerId,
-        by: &Actor,
-    ) -> Result<pb::EraseCustomerResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::EraseCustomerResponse, RpcError> {
         // An alias, or an id that waits to become one, refers to its primary, whose erasure covers all ids of the person.
         let id = customer.clone();
         let identity = self.customers.read(&customer, move |records| identity_of(records, &id)).await?;
@@ -100,7 +100,7 @@ impl CustomerService {
     }
 
     /// Erasing another customer's address as if it were an id would give a receipt while that customer remains.
-    async fn refuse_address(&self, customer: &CustomerId) -> Result<(), Failure> {
+    async fn refuse_address(&self, customer: &CustomerId) -> Result<(), RpcError> {
         let address = match customer.as_str() {
             email if email.contains('@') => LookupAddress::new(AddressKind::Email, email),
             phone if phone.starts_with('+') => LookupAddress::new(AddressKind::Phone, phone),
@@ -117,18 +117,19 @@ impl CustomerService {
         if ids.is_empty() {
             return Ok(());
         }
-        Err(wrong("customer_id", format!("is the address of {}: erase them by their ids", ids.join(", "))).into())
+        Err(invalid_field("customer_id", format!("is the address of {}: erase them by their ids", ids.join(", ")))
+            .into())
     }
 
     /// Whether the primary has the id, or a claim on it. After a restore it may have neither, and erasing it would leave the id.
-    async fn is_merging(&self, primary: &CustomerId, id: &CustomerId) -> Result<bool, Failure> {
+    async fn is_merging(&self, primary: &CustomerId, id: &CustomerId) -> Result<bool, RpcError> {
         let request = Request::new(pb::GetCustomerRequest { customer_id: primary.to_string(), ..Default::default() });
         let here = |request, id| self.overview(request, id);
         let there = method!(CustomerServiceClient::get);
-        match self.forwarder.for_new_call().ask_leader_of(primary.clone(), request, here, there).await {
+        match self.forwarder.for_new_call().serve_on_customer_leader(primary.clone(), request, here, there).await {
             Ok(found) => Ok(found.get_ref().aliases.iter().any(|alias| alias.customer_id == id.as_str())),
             Err(status) if status.code() == Code::NotFound => Ok(false),
-            Err(status) => Err(PeerError::Answered(Box::new(status)).into()),
+            Err(status) => Err(PeerError::Remote(Box::new(status)).into()),
         }
     }
 
@@ -138,7 +139,7 @@ impl CustomerService {
         alias: CustomerId,
         alias_of: Option<CustomerId>,
         primary: &Tombstone,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let id = self.erasure_view()?.hasher.erasure_id(&alias);
         let known = self.customers.shard_with(&alias)?.read(move |records| erasures::tombstone(records, id)).await?;
         // After a restore, the id may have been erased and allowed again already.
@@ -161,8 +162,8 @@ impl CustomerService {
         alias_of: Option<CustomerId>,
         inherited: &RetainedState,
         cutoff: Option<Timestamp>,
-    ) -> Result<pb::EraseCustomerResponse, Failure> {
-        let reason = note(request.reason)?;
+    ) -> Result<pb::EraseCustomerResponse, RpcError> {
+        let reason = validate_reason(request.reason)?;
         let hasher = self.erasure_view()?.hasher;
         let id = hasher.erasure_id(customer);
         let name = customer.clone();
@@ -251,7 +252,7 @@ impl CustomerService {
         }
     }
 
-    pub(super) async fn allow_here(&self, customer: CustomerId, by: &Actor) -> Result<pb::Erasure, Failure> {
+    pub(super) async fn allow_here(&self, customer: CustomerId, by: &AuditActor) -> Result<pb::Erasure, RpcError> {
         let at = to_millis(self.clock.now());
         let by = by.owner()?;
         self.erasure_of(&customer).await?;
@@ -279,12 +280,12 @@ impl CustomerService {
         Some(DestinationAddress { national_digits: Vec::new(), ..self.list.destination(kind, written, country)? })
     }
 
-    async fn erasure_of(&self, customer: &CustomerId) -> Result<pb::Erasure, Failure> {
+    async fn erasure_of(&self, customer: &CustomerId) -> Result<pb::Erasure, RpcError> {
         let missing = || AskError::NotFound { what: "an erasure of customer", id: customer.to_string() };
         Ok(self.find_erasure(customer).await?.ok_or_else(missing)?)
     }
 
-    async fn find_erasure(&self, customer: &CustomerId) -> Result<Option<pb::Erasure>, Failure> {
+    async fn find_erasure(&self, customer: &CustomerId) -> Result<Option<pb::Erasure>, RpcError> {
         let view = self.erasure_view()?;
         let id = view.hasher.erasure_id(customer);
         let read = move |records: &dyn Records| {

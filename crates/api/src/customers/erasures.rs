@@ -10,7 +10,7 @@ use baton_model::slots::initial_slots;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace};
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::scrubs::ScrubSchedule;
 use baton_storage::records::{ReadRowError, erasures, receipts};
@@ -48,11 +48,11 @@ impl CustomerService {
                 let erasures = self.customers.served(shard)?.read(read).await?;
                 Ok(pb::ListErasuresResponse { erasures, next_page_token: String::new() })
             };
-            return self.forwarder.ask_owner(request, here, there).await;
+            return self.forwarder.serve_for_customer(request, here, there).await;
         }
         let topology = self.system.topology();
         let initial_count = topology.initial_shard_count();
-        let (initial, after) = place(request.get_ref(), initial_count).map_err(Failure::from)?;
+        let (initial, after) = place(request.get_ref(), initial_count).map_err(RpcError::from)?;
         let slot = initial_slots(initial, initial_count).start.max(after.map_or(Slot(0), slot_after));
         let shard = topology.slots.owner(slot);
         let end = topology.slots.slots(shard).map_or(Slot::COUNT, |slots| slots.end.0);
@@ -68,14 +68,14 @@ impl CustomerService {
             let last = last.unwrap_or(ErasureId { slot: Slot(end - 1), hash: u128::MAX });
             let next = slot_after(last);
             let token = (next.0 < Slot::COUNT)
-                .then(|| page::token(LIST, &format!("{} {last}", next.initial_shard(initial_count))));
+                .then(|| page::encode_token(LIST, &format!("{} {last}", next.initial_shard(initial_count))));
             Ok(pb::ListErasuresResponse { erasures, next_page_token: token.unwrap_or_default() })
         };
-        self.forwarder.ask_leader(shard, request, here, there).await
+        self.forwarder.serve_on_shard_leader(shard, request, here, there).await
     }
 
     /// Fails unless the cluster can erase customers.
-    pub(super) fn erasure_view(&self) -> Result<ErasureView, Failure> {
+    pub(super) fn erasure_view(&self) -> Result<ErasureView, RpcError> {
         self.system.check_format(DataFormat::ERASURES)?;
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
         Ok(ErasureView { hasher, list: self.list.group(), scrubs: self.system.topology().scrubs.clone() })
@@ -89,13 +89,13 @@ fn slot_after(id: ErasureId) -> Slot {
 
 fn place(request: &pb::ListErasuresRequest, shard_count: u32) -> Result<(ShardId, Option<ErasureId>), RequestError> {
     check_workspace(request.workspace)?;
-    let Some(place) = page::place(LIST, &request.page_token)? else { return Ok((ShardId(0), None)) };
+    let Some(place) = page::decode_token(LIST, &request.page_token)? else { return Ok((ShardId(0), None)) };
     let parse = || {
         let (shard, after) = place.split_once(' ')?;
         let shard = shard.parse().ok().filter(|shard| *shard < shard_count)?;
         Some((ShardId(shard), if after.is_empty() { None } else { Some(after.parse().ok()?) }))
     };
-    parse().ok_or_else(page::invalid)
+    parse().ok_or_else(page::invalid_token)
 }
 
 /// Also returns whether the shard has more.

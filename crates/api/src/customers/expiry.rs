@@ -11,8 +11,8 @@ use baton_model::erasure::{CustomerRetention, RetainedState};
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::actor::Actor;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{erasures, expiry};
 use baton_wire::pb::v1 as pb;
 use baton_worker::job_runner::Job;
@@ -44,7 +44,7 @@ impl CustomerService {
     }
 
     /// Stops when the settings change. A customer who cannot be read or erased does not keep the others from it.
-    async fn scan(&self, served: &ServedShard, retention: CustomerRetention) -> Result<(), Failure> {
+    async fn scan(&self, served: &ServedShard, retention: CustomerRetention) -> Result<(), RpcError> {
         // Without a retention, only the range of pending sign-ups is read.
         let reads_all = retention != CustomerRetention::default();
         let mut after = SIGN_UP_PREFIX.parse().ok().filter(|_| !reads_all);
@@ -81,13 +81,13 @@ impl CustomerService {
         customer: &CustomerId,
         retention: CustomerRetention,
         cutoff: Timestamp,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let days = retention.days_for(customer).unwrap_or_default();
         let reason = format!("no activity for {days} {}", if days == 1 { "day" } else { "days" });
         let request = pb::EraseCustomerRequest { reason, ..Default::default() };
         self.erase_id(
             request,
-            Actor::component(REQUESTER).owner()?,
+            AuditActor::component(REQUESTER).owner()?,
             customer,
             None,
             &RetainedState::default(),

@@ -13,8 +13,8 @@ use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::request::{self, RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{self, RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_storage::records::{ReadRowError, attempts, decision_records, inputs};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::explain_request::Subject;
@@ -84,9 +84,9 @@ impl CustomerService {
         &self,
         request: pb::ExplainRequest,
         customer: CustomerId,
-    ) -> Result<pb::ExplainResponse, Failure> {
+    ) -> Result<pb::ExplainResponse, RpcError> {
         let subject = parse_subject(request.subject)?;
-        let as_of = request::instant("as_of", request.as_of)?;
+        let as_of = request::parse_optional_timestamp("as_of", request.as_of)?;
         let Aged { answer: found, staleness: age } = match as_of {
             None => self.explain_now(&customer, subject.clone(), level(request.stale)).await?,
             Some(until) => Aged { answer: self.explain_then(&customer, &subject, until).await?, staleness: None },
@@ -339,16 +339,16 @@ fn unpublished(library: &Library, subject: &ExplainSubject) -> AskError {
 fn parse_subject(subject: Option<Subject>) -> Result<ExplainSubject, RequestError> {
     match subject {
         Some(Subject::Message(id)) => {
-            let id: SendId = id.parse().map_err(|error| wrong("message", error))?;
+            let id: SendId = id.parse().map_err(|error| invalid_field("message", error))?;
             Ok(ExplainSubject::Send(id))
         }
         Some(Subject::Segment(id)) => {
-            SegmentId::new(&id).map(ExplainSubject::Segment).map_err(|error| wrong("segment", error))
+            SegmentId::new(&id).map(ExplainSubject::Segment).map_err(|error| invalid_field("segment", error))
         }
         Some(Subject::Journey(id)) => {
-            JourneyId::new(&id).map(ExplainSubject::Journey).map_err(|error| wrong("journey", error))
+            JourneyId::new(&id).map(ExplainSubject::Journey).map_err(|error| invalid_field("journey", error))
         }
-        None => Err(wrong("subject", "is required: specify one of `message`, `segment` or `journey`")),
+        None => Err(invalid_field("subject", "is required: specify one of `message`, `segment` or `journey`")),
     }
 }
 

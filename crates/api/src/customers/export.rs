@@ -10,7 +10,7 @@ use baton_model::value::{Fields, Value};
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::page;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{
     ReadRowError, backlog, backlog_events, has_customer, load_customer_lazily, render_inputs,
 };
@@ -52,7 +52,7 @@ impl CustomerService {
         &self,
         request: pb::ExportCustomerRequest,
         customer: CustomerId,
-    ) -> Result<pb::ExportCustomerResponse, Failure> {
+    ) -> Result<pb::ExportCustomerResponse, RpcError> {
         if !request.page_token.is_empty() {
             // The token names the primary, so an alias must be referred to it first.
             self.customers.read(&customer, |_| Ok(())).await?;
@@ -60,7 +60,8 @@ impl CustomerService {
         let list = format!("export {customer}");
         let shard = self.customers.shard_of(&customer);
         let id = customer.clone();
-        let place = page::place(&list, &request.page_token)?.map(|text| Place::parse(&text).ok_or_else(page::invalid));
+        let place = page::decode_token(&list, &request.page_token)?
+            .map(|text| Place::parse(&text).ok_or_else(page::invalid_token));
         let place = place.transpose()?.unwrap_or(Place::State);
         let all = parse_filter(pb::ListMessagesRequest::default(), "")?;
         let library = self.customers.world().library;
@@ -102,7 +103,7 @@ impl CustomerService {
                 page.suppressions = self.suppressions_of(&profile).await?;
             }
         }
-        page.next_page_token = next.map(|next| page::token(&list, &next.text())).unwrap_or_default();
+        page.next_page_token = next.map(|next| page::encode_token(&list, &next.text())).unwrap_or_default();
         Ok(page)
     }
 
@@ -112,7 +113,7 @@ impl CustomerService {
         aliases: &[MergeClaim],
         first: usize,
         mut before: u64,
-    ) -> Result<(Vec<pb::TimelineEntry>, Option<Place>), Failure> {
+    ) -> Result<(Vec<pb::TimelineEntry>, Option<Place>), RpcError> {
         let mut entries = Vec::new();
         for (position, alias) in aliases.iter().enumerate().skip(first) {
             let room = usize::from(EVENTS_AT_ONCE).saturating_sub(entries.len());

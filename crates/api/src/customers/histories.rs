@@ -16,8 +16,8 @@ use baton_model::slots::initial_slots;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, customer, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_customer_id};
+use baton_rpc::status::RpcError;
 use baton_storage::records::restored_backup_id;
 use baton_wire::instant;
 use baton_wire::limits::PAGE_SIZE_MAX;
@@ -42,24 +42,34 @@ impl CustomerService {
         request: Request<pb::ReadHistoriesRequest>,
     ) -> Result<Response<pb::ReadHistoriesResponse>, Status> {
         let topology = self.system.topology();
-        let queries = queries(request.get_ref(), &topology).map_err(Failure::from)?;
+        let queries = queries(request.get_ref(), &topology).map_err(RpcError::from)?;
         audit_export(&self.system, &request, "export histories", "all customers".to_owned()).await?;
         if let [query] = &queries[..] {
             let here = async |_| self.history_page(vec![self.history_part(query.clone()).await?]);
             return self
                 .forwarder
-                .ask_leader(ShardId(query.shard), request, here, method!(CustomerServiceClient::read_histories))
+                .serve_on_shard_leader(
+                    ShardId(query.shard),
+                    request,
+                    here,
+                    method!(CustomerServiceClient::read_histories),
+                )
                 .await;
         }
         let forwarder = self.forwarder.for_new_call();
         let parts = try_join_all(queries.into_iter().map(|query| {
             let there = method!(PeerServiceClient::read_history_part);
-            forwarder.ask_leader(ShardId(query.shard), Request::new(query), |query| self.history_part(query), there)
+            forwarder.serve_on_shard_leader(
+                ShardId(query.shard),
+                Request::new(query),
+                |query| self.history_part(query),
+                there,
+            )
         }));
         Ok(Response::new(self.history_page(parts.await?.into_iter().map(Response::into_inner).collect())?))
     }
 
-    pub(crate) async fn history_part(&self, query: peer::HistoryQuery) -> Result<peer::HistoryPart, Failure> {
+    pub(crate) async fn history_part(&self, query: peer::HistoryQuery) -> Result<peer::HistoryPart, RpcError> {
         if query.with_state {
             self.list.catch_up().await.map_err(ClusterError::from)?;
         }
@@ -88,7 +98,7 @@ impl CustomerService {
         Ok(served.walk(read).await?)
     }
 
-    fn history_page(&self, parts: Vec<peer::HistoryPart>) -> Result<pb::ReadHistoriesResponse, Failure> {
+    fn history_page(&self, parts: Vec<peer::HistoryPart>) -> Result<pb::ReadHistoriesResponse, RpcError> {
         let topology = self.system.topology();
         let periods = [topology.retention.visitor_days, topology.retention.silent_days];
         // The id alone is not enough, because `cluster.id` can give a new or restored cluster that of the old one.
@@ -117,13 +127,13 @@ fn queries(request: &pb::ReadHistoriesRequest, topology: &Topology) -> Result<Ve
     let shard_count = topology.initial_shard_count();
     check_workspace(*workspace)?;
     if *shard >= shard_count {
-        return Err(wrong("shard", format!("{shard} does not exist: expected less than {shard_count}")));
+        return Err(invalid_field("shard", format!("{shard} does not exist: expected less than {shard_count}")));
     }
     if known.len() > PAGE_SIZE_MAX {
-        return Err(wrong("known", format!("has {} positions, but the limit is {PAGE_SIZE_MAX}", known.len())));
+        return Err(invalid_field("known", format!("has {} positions, but the limit is {PAGE_SIZE_MAX}", known.len())));
     }
     if !start.iter().chain(known).is_sorted_by(|first, second| first.customer_id < second.customer_id) {
-        return Err(wrong("known", "is out of order: expected ascending customer ids after that of `start`"));
+        return Err(invalid_field("known", "is out of order: expected ascending customer ids after that of `start`"));
     }
     let shards: Vec<_> =
         topology.slots.within(initial_slots(ShardId(*shard), shard_count)).map(|(shard, _)| shard).collect();
@@ -140,7 +150,7 @@ fn queries(request: &pb::ReadHistoriesRequest, topology: &Topology) -> Result<Ve
         })
         .collect();
     let part_of = |position: &pb::HistoryPosition| {
-        let owner = topology.slots.shard_of(&customer(&position.customer_id)?);
+        let owner = topology.slots.shard_of(&parse_customer_id(&position.customer_id)?);
         Ok::<_, RequestError>(shards.iter().position(|shard| *shard == owner).unwrap_or(0))
     };
     if let Some(start) = start {

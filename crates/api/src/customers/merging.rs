@@ -12,9 +12,9 @@ use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::AskError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{note, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{invalid_field, validate_reason};
+use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{self, MergeCall, MergeReply};
 use baton_wire::decision;
 use baton_wire::pb::v1 as pb;
@@ -33,11 +33,11 @@ impl CustomerService {
         &self,
         request: pb::MergeCustomersRequest,
         primary: CustomerId,
-        by: &Actor,
-    ) -> Result<pb::MergeCustomersResponse, Failure> {
-        let cause = MergeCause::Operator { by: by.owner()?, reason: note(request.reason)? };
-        let secondary =
-            CustomerId::new(request.from_customer_id.trim()).map_err(|error| wrong("from_customer_id", error))?;
+        by: &AuditActor,
+    ) -> Result<pb::MergeCustomersResponse, RpcError> {
+        let cause = MergeCause::Operator { by: by.owner()?, reason: validate_reason(request.reason)? };
+        let secondary = CustomerId::new(request.from_customer_id.trim())
+            .map_err(|error| invalid_field("from_customer_id", error))?;
         self.system.check_format(DataFormat::MERGES)?;
         let known = self.customers.customer(&primary).await?;
         let identity = known.sections().identity;
@@ -89,7 +89,7 @@ impl CustomerService {
         mut primary: Customer,
         secondary: &CustomerId,
         claim: MergeStep,
-    ) -> Result<pb::MergeCustomersResponse, Failure> {
+    ) -> Result<pb::MergeCustomersResponse, RpcError> {
         let mut steps = vec![claim];
         let mut from = None;
         loop {

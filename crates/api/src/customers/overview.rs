@@ -4,7 +4,7 @@ use baton_customer::{Customer, Enrolment, MergeCause, MergeClaim, ParkedState, W
 use baton_model::cap_usage::CapUsage;
 use baton_model::text_id::CustomerId;
 use baton_model::time::zone_name;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::backlog;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, message, profile};
@@ -18,7 +18,7 @@ impl CustomerService {
         &self,
         request: pb::GetCustomerRequest,
         id: CustomerId,
-    ) -> Result<pb::Customer, Failure> {
+    ) -> Result<pb::Customer, RpcError> {
         let level = level(request.stale);
         let Aged { answer: mut customer, staleness: age } = self.customers.customer_at(level, &id).await?;
         let world = self.customers.world();

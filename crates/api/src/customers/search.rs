@@ -15,8 +15,8 @@ use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::page;
-use baton_rpc::request::{RequestError, check_workspace, instant, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_timestamp};
+use baton_rpc::status::RpcError;
 use baton_storage::records::{CustomerScan, GaugeCoverage, ScanDetail, gauge_coverage};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
@@ -82,8 +82,8 @@ impl CustomerService {
     ) -> Result<Response<pb::SearchCustomersResponse>, Status> {
         let topology = self.system.topology();
         let shard_count = topology.slots.count();
-        let list = page::by_shard(list_name(request.get_ref()), &topology.slots);
-        let (search, before) = parse(request.get_ref(), &list, &topology.slots).map_err(Failure::from)?;
+        let list = page::sharded_list_name(list_name(request.get_ref()), &topology.slots);
+        let (search, before) = parse(request.get_ref(), &list, &topology.slots).map_err(RpcError::from)?;
         let Search { shard, position, .. } = search;
         let here = |_| async move {
             let SearchPage { found, searched, after } = self.search_shard(search).await?;
@@ -92,13 +92,17 @@ impl CustomerService {
             let place = format!("{searched_shards} {searched_count} {}", after.as_ref().map_or("", CustomerId::as_str));
             Ok(pb::SearchCustomersResponse {
                 customers: found,
-                next_page_token: if searched_shards < shard_count { page::token(&list, &place) } else { String::new() },
+                next_page_token: if searched_shards < shard_count {
+                    page::encode_token(&list, &place)
+                } else {
+                    String::new()
+                },
                 searched_count,
                 searched_shards,
                 shard_count,
             })
         };
-        self.forwarder.ask_leader(shard, request, here, method!(CustomerServiceClient::search)).await
+        self.forwarder.serve_on_shard_leader(shard, request, here, method!(CustomerServiceClient::search)).await
     }
 
     async fn search_shard(&self, mut search: Search) -> Result<SearchPage, AskError> {
@@ -163,23 +167,26 @@ fn parse(request: &pb::SearchCustomersRequest, list: &str, slots: &SlotTable) ->
         request.clone();
     check_workspace(workspace)?;
     if text.len() > TEXT_BYTES_MAX {
-        return Err(wrong("text", format!("is {} bytes long, but the limit is {TEXT_BYTES_MAX}", text.len())));
+        return Err(invalid_field("text", format!("is {} bytes long, but the limit is {TEXT_BYTES_MAX}", text.len())));
     }
     let pb::MessageSearch { newest, before_time, before_id, .. } = messages.clone().unwrap_or_default();
-    let before_id =
-        if before_id.is_empty() { SendId(0) } else { before_id.parse().map_err(|error| wrong("before_id", error))? };
-    let before = instant("before_time", before_time)?.map(|at| (at, before_id));
+    let before_id = if before_id.is_empty() {
+        SendId(0)
+    } else {
+        before_id.parse().map_err(|error| invalid_field("before_id", error))?
+    };
+    let before = parse_optional_timestamp("before_time", before_time)?.map(|at| (at, before_id));
     let messages = messages.map(|pb::MessageSearch { journey, channel, state, id, .. }| {
         let filter = parse_filter(pb::ListMessagesRequest { journey, channel, state, ..Default::default() }, list)?;
-        Ok((filter, (!id.is_empty()).then(|| id.parse()).transpose().map_err(|error| wrong("id", error))?))
+        Ok((filter, (!id.is_empty()).then(|| id.parse()).transpose().map_err(|error| invalid_field("id", error))?))
     });
-    let place = page::place(list, &page_token)?.unwrap_or_else(|| "0 0 ".to_owned());
+    let place = page::decode_token(list, &page_token)?.unwrap_or_else(|| "0 0 ".to_owned());
     let read = || {
         let mut parts = place.splitn(3, ' ');
         Some((parts.next()?.parse().ok()?, parts.next()?.parse().ok()?, parts.next()?.parse().ok()))
     };
-    let (position, searched, after) = read().ok_or_else(page::invalid)?;
-    let shard = slots.get(position).ok_or_else(page::invalid)?;
+    let (position, searched, after) = read().ok_or_else(page::invalid_token)?;
+    let shard = slots.get(position).ok_or_else(page::invalid_token)?;
     let trait_name = Some(trait_name).filter(|name| !name.is_empty());
     let limit = page::size(page_size)?;
     let messages = messages.transpose()?;

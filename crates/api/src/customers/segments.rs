@@ -8,10 +8,10 @@ use baton_model::text_id::{CustomerId, SegmentId};
 use baton_model::value::Value;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::CALL_MAX;
-use baton_rpc::places::{self, Page, Place};
-use baton_rpc::request::{check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CALL_TIMEOUT_MAX;
+use baton_rpc::request::{check_workspace, invalid_field};
+use baton_rpc::sharded_list::{self, ListCursor, ShardedPage};
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::{ReadRowError, members, profile_of, segment_sizes};
 use baton_wire::fields;
@@ -37,16 +37,16 @@ impl CustomerService {
     pub(super) async fn segments(
         &self,
         request: Request<pb::ListSegmentsRequest>,
-    ) -> Result<pb::ListSegmentsResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+    ) -> Result<pb::ListSegmentsResponse, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let there = method!(CustomerServiceClient::list_segments);
         self.forwarder
-            .ask_leaders(deadline, request.get_ref(), self.segments_here(), there, |parts| Ok(sum(parts)))
+            .query_all_leaders(deadline, request.get_ref(), self.segments_here(), there, |parts| Ok(sum(parts)))
             .await
     }
 
     /// The segments of the newest documents, with the members that this node leads.
-    async fn segments_here(&self) -> Result<pb::ListSegmentsResponse, Failure> {
+    async fn segments_here(&self) -> Result<pb::ListSegmentsResponse, RpcError> {
         let mut sizes = BTreeMap::<SegmentId, u64>::new();
         let mut building = false;
         for served in self.customers.led() {
@@ -69,43 +69,45 @@ impl CustomerService {
     pub(super) async fn members(
         &self,
         request: Request<pb::ListMembersRequest>,
-    ) -> Result<pb::ListMembersResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+    ) -> Result<pb::ListMembersResponse, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         check_workspace(request.get_ref().workspace)?;
-        let segment = SegmentId::new(&request.get_ref().segment).map_err(|error| wrong("segment", error))?;
+        let segment = SegmentId::new(&request.get_ref().segment).map_err(|error| invalid_field("segment", error))?;
         check_segment(&self.definitions.newest(), &segment)?;
         audit_export(&self.system, &request, "export members", format!("segment {segment}")).await?;
         let request = request.into_inner();
         if request.trait_names.len() > TRAITS_MAX {
-            return Err(wrong("trait_names", format!("name at most {TRAITS_MAX} traits")).into());
+            return Err(invalid_field("trait_names", format!("name at most {TRAITS_MAX} traits")).into());
         }
         if !request.trait_names.is_empty() {
             self.system.check_format(DataFormat::MEMBER_TRAITS)?;
         }
-        let list = page::by_shard(format!("members {segment}"), &self.customers.system.topology().slots);
-        let after = places::after(&list, &request.page_token)?;
+        let list = page::sharded_list_name(format!("members {segment}"), &self.customers.system.topology().slots);
+        let after = sharded_list::cursor_from_token(&list, &request.page_token)?;
         let limit = page::size(request.page_size)?;
-        let response = |mut page: Page<u8, _>| {
+        let response = |mut page: ShardedPage<u8, _>| {
             page.truncate(fitting(page.items()));
-            let (members, next_page_token) = page.with_token(&list);
+            let (members, next_page_token) = page.into_items_and_token(&list);
             pb::ListMembersResponse { members, next_page_token }
         };
         let here = async { Ok(response(self.members_here(&segment, &request.trait_names, after, limit).await?)) };
         let merge = |pages: Vec<pb::ListMembersResponse>| {
             let place = |member: &pb::Member| Some((ShardId(member.shard), member.customer_id.parse().ok()?, ONLY));
             let pages = pages.into_iter().map(|page| (page.members, page.next_page_token));
-            Ok(response(places::merge(&list, pages, place, limit)?))
+            Ok(response(sharded_list::merge(&list, pages, place, limit)?))
         };
-        self.forwarder.ask_leaders(deadline, &request, here, method!(CustomerServiceClient::list_members), merge).await
+        self.forwarder
+            .query_all_leaders(deadline, &request, here, method!(CustomerServiceClient::list_members), merge)
+            .await
     }
 
     async fn members_here(
         &self,
         segment: &SegmentId,
         traits: &[String],
-        after: Option<Place<u8>>,
+        after: Option<ListCursor<u8>>,
         limit: usize,
-    ) -> Result<Page<u8, pb::Member>, AskError> {
+    ) -> Result<ShardedPage<u8, pb::Member>, AskError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut found = Vec::new();
         let mut bytes = 0;
@@ -133,7 +135,7 @@ impl CustomerService {
                 break;
             }
         }
-        Ok(Page::first(found, limit))
+        Ok(ShardedPage::first(found, limit))
     }
 }
 

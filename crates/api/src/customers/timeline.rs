@@ -9,7 +9,7 @@ use baton_model::tracking::MACHINE_MARKS;
 use baton_model::value::Fields;
 use baton_ports::record_store::Records;
 use baton_rpc::forward::PeerError;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::{ReadRowError, decision_records, has_customer, inputs};
 use baton_wire::pb::v1 as pb;
@@ -25,7 +25,7 @@ impl CustomerService {
         &self,
         request: pb::TimelineRequest,
         customer: CustomerId,
-    ) -> Result<pb::TimelineResponse, Failure> {
+    ) -> Result<pb::TimelineResponse, RpcError> {
         let limit = page::size(request.page_size)?;
         let list = list_of(&customer);
         let id = customer.clone();
@@ -33,7 +33,7 @@ impl CustomerService {
             // The token names the primary, so an alias must be referred to it first.
             self.customers.read_at(level(request.stale), &customer, |_| Ok(())).await?;
         }
-        let before = page::number(&list, &request.page_token)?;
+        let before = page::decode_numeric_token(&list, &request.page_token)?;
         let read = move |records: &dyn Records| read_timeline(records, &id, before.unwrap_or(u64::MAX), limit);
         let Aged { answer: (entries, next), staleness: age } = if request.before_merge {
             Aged { answer: self.customers.shard_with(&customer)?.read(read).await?, staleness: None }
@@ -43,7 +43,7 @@ impl CustomerService {
         if entries.is_empty() && before.is_none() {
             return Err(no_customer(&customer).into());
         }
-        let next_page_token = next.map(|next| page::token(&list, &next.to_string())).unwrap_or_default();
+        let next_page_token = next.map(|next| page::encode_token(&list, &next.to_string())).unwrap_or_default();
         Ok(pb::TimelineResponse { entries, next_page_token, staleness: age.map(staleness) })
     }
 
@@ -53,24 +53,24 @@ impl CustomerService {
         alias: &CustomerId,
         before: u64,
         limit: usize,
-    ) -> Result<(Vec<pb::TimelineEntry>, Option<u64>), Failure> {
+    ) -> Result<(Vec<pb::TimelineEntry>, Option<u64>), RpcError> {
         let request = Request::new(pb::TimelineRequest {
             customer_id: alias.to_string(),
             page_size: i32::try_from(limit).unwrap_or_default(),
             // With a token, a timeline whose entries have all expired is empty instead of not found.
-            page_token: page::token(&list_of(alias), &before.to_string()),
+            page_token: page::encode_token(&list_of(alias), &before.to_string()),
             before_merge: true,
             ..Default::default()
         });
         let here = |request, id| self.timeline_here(request, id);
         let there = method!(CustomerServiceClient::timeline);
-        let reply = self.forwarder.for_new_call().ask_leader_of(alias.clone(), request, here, there).await;
+        let reply = self.forwarder.for_new_call().serve_on_customer_leader(alias.clone(), request, here, there).await;
         let pb::TimelineResponse { mut entries, next_page_token, .. } =
-            reply.map_err(|status| PeerError::Answered(Box::new(status)))?.into_inner();
+            reply.map_err(|status| PeerError::Remote(Box::new(status)))?.into_inner();
         for entry in &mut entries {
             entry.alias = alias.to_string();
         }
-        Ok((entries, page::number(&list_of(alias), &next_page_token)?))
+        Ok((entries, page::decode_numeric_token(&list_of(alias), &next_page_token)?))
     }
 }
 

@@ -6,11 +6,11 @@ use std::collections::BTreeSet;
 use baton_control::definitions::requests::{ApplyRequest, Deleting};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::JourneyId;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{Deadline, WALK_MAX};
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CallDeadline, SCAN_TIMEOUT_MAX};
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::definition_service_client::DefinitionServiceClient;
 use tonic::Request;
@@ -24,31 +24,31 @@ impl DefinitionService {
     pub(super) async fn delete_named(
         &self,
         request: Request<pb::DeleteDefinitionsRequest>,
-        by: &Actor,
-    ) -> Result<pb::ApplyResponse, Failure> {
-        let deadline = Deadline::of(request.metadata(), WALK_MAX)?;
+        by: &AuditActor,
+    ) -> Result<pb::ApplyResponse, RpcError> {
+        let deadline = CallDeadline::from_metadata(request.metadata(), SCAN_TIMEOUT_MAX)?;
         let request = request.into_inner();
         let publish = |dry_run| {
             let here = |request| self.publish_here(parse(request, by));
             let request = pb::DeleteDefinitionsRequest { dry_run, ..request.clone() };
-            self.forwarder.ask_system(deadline, request, here, method!(DefinitionServiceClient::delete))
+            self.forwarder.call_system_leader(deadline, request, here, method!(DefinitionServiceClient::delete))
         };
         self.delete_unused(deadline, request.dry_run, exits(request.running)?, publish).await
     }
 
     /// Calls `publish` as a dry run to learn what it deletes, and then for real unless enrolments or pending messages need any of that.
-    pub(super) async fn delete_unused<P: Future<Output = Result<pb::ApplyResponse, Failure>>>(
+    pub(super) async fn delete_unused<P: Future<Output = Result<pb::ApplyResponse, RpcError>>>(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         dry_run: bool,
         exit: bool,
         publish: impl Fn(bool) -> P,
-    ) -> Result<pb::ApplyResponse, Failure> {
-        if !self.forwarder.forwards() {
+    ) -> Result<pb::ApplyResponse, RpcError> {
+        if !self.forwarder.may_forward() {
             return publish(dry_run).await;
         }
         // A leader of an earlier release would ignore `prune`.
-        deadline.bound(self.definitions.check_unused(Vec::new(), BTreeSet::new())).await??;
+        deadline.run(self.definitions.check_unused(Vec::new(), BTreeSet::new())).await??;
         let planned = publish(true).await?;
         let deleted: Vec<String> = planned.deleted.iter().map(|deleted| deleted.name.clone()).collect();
         let mut steps = Vec::new();
@@ -65,7 +65,7 @@ impl DefinitionService {
                 })
                 .filter_map(|(journey, version)| Some((JourneyId::new(journey).ok()?, DefinitionsVersion(version))))
                 .collect();
-            deadline.bound(self.definitions.check_unused(deleted, running)).await??;
+            deadline.run(self.definitions.check_unused(deleted, running)).await??;
         }
         let mut response = if dry_run { planned } else { publish(false).await? };
         for deleted in &mut response.deleted {
@@ -80,11 +80,11 @@ fn name_of(journey: &str) -> String {
     format!("Journey/{journey}")
 }
 
-fn parse(request: pb::DeleteDefinitionsRequest, by: &Actor) -> Result<ApplyRequest, RequestError> {
+fn parse(request: pb::DeleteDefinitionsRequest, by: &AuditActor) -> Result<ApplyRequest, RequestError> {
     let pb::DeleteDefinitionsRequest { workspace, names, running, dry_run, no_wait, .. } = request;
     check_workspace(workspace)?;
     if !(1..=NAMES_MAX).contains(&names.len()) {
-        return Err(wrong(
+        return Err(invalid_field(
             "names",
             format!("has {} entries: expected 1 to {NAMES_MAX} names such as `Journey/welcome`", names.len()),
         ));
@@ -94,7 +94,8 @@ fn parse(request: pb::DeleteDefinitionsRequest, by: &Actor) -> Result<ApplyReque
         Some((kind.to_owned(), id.to_owned()))
     };
     let names = names.iter().map(split).collect::<Option<_>>();
-    let names = names.ok_or_else(|| wrong("names", "each name must be a kind and an id, such as `Journey/welcome`"))?;
+    let names =
+        names.ok_or_else(|| invalid_field("names", "each name must be a kind and an id, such as `Journey/welcome`"))?;
     let exit = exits(running)?;
     Ok(ApplyRequest {
         dry_run,

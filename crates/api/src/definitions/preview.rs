@@ -21,8 +21,8 @@ use baton_ports::channel::{Form, RenderRequest, Variables};
 use baton_ports::errors::AskError;
 use baton_ports::preview::{Hole, Preview};
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, invalid_field, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_templates::TemplateSet;
 use baton_wire::event::CustomerEvent;
 use baton_wire::fields;
@@ -74,11 +74,11 @@ impl DefinitionService {
         request: Request<pb::PreviewTemplateRequest>,
     ) -> Result<Response<pb::TemplatePreview>, Status> {
         let here = |request, customer| async move { self.preview_here(parse(request, customer)?).await };
-        self.forwarder.ask_owner(request, here, method!(DefinitionServiceClient::preview_template)).await
+        self.forwarder.serve_for_customer(request, here, method!(DefinitionServiceClient::preview_template)).await
     }
 
     /// A template as it would go out to a customer.
-    async fn preview_here(&self, request: TemplateRequest) -> Result<pb::TemplatePreview, Failure> {
+    async fn preview_here(&self, request: TemplateRequest) -> Result<pb::TemplatePreview, RpcError> {
         let customer = if request.is_sample {
             Customer::new(request.customer.clone())
         } else {
@@ -275,15 +275,15 @@ fn parse(request: pb::PreviewTemplateRequest, customer: CustomerId) -> Result<Te
     let event = event.map(|event| {
         let message_id = Some(event.message_id).filter(|id| !id.is_empty()).unwrap_or_else(|| NO_MESSAGE_ID.to_owned());
         let event = pb::Event { customer_id: customer.to_string(), message_id, ..event };
-        CustomerEvent::try_from(event).map(|event| event.event).map_err(|error| wrong("event", error))
+        CustomerEvent::try_from(event).map(|event| event.event).map_err(|error| invalid_field("event", error))
     });
     Ok(TemplateRequest {
-        template: TemplateId::new(&template).map_err(|error| wrong("template", error))?,
+        template: TemplateId::new(&template).map_err(|error| invalid_field("template", error))?,
         sources: files,
         is_sample: request.sample_customer,
-        channel: optional("channel", &channel, ChannelId::new)?,
-        journey: optional("journey", &journey, JourneyId::new)?,
-        step: optional("step", &step, StepId::new)?,
+        channel: parse_optional_id("channel", &channel, ChannelId::new)?,
+        journey: parse_optional_id("journey", &journey, JourneyId::new)?,
+        step: parse_optional_id("step", &step, StepId::new)?,
         language: parse_language(&language)?,
         event: event.transpose()?,
         context: parse_fields("context", context)?,
@@ -293,12 +293,16 @@ fn parse(request: pb::PreviewTemplateRequest, customer: CustomerId) -> Result<Te
 }
 
 fn parse_language(language: &str) -> Result<Option<Language>, RequestError> {
-    let unknown =
-        || wrong("language", format!("`{language}` is not a valid language: expected a code such as `de` or `fr-CA`"));
+    let unknown = || {
+        invalid_field(
+            "language",
+            format!("`{language}` is not a valid language: expected a code such as `de` or `fr-CA`"),
+        )
+    };
     if language.is_empty() { Ok(None) } else { Language::new(language).map(Some).ok_or_else(unknown) }
 }
 
 pub(super) fn parse_fields(field: &'static str, object: Option<Struct>) -> Result<Fields, RequestError> {
-    let packed = fields::pack(&object.unwrap_or_default()).map_err(|error| wrong(field, error))?;
+    let packed = fields::pack(&object.unwrap_or_default()).map_err(|error| invalid_field(field, error))?;
     Ok(packed.to_fields())
 }

@@ -8,7 +8,7 @@ use baton_control::system::topology::Topology;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_placement::operation::Step;
 use baton_ports::errors::DefinitionsError;
-use baton_rpc::peer::steer::steer;
+use baton_rpc::peer::membership_step::request_step;
 use baton_storage::records::ShardRecord;
 use futures::future::join_all;
 
@@ -74,7 +74,8 @@ impl DefinitionService {
         }
         for placed in record.replicas.iter().filter(|placed| placed.node != self.system.node()) {
             let Some(node) = topology.nodes.get(&placed.node) else { continue };
-            let asked = steer(&self.forwarder.peers, &node.peer_address, record.shard, Step::Look, ASK_MAX).await;
+            let asked =
+                request_step(&self.forwarder.peers, &node.peer_address, record.shard, Step::Look, ASK_MAX).await;
             if let Some(there) = asked.ok().filter(|there| there.replica.is_some()) {
                 return Some(there.definitions_version);
             }

@@ -4,9 +4,9 @@ use baton_control::definitions::requests::ApplyRequest;
 use baton_journey::changes::{RollOutError, roll_out};
 use baton_journey::document::DocumentKind;
 use baton_model::text_id::JourneyId;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 
 use super::{DefinitionService, report_to_pb, required};
@@ -18,25 +18,27 @@ impl DefinitionService {
     pub(super) async fn roll_out_here(
         &self,
         request: pb::RollOutRequest,
-        by: &Actor,
-    ) -> Result<pb::RollOutResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::RollOutResponse, RpcError> {
         let pb::RollOutRequest { workspace, journey, experiment, variant, keep_control, dry_run, .. } = request;
         check_workspace(workspace)?;
         required("variant", &variant, "`voucher`")?;
         if !(0.0..1.0).contains(&keep_control) {
-            return Err(
-                wrong("keep_control", "is invalid: expected a number from 0 to less than 1, such as 0.1").into()
-            );
+            return Err(invalid_field(
+                "keep_control",
+                "is invalid: expected a number from 0 to less than 1, such as 0.1",
+            )
+            .into());
         }
-        let id = JourneyId::new(&journey).map_err(|error| wrong("journey", error))?;
+        let id = JourneyId::new(&journey).map_err(|error| invalid_field("journey", error))?;
         let library = self.definitions.newest();
         let compiled = library.current().journeys.get(&id).ok_or_else(|| no_journey(&library, &id))?;
         let edited = Some(library.current().version);
         let published = self.definitions.view(DocumentKind::Journey.name().to_owned(), journey, edited).await?;
         let text =
             roll_out(&published.text, compiled, &experiment, &variant, keep_control).map_err(|error| match error {
-                RollOutError::UnknownExperiment(_) => wrong("experiment", error),
-                RollOutError::NotEditable(_) => wrong("journey", error),
+                RollOutError::UnknownExperiment(_) => invalid_field("experiment", error),
+                RollOutError::NotEditable(_) => invalid_field("journey", error),
             })?;
         let patch = patch(&[(&published, &text)]);
         let sources = vec![published.with_text(&text)];

@@ -8,7 +8,7 @@ use baton_model::queue::DeliveryRoute;
 use baton_model::redaction::Masked;
 use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{ChannelId, TemplateId};
@@ -17,11 +17,11 @@ use baton_ports::channel::{Delivery, Email, Note, Outcome, Rendered};
 use baton_ports::courier::{BRIEFLY, Courier, Screening};
 use baton_ports::errors::{AskError, ClusterError};
 use baton_ports::items::Items;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
-use baton_rpc::request::{RequestError, customer, optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, invalid_field, parse_customer_id, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_templates::mailbox;
 use baton_wire::pb::peer::v1 as peer;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
@@ -36,42 +36,43 @@ impl DefinitionService {
     pub(super) async fn send_one_test(
         &self,
         request: Request<pb::SendTestRequest>,
-        by: &Actor,
-    ) -> Result<pb::SendTestResponse, Failure> {
-        let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+        by: &AuditActor,
+    ) -> Result<pb::SendTestResponse, RpcError> {
+        let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
         let pb::SendTestRequest { template, to, with_holes, .. } = request.into_inner();
-        let of = template
-            .ok_or_else(|| wrong("template", "is required: specify the template and the customer to render it for"))?;
+        let of = template.ok_or_else(|| {
+            invalid_field("template", "is required: specify the template and the customer to render it for")
+        })?;
         let to = to.trim().to_owned();
         if to.is_empty() {
-            return Err(wrong("to", "is required: specify one recipient address").into());
+            return Err(invalid_field("to", "is required: specify one recipient address").into());
         }
         let template = of.template.clone();
         let customer_id = of.customer_id.clone();
         let mut look = Request::new(of);
         look.set_timeout(deadline.remaining());
         let preview = self.look_at_template(look).await;
-        let preview = preview.map_err(|status| PeerError::Answered(Box::new(status)))?.into_inner();
+        let preview = preview.map_err(|status| PeerError::Remote(Box::new(status)))?.into_inner();
         if let Some(hole) = preview.holes.first().filter(|_| !with_holes) {
             return Err(has_holes(&template, hole, preview.holes.len()).into());
         }
         let message = peer::TestMessage { template, customer_id, preview: Some(preview), to, by: by.to_string() };
         let here = |message| self.send_test_here(message, by);
-        self.forwarder.ask_system(deadline, message, here, method!(PeerServiceClient::send_test)).await
+        self.forwarder.call_system_leader(deadline, message, here, method!(PeerServiceClient::send_test)).await
     }
 
     /// Sends a test from this node, and notes in the audit log who asked for it. It is no message to a customer.
     pub(crate) async fn send_test_here(
         &self,
         message: peer::TestMessage,
-        by: &Actor,
-    ) -> Result<pb::SendTestResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::SendTestResponse, RpcError> {
         let peer::TestMessage { template, customer_id, preview, to, .. } = message;
-        let template = TemplateId::new(&template).map_err(|error| wrong("template", error))?;
+        let template = TemplateId::new(&template).map_err(|error| invalid_field("template", error))?;
         let preview = preview.unwrap_or_default();
-        let customer = customer(&customer_id)?;
-        let Some(channel) = optional("channel", &preview.channel, ChannelId::new)? else {
-            return Err(wrong(
+        let customer = parse_customer_id(&customer_id)?;
+        let Some(channel) = parse_optional_id("channel", &preview.channel, ChannelId::new)? else {
+            return Err(invalid_field(
                 "channel",
                 "no document specifies a channel: publish a channel, or specify one in the request",
             )
@@ -85,7 +86,10 @@ impl DefinitionService {
             return Err(AskError::Invalid { field: "channel", message }.into());
         }
         let mut message = rendered(preview, to.clone())?;
-        self.items.attach(&mut message, Category::Transactional).await.map_err(|error| wrong("template", error))?;
+        self.items
+            .attach(&mut message, Category::Transactional)
+            .await
+            .map_err(|error| invalid_field("template", error))?;
         let destination = known.as_ref().and_then(|known| self.list.destination(known.kind, &to, &Fields::new()));
         let recipient = match &destination {
             Some(destination) if self.list.exists() => {
@@ -136,7 +140,7 @@ fn has_holes(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
     let what = if variable.is_empty() { String::new() } else { format!("`{variable}` ") };
     let more = if count > 1 { format!(", and {} more", count - 1) } else { String::new() };
     let advice = "preview the template to list them all, then provide the values or set with_holes (--allow-missing)";
-    wrong("template", format!("`{template}` cannot be sent: {part}: {what}{reason}{more}; {advice}"))
+    invalid_field("template", format!("`{template}` cannot be sent: {part}: {what}{reason}{more}; {advice}"))
 }
 
 /// A preview as a message to that address.
@@ -151,7 +155,7 @@ fn rendered(preview: pb::TemplatePreview, to: String) -> Result<Rendered, Reques
     Ok(Rendered::Email(Email {
         from: stated(from),
         reply_to: stated(reply_to),
-        to: mailbox(&to).map_err(|message| wrong("to", message))?,
+        to: mailbox(&to).map_err(|message| invalid_field("to", message))?,
         unsubscribe: None,
         subject,
         text: Some(text),

@@ -12,7 +12,7 @@ use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{MergeCall, MergeReply};
 use baton_storage::records::{erasures, is_known_customer, load_customer_lazily};
 use baton_wire::pb::peer::v1 as pb;
@@ -52,7 +52,7 @@ impl LocalEvents {
     }
 
     /// Answers [`MergeCall::OptOuts`].
-    pub(crate) async fn opt_outs_here(&self, id: CustomerId) -> Result<MergeReply, Failure> {
+    pub(crate) async fn opt_outs_here(&self, id: CustomerId) -> Result<MergeReply, RpcError> {
         let erasure = self.list.hasher().map_err(ClusterError::from)?.erasure_id(&id);
         let served = self.customers.shard_with(&id)?;
         let reply = served.read(move |records| {
@@ -73,7 +73,7 @@ impl LocalEvents {
             && (!topology.merge.was_never_off || topology.restoration.is_some())
     }
 
-    async fn inherit(&self, served: &ServedShard, visitor: &CustomerId) -> Result<Option<EventAnswer>, Failure> {
+    async fn inherit(&self, served: &ServedShard, visitor: &CustomerId) -> Result<Option<EventAnswer>, RpcError> {
         let Some(Ok(plain)) = visitor.as_str().strip_prefix(VISITOR_PREFIX).map(CustomerId::new) else {
             return Ok(None);
         };
@@ -83,9 +83,12 @@ impl LocalEvents {
         }
         let request = Request::new(pb::MergeCall { customer_id: plain.to_string(), call: MergeCall::OptOuts.encode() });
         let here = |_, id| async move { Ok(pb::MergeReply { reply: self.opt_outs_here(id).await?.encode() }) };
-        let reply =
-            self.forwarder.for_new_call().ask_leader_of(plain, request, here, method!(PeerServiceClient::merge)).await;
-        let reply = reply.map_err(|status| PeerError::Answered(Box::new(status)))?;
+        let reply = self
+            .forwarder
+            .for_new_call()
+            .serve_on_customer_leader(plain, request, here, method!(PeerServiceClient::merge))
+            .await;
+        let reply = reply.map_err(|status| PeerError::Remote(Box::new(status)))?;
         let MergeReply::OptOuts(kept) = MergeReply::decode(&reply.get_ref().reply).map_err(AskError::internal)? else {
             let detail = "the visitor was erased before merging was turned on: stop sending their events, or allow the id without its prefix";
             return Ok(Some(EventAnswer::Rejected {

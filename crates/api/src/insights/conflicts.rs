@@ -10,9 +10,9 @@ use baton_journey::forecast::{Forecast, Horizon};
 use baton_journey::journey::Journey;
 use baton_model::send::Category;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
@@ -46,14 +46,16 @@ type Shared = BTreeMap<(usize, usize), (u64, BTreeSet<Date>)>;
 impl InsightService {
     pub(super) async fn conflicts(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::GetConflictsRequest,
         counts_withheld: bool,
-    ) -> Result<pb::Conflicts, Failure> {
+    ) -> Result<pb::Conflicts, RpcError> {
         let days = match request.days {
             0 => DAYS_DEFAULT,
             days @ ..=DAYS_MAX => days,
-            days => return Err(wrong("days", format!("{days} is too many: expected at most {DAYS_MAX}")).into()),
+            days => {
+                return Err(invalid_field("days", format!("{days} is too many: expected at most {DAYS_MAX}")).into());
+            }
         };
         let there = |channel, request| async move {
             InsightServiceClient::new(channel)
@@ -65,9 +67,9 @@ impl InsightService {
         let mut conflicts = if counts_withheld {
             here.await?
         } else {
-            self.0.forwarder.ask_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await?
+            self.0.forwarder.query_all_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await?
         };
-        if self.0.forwarder.forwards() {
+        if self.0.forwarder.may_forward() {
             let stats = self.0.stats_of_all(deadline, &pb::StatsRequest { days, ..Default::default() }).await?;
             conflicts.held_back = held_back(&stats.rows, self.0.definitions.newest().current());
         }
@@ -80,7 +82,7 @@ impl InsightService {
         files: &[pb::DocumentFile],
         sample_size: u32,
         counts_withheld: bool,
-    ) -> Result<pb::Conflicts, Failure> {
+    ) -> Result<pb::Conflicts, RpcError> {
         let is_draft = !files.is_empty();
         let world = if is_draft { self.0.world_with(files).await? } else { self.0.customers.world() };
         let horizon = Horizon { now: world.at, days, zone: self.0.customers.calendar().zone };
@@ -98,7 +100,7 @@ impl InsightService {
             (shared, sample) = served.walk(walk).await?;
         }
         let overlaps = blocking(move || campaigns.overlaps(shared)).await?;
-        let too_many = || wrong("days", "the result would be too large: look fewer days ahead");
+        let too_many = || invalid_field("days", "the result would be too large: look fewer days ahead");
         Ok(pb::Conflicts {
             overlaps: overlaps.ok_or_else(too_many)?,
             not_forecast,

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use baton_jobs::results::earnings::{caused, credit, holdout, journey_insight, shared_with};
-use baton_rpc::deadline::Deadline;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_stats::Calendar;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -17,11 +17,11 @@ use crate::journeys::rows::add_credit;
 impl InsightService {
     pub(super) async fn earnings(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::GetInsightsRequest,
-    ) -> Result<pb::Insights, Failure> {
+    ) -> Result<pb::Insights, RpcError> {
         let unknown = |_| {
-            wrong(
+            invalid_field(
                 "attribution",
                 format!("{} is not a value that this release supports: expected 0 to 3", request.attribution),
             )
@@ -84,10 +84,10 @@ impl InsightService {
     /// The experiments of a journey as it was at the end of the period.
     async fn experiments(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         base: &pb::StatsRequest,
         journey: &str,
-    ) -> Result<Vec<pb::Experiment>, Failure> {
+    ) -> Result<Vec<pb::Experiment>, RpcError> {
         let by = vec![pb::Dimension::Version.into()];
         let request = pb::StatsRequest { journey: journey.to_owned(), by, limit_experiments: true, ..base.clone() };
         let stats = self.0.stats_of_all(deadline, &request).await?;

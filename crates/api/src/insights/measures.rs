@@ -7,9 +7,9 @@ use baton_jobs::unknown;
 use baton_journey::measure::{EventMeasure, Quantity};
 use baton_model::text_id::MeasureId;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
-use baton_rpc::request::{optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::request::{invalid_field, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_stats::Subject;
 use baton_stats::{Calendar, Counts, Depth, Grain, LABELS_MAX, Measure, OTHER_LABELS, Period, Query, Scope};
 use baton_storage::records::{ReadRowError, StatsReader, SubjectFilter};
@@ -25,13 +25,13 @@ use crate::journeys::stats::{check_size, parse_period};
 impl InsightService {
     pub(super) async fn measures(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::GetMeasuresRequest,
-    ) -> Result<pb::GetMeasuresResponse, Failure> {
-        let only = optional("measure", &request.measure, MeasureId::new)?;
+    ) -> Result<pb::GetMeasuresResponse, RpcError> {
+        let only = parse_optional_id("measure", &request.measure, MeasureId::new)?;
         let mut query = parse_period(request.days, &request.last_day)?;
         if request.by_day && only.is_none() {
-            return Err(wrong("measure", "is required for results by day").into());
+            return Err(invalid_field("measure", "is required for results by day").into());
         }
         query.by.time = request.by_day.then_some(Grain::Day);
         let there = |channel, request| async move {
@@ -43,10 +43,10 @@ impl InsightService {
             check_size(rows.len())?;
             Ok(pb::GetMeasuresResponse { rows, zone })
         };
-        self.0.forwarder.ask_leaders(deadline, request, self.measures_here(only, query), there, merge).await
+        self.0.forwarder.query_all_leaders(deadline, request, self.measures_here(only, query), there, merge).await
     }
 
-    async fn measures_here(&self, only: Option<MeasureId>, query: Query) -> Result<pb::GetMeasuresResponse, Failure> {
+    async fn measures_here(&self, only: Option<MeasureId>, query: Query) -> Result<pb::GetMeasuresResponse, RpcError> {
         let library = self.0.definitions.newest();
         let calendar = self.0.customers.calendar();
         let all = &library.current().measures;

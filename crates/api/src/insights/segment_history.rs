@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use baton_model::text_id::SegmentId;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_stats::{Calendar, Figure, Grain, Measure, Period, Scope};
 use baton_storage::records::{ReadRowError, StatsReader, segment_sizes};
 use baton_wire::pb::v1 as pb;
@@ -21,10 +21,10 @@ const DAYS_DEFAULT: usize = 30;
 impl InsightService {
     pub(super) async fn segment_history(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::GetSegmentHistoryRequest,
-    ) -> Result<pb::SegmentHistory, Failure> {
-        let segment = SegmentId::new(&request.segment).map_err(|error| wrong("segment", error))?;
+    ) -> Result<pb::SegmentHistory, RpcError> {
+        let segment = SegmentId::new(&request.segment).map_err(|error| invalid_field("segment", error))?;
         check_segment(&self.0.definitions.newest(), &segment)?;
         let days = if request.days == 0 { DAYS_DEFAULT } else { request.days as usize };
         let calendar = self.0.customers.calendar();
@@ -45,7 +45,7 @@ impl InsightService {
         };
         self.0
             .forwarder
-            .ask_leaders(deadline, request, here, method!(InsightServiceClient::get_segment_history), merge)
+            .query_all_leaders(deadline, request, here, method!(InsightServiceClient::get_segment_history), merge)
             .await
     }
 }

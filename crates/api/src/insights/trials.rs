@@ -3,10 +3,10 @@
 use baton_jobs::results::experiments;
 use baton_jobs::results::participants::{Participants, selection};
 use baton_jobs::unknown;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_stats::Scope;
 use baton_storage::records::StatsReader;
 use baton_wire::pb::v1 as pb;
@@ -17,9 +17,9 @@ use super::InsightService;
 impl InsightService {
     pub(super) async fn trials(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::GetTrialsRequest,
-    ) -> Result<pb::GetTrialsResponse, Failure> {
+    ) -> Result<pb::GetTrialsResponse, RpcError> {
         let library = self.0.definitions.newest();
         let only = request.policy.as_str();
         let policies = &library.current().policies;
@@ -29,7 +29,9 @@ impl InsightService {
                 return Err(unknown("policy", only, &known).into());
             }
             Some(policy) if policy.trial.is_none() => {
-                return Err(wrong("policy", format!("`{only}` has no trial: add `trial` to its document")).into());
+                return Err(
+                    invalid_field("policy", format!("`{only}` has no trial: add `trial` to its document")).into()
+                );
             }
             _ => {}
         }
@@ -65,6 +67,9 @@ impl InsightService {
             sum.trials.iter_mut().for_each(experiments::judge);
             Ok(sum)
         };
-        self.0.forwarder.ask_leaders(deadline, request, here, method!(InsightServiceClient::get_trials), merge).await
+        self.0
+            .forwarder
+            .query_all_leaders(deadline, request, here, method!(InsightServiceClient::get_trials), merge)
+            .await
     }
 }

@@ -17,8 +17,8 @@ use baton_model::slots::SlotTable;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_stats::Sum;
 use baton_storage::records::{CustomerScan, ScanDetail};
@@ -96,7 +96,7 @@ impl JourneyService {
         request: Request<pb::GetAudienceRequest>,
     ) -> Result<Response<pb::Audience>, Status> {
         let slots = &self.system.topology().slots;
-        if !self.forwarder.forwards() {
+        if !self.forwarder.may_forward() {
             return self.audience_of_one_shard(slots, request).await;
         }
         let asked = request.get_ref().clone();
@@ -108,12 +108,12 @@ impl JourneyService {
         if asked.include_warnings {
             let request =
                 ApplyRequest { sources: asked.files, examined: asked.journey.parse().ok(), ..ApplyRequest::default() };
-            audience.warnings = warning_details(&self.dry_run(request).await.map_err(Failure::from)?.consequences);
+            audience.warnings = warning_details(&self.dry_run(request).await.map_err(RpcError::from)?.consequences);
         }
         Ok(Response::new(audience))
     }
 
-    async fn world_of(&self, files: &[pb::DocumentFile]) -> Result<World, Failure> {
+    async fn world_of(&self, files: &[pb::DocumentFile]) -> Result<World, RpcError> {
         if files.is_empty() { Ok(self.customers.world()) } else { self.world_with(files).await }
     }
 
@@ -124,10 +124,10 @@ impl JourneyService {
     ) -> Result<Response<pb::Audience>, Status> {
         let shard_count = slots.count();
         let list = list_name(request.get_ref(), slots);
-        let (asked, found) = parse(request.get_ref(), &list, slots).map_err(Failure::from)?;
+        let (asked, found) = parse(request.get_ref(), &list, slots).map_err(RpcError::from)?;
         let AudienceRequest { shard, position, .. } = asked;
         if !request.get_ref().files.is_empty() {
-            self.system.check_format(DataFormat::BROADCASTS).map_err(Failure::from)?;
+            self.system.check_format(DataFormat::BROADCASTS).map_err(RpcError::from)?;
         }
         let here = |pb::GetAudienceRequest { files, .. }| async move {
             let world = self.world_of(&files).await?;
@@ -148,10 +148,10 @@ impl JourneyService {
             let searched_shards = position + u32::from(after.is_none());
             let place = serde_json::json!([searched_shards, after, for_token(&all)]).to_string();
             let next_page_token =
-                if searched_shards < shard_count { page::token(&list, &place) } else { String::new() };
+                if searched_shards < shard_count { page::encode_token(&list, &place) } else { String::new() };
             Ok(pb::Audience { next_page_token, searched_shards, shard_count, ..response(all) })
         };
-        self.forwarder.ask_leader(shard, request, here, method!(JourneyServiceClient::get_audience)).await
+        self.forwarder.serve_on_shard_leader(shard, request, here, method!(JourneyServiceClient::get_audience)).await
     }
 
     async fn count_segment(
@@ -206,7 +206,7 @@ fn response([sent, held, not_sent, kept_out, mut missing_values, charges]: Total
 }
 
 fn list_name(request: &pb::GetAudienceRequest, slots: &SlotTable) -> String {
-    page::by_shard(format!("audience {}\0{}{}", request.journey, request.step, request.segment), slots)
+    page::sharded_list_name(format!("audience {}\0{}{}", request.journey, request.step, request.segment), slots)
 }
 
 fn from_token(found: Found) -> Totals {
@@ -238,15 +238,16 @@ fn parse(
     slots: &SlotTable,
 ) -> Result<(AudienceRequest, Found), RequestError> {
     check_workspace(request.workspace)?;
-    let subject = match optional("segment", &request.segment, SegmentId::new)? {
+    let subject = match parse_optional_id("segment", &request.segment, SegmentId::new)? {
         Some(segment) => Subject::Segment(segment),
         None => Subject::Message(
-            JourneyId::new(&request.journey).map_err(|error| wrong("journey", error))?,
-            optional("step", &request.step, StepId::new)?,
+            JourneyId::new(&request.journey).map_err(|error| invalid_field("journey", error))?,
+            parse_optional_id("step", &request.step, StepId::new)?,
         ),
     };
-    let place = page::place(list, &request.page_token)?.map(|place| serde_json::from_str(&place));
-    let (position, after, found): (u32, _, Found) = place.transpose().map_err(|_| page::invalid())?.unwrap_or_default();
-    let shard = slots.get(position).ok_or_else(page::invalid)?;
+    let place = page::decode_token(list, &request.page_token)?.map(|place| serde_json::from_str(&place));
+    let (position, after, found): (u32, _, Found) =
+        place.transpose().map_err(|_| page::invalid_token())?.unwrap_or_default();
+    let shard = slots.get(position).ok_or_else(page::invalid_token)?;
     Ok((AudienceRequest { subject, shard, position, after }, found))
 }

@@ -8,10 +8,10 @@ use baton_model::send::SendState;
 use baton_model::text_id::{JourneyId, StepId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
-use baton_rpc::request::optional;
-use baton_rpc::status::Failure;
+use baton_rpc::request::parse_optional_id;
+use baton_rpc::status::RpcError;
 use baton_stats::{Depth, Measure, Scope, Subject};
 use baton_storage::records::{
     CustomerScan, GaugeCoverage, ReadRowError, ScanDetail, StatsReader, SubjectFilter, gauge_coverage, tallies,
@@ -59,10 +59,10 @@ impl JourneyService {
     /// In the whole cluster if this port forwards.
     pub(crate) async fn enrolments(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::GetStatsRequest,
-    ) -> Result<pb::GetStatsResponse, Failure> {
-        let here = self.enrolments_here(optional("journey", &request.journey, JourneyId::new)?);
+    ) -> Result<pb::GetStatsResponse, RpcError> {
+        let here = self.enrolments_here(parse_optional_id("journey", &request.journey, JourneyId::new)?);
         let merge = |parts: Vec<pb::GetStatsResponse>| {
             let mut sums = Sums::default();
             for part in parts {
@@ -80,10 +80,10 @@ impl JourneyService {
             }
             Ok(sums.into())
         };
-        self.forwarder.ask_leaders(deadline, request, here, method!(JourneyServiceClient::get_stats), merge).await
+        self.forwarder.query_all_leaders(deadline, request, here, method!(JourneyServiceClient::get_stats), merge).await
     }
 
-    async fn enrolments_here(&self, only: Option<JourneyId>) -> Result<pb::GetStatsResponse, Failure> {
+    async fn enrolments_here(&self, only: Option<JourneyId>) -> Result<pb::GetStatsResponse, RpcError> {
         let mut sums = Sums::default();
         for served in self.customers.led() {
             let status = served.handle.status();

@@ -1,9 +1,9 @@
 //! The names of the events, properties and traits that have arrived on any node.
 
 use baton_model::event_names::{EventNames, NameUsage};
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::insight_service_client::InsightServiceClient;
@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use super::JourneyService;
 
 impl JourneyService {
-    pub(crate) async fn event_names(&self, deadline: Deadline) -> Result<pb::ListEventNamesResponse, Failure> {
+    pub(crate) async fn event_names(&self, deadline: CallDeadline) -> Result<pb::ListEventNamesResponse, RpcError> {
         let here = async { Ok(to_pb(&self.names.local(&self.customers).await?)) };
         let merge = |parts: Vec<pb::ListEventNamesResponse>| {
             let mut all = EventNames::default();
@@ -24,7 +24,7 @@ impl JourneyService {
         };
         let request = pb::ListEventNamesRequest::default();
         let there = method!(InsightServiceClient::list_event_names);
-        self.forwarder.ask_leaders(deadline, &request, here, there, merge).await
+        self.forwarder.query_all_leaders(deadline, &request, here, there, merge).await
     }
 }
 

@@ -11,8 +11,8 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::text_id::JourneyId;
 use baton_ports::errors::AskError;
-use baton_rpc::request::{check_workspace, optional};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{check_workspace, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::{instant, profile};
 use jiff::Timestamp;
@@ -25,9 +25,9 @@ impl JourneyService {
     pub(super) async fn outlines(
         &self,
         request: &pb::ListJourneysRequest,
-    ) -> Result<pb::ListJourneysResponse, Failure> {
+    ) -> Result<pb::ListJourneysResponse, RpcError> {
         check_workspace(request.workspace)?;
-        let only = optional("journey", &request.journey, JourneyId::new)?;
+        let only = parse_optional_id("journey", &request.journey, JourneyId::new)?;
         let version = (request.version != 0).then_some(DefinitionsVersion(request.version));
         let now = self.clock.now();
         let switches = self.system.kill_switches(now);

@@ -9,9 +9,9 @@ use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::journey_service_client::JourneyServiceClient;
 use baton_worker::customers::World;
@@ -28,22 +28,26 @@ const AT_ONCE: SignedDuration = SignedDuration::from_millis(1);
 impl JourneyService {
     pub(crate) async fn preview_of_all(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::PreviewRequest,
-    ) -> Result<pb::PreviewResponse, Failure> {
+    ) -> Result<pb::PreviewResponse, RpcError> {
         let here = self.preview_here(&request.files, request.sample_size);
         let there = method!(JourneyServiceClient::preview);
-        self.forwarder.ask_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await
+        self.forwarder.query_all_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await
     }
 
     /// What customers would decide under if the files were published.
-    pub(crate) async fn world_with(&self, files: &[pb::DocumentFile]) -> Result<World, Failure> {
+    pub(crate) async fn world_with(&self, files: &[pb::DocumentFile]) -> Result<World, RpcError> {
         let mut library = Library::clone(&self.definitions.newest());
         library.insert(self.definitions.draft(files).await?);
         Ok(World { library: Arc::new(library), ..self.customers.world() })
     }
 
-    async fn preview_here(&self, files: &[pb::DocumentFile], sample_size: u32) -> Result<pb::PreviewResponse, Failure> {
+    async fn preview_here(
+        &self,
+        files: &[pb::DocumentFile],
+        sample_size: u32,
+    ) -> Result<pb::PreviewResponse, RpcError> {
         let world = self.world_with(files).await?;
         let walk = move |records: &dyn Records| {
             let mut found = Previews::new();

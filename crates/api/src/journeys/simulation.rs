@@ -5,8 +5,8 @@ use baton_model::event::Event;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::CustomerId;
 use baton_rpc::page;
-use baton_rpc::request::{self, RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{self, RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::decision;
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
@@ -20,16 +20,16 @@ impl JourneyService {
         &self,
         request: pb::SimulateRequest,
         customer: CustomerId,
-    ) -> Result<pb::SimulateResponse, Failure> {
+    ) -> Result<pb::SimulateResponse, RpcError> {
         let pb::SimulateRequest { events, files, version, as_decided, until, page_size, page_token, .. } = request;
         let size = page::size(page_size)?;
         let list = format!("simulation {customer}");
-        let after: usize = page::number(&list, &page_token)?.unwrap_or(0);
+        let after: usize = page::decode_numeric_token(&list, &page_token)?.unwrap_or(0);
         if as_decided && (!events.is_empty() || !files.is_empty() || version != 0) {
-            return Err(wrong("as_decided", "cannot be combined with `events`, `files` or `version`").into());
+            return Err(invalid_field("as_decided", "cannot be combined with `events`, `files` or `version`").into());
         }
         let events = parse_events(events, &customer)?;
-        let until = request::instant("until", until)?;
+        let until = request::parse_optional_timestamp("until", until)?;
         let LocalCustomers { definitions, clock, .. } = &*self.customers;
         let documents = if as_decided {
             ReplayDocuments::Original(definitions.newest())
@@ -47,7 +47,8 @@ impl JourneyService {
             replayed(&self.customers, inputs, documents, until.unwrap_or_else(|| clock.now())).await?;
         let end = records.len().min(after + size);
         let decisions = records.iter().take(end).skip(after).map(decision::to_pb).collect();
-        let next_page_token = if end < records.len() { page::token(&list, &end.to_string()) } else { String::new() };
+        let next_page_token =
+            if end < records.len() { page::encode_token(&list, &end.to_string()) } else { String::new() };
         Ok(pb::SimulateResponse { decisions, next_page_token, begins_late })
     }
 }
@@ -56,7 +57,7 @@ impl JourneyService {
 fn parse_events(events: Vec<pb::Event>, customer: &CustomerId) -> Result<Vec<Event>, RequestError> {
     let mut parsed = Vec::with_capacity(events.len());
     for (index, event) in events.into_iter().enumerate() {
-        let fault = |what: String| wrong("events", format!("[{index}].{what}"));
+        let fault = |what: String| invalid_field("events", format!("[{index}].{what}"));
         let event = CustomerEvent::try_from(event).map_err(|error| fault(error.to_string()))?;
         if event.customer != *customer {
             return Err(fault(format!("customer_id: expected `{customer}`, but found `{}`", event.customer)));

@@ -12,9 +12,9 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{ChannelId, JourneyId, SegmentId, StepId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
-use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_stats::Selection;
 use baton_stats::{By, Calendar, Counts, Depth, Grain, Measure, Query, Scope, Subject, Table, Variant};
 use baton_storage::records::{GaugeCoverage, ReadRowError, StatsReader, SubjectFilter, gauge_coverage, has_customer};
@@ -45,9 +45,9 @@ struct Part {
 impl JourneyService {
     pub(crate) async fn stats_of_all(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::StatsRequest,
-    ) -> Result<pb::StatsResponse, Failure> {
+    ) -> Result<pb::StatsResponse, RpcError> {
         let mut stats = self.sum_of_nodes(deadline, request).await?;
 
         if stats.experiments.iter().any(verdicts::weighs_costs) {
@@ -66,18 +66,22 @@ impl JourneyService {
         Ok(stats)
     }
 
-    async fn sum_of_nodes(&self, deadline: Deadline, request: &pb::StatsRequest) -> Result<pb::StatsResponse, Failure> {
+    async fn sum_of_nodes(
+        &self,
+        deadline: CallDeadline,
+        request: &pb::StatsRequest,
+    ) -> Result<pb::StatsResponse, RpcError> {
         let here = self.stats_here(parse(request)?, request.limit_experiments);
         let there = |channel, request| async move {
             JourneyServiceClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX).stats(request).await
         };
         let merge = |parts| Ok(sum(parts));
-        let sum = self.forwarder.ask_leaders(deadline, request, here, there, merge).await?;
+        let sum = self.forwarder.query_all_leaders(deadline, request, here, there, merge).await?;
         check_size(sum.rows.len())?;
         Ok(sum)
     }
 
-    async fn stats_here(&self, mut query: Query, limit_experiments: bool) -> Result<pb::StatsResponse, Failure> {
+    async fn stats_here(&self, mut query: Query, limit_experiments: bool) -> Result<pb::StatsResponse, RpcError> {
         let is_sliced = query.segment.is_some() || query.channel.is_some() || query.by.segment || query.by.channel;
         let is_newer = is_sliced || query.combined || limit_experiments;
         self.system.check_format(if is_newer { DataFormat::ANALYTICS } else { DataFormat::STATISTICS })?;
@@ -174,7 +178,10 @@ fn omit_erased(records: &dyn Records, table: &mut Table) -> Result<(), ReadRowEr
 
 pub(crate) fn check_size(rows: usize) -> Result<(), RequestError> {
     if rows > ROWS_MAX {
-        Err(wrong("by", format!("the result would have more than {ROWS_MAX} rows: specify a journey, or fewer `days`")))
+        Err(invalid_field(
+            "by",
+            format!("the result would have more than {ROWS_MAX} rows: specify a journey, or fewer `days`"),
+        ))
     } else {
         Ok(())
     }
@@ -182,20 +189,20 @@ pub(crate) fn check_size(rows: usize) -> Result<(), RequestError> {
 
 fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
     check_workspace(request.workspace)?;
-    let journey = optional("journey", &request.journey, JourneyId::new)?;
+    let journey = parse_optional_id("journey", &request.journey, JourneyId::new)?;
     let version = (request.version != 0).then_some(DefinitionsVersion(request.version));
-    let variant = match (optional("split", &request.split, StepId::new)?, request.variant.clone()) {
+    let variant = match (parse_optional_id("split", &request.split, StepId::new)?, request.variant.clone()) {
         (None, id) if id.is_empty() => None,
         (Some(split), id) if !id.is_empty() => Some(Variant { split, id }),
         _ => {
-            return Err(wrong(
+            return Err(invalid_field(
                 "variant",
                 "must be used together with `split`: specify both the step and its variant, or neither",
             ));
         }
     };
     if journey.is_none() && (version.is_some() || variant.is_some()) {
-        return Err(wrong("journey", "is required when a version or a variant is specified"));
+        return Err(invalid_field("journey", "is required when a version or a variant is specified"));
     }
     let mut by = By::default();
     for dimension in &request.by {
@@ -208,19 +215,19 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
             Ok(pb::Dimension::Day) if by.time != Some(Grain::Hour) => by.time = Some(Grain::Day),
             Ok(pb::Dimension::Hour) if by.time != Some(Grain::Day) => by.time = Some(Grain::Hour),
             _ => {
-                return Err(wrong(
+                return Err(invalid_field(
                     "by",
                     "is invalid: expected any of version, step, variant, channel and segment, and at most one of day and hour",
                 ));
             }
         }
     }
-    let segment = optional("segment", &request.segment, SegmentId::new)?;
-    let channel = optional("channel", &request.channel, ChannelId::new)?;
+    let segment = parse_optional_id("segment", &request.segment, SegmentId::new)?;
+    let channel = parse_optional_id("channel", &request.channel, ChannelId::new)?;
     if (segment.is_some() || by.segment) && (variant.is_some() || by.variant) {
         let message =
             "cannot be combined with a variant: the experiments in the response compare variants within a segment";
-        return Err(wrong("segment", message));
+        return Err(invalid_field("segment", message));
     }
     let period = parse_period(request.days, &request.last_day)?;
     Ok(Query { journey, version, variant, segment, channel, combined: request.combine_journeys, by, ..period })
@@ -228,7 +235,8 @@ fn parse(request: &pb::StatsRequest) -> Result<Query, RequestError> {
 
 /// A query for nothing more than those days.
 pub(crate) fn parse_period(days: u32, last_day: &str) -> Result<Query, RequestError> {
-    let no_day = |_| wrong("last_day", format!("`{last_day}` is not a valid date: expected a date such as 2024-03-31"));
+    let no_day =
+        |_| invalid_field("last_day", format!("`{last_day}` is not a valid date: expected a date such as 2024-03-31"));
     let last_day = Some(last_day).filter(|day| !day.is_empty()).map(|day| day.parse().map_err(no_day)).transpose()?;
     Ok(Query { days: NonZeroU32::new(days), last_day, ..Query::default() })
 }

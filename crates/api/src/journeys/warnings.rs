@@ -7,7 +7,7 @@ use baton_control::definitions::requests::{ApplyReport, ApplyRequest, Consequenc
 use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_ports::errors::DefinitionsError;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_wire::pb::v1 as pb;
 
 use super::JourneyService;
@@ -21,7 +21,7 @@ impl JourneyService {
         request.dry_run = true;
         if self.system.format() >= DataFormat::EVENT_NAMES {
             request.arrived =
-                Box::pin(self.event_names(Deadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
+                Box::pin(self.event_names(CallDeadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
         }
         let mut report = Box::pin(self.definitions.apply(&request)).await?;
         self.count_outdated(&mut report.consequences).await;
@@ -34,7 +34,7 @@ impl JourneyService {
             return;
         }
         let request = pb::StatsRequest { by: vec![pb::Dimension::Step.into()], ..Default::default() };
-        let Ok(stats) = Box::pin(self.stats_of_all(Deadline::after(WAIT_MAX), &request)).await else { return };
+        let Ok(stats) = Box::pin(self.stats_of_all(CallDeadline::after(WAIT_MAX), &request)).await else { return };
         for Outdated { journey, steps, mut warning } in std::mem::take(&mut consequences.outdated) {
             let rows = || stats.rows.iter().filter(|row| row.journey == journey.as_str());
             let messages: u64 = rows().filter(|row| steps.contains(&row.step)).map(pending_messages).sum();

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
-use baton_rpc::request::{check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_storage::records::{has_customer, send_for_provider_id};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
@@ -26,21 +26,21 @@ impl MessageService {
     pub(super) async fn find_within(
         &self,
         request: &pb::FindMessagesRequest,
-        deadline: Deadline,
-    ) -> Result<pb::FindMessagesResponse, Failure> {
+        deadline: CallDeadline,
+    ) -> Result<pb::FindMessagesResponse, RpcError> {
         let pb::FindMessagesRequest { workspace, provider, provider_ids } = request.clone();
         check_workspace(workspace)?;
         if provider.is_empty() || provider.contains(char::is_control) {
-            return Err(wrong(
+            return Err(invalid_field(
                 "provider",
                 "is missing or invalid: expected the name of a provider in the configuration",
             )
             .into());
         }
-        if !self.forwarder.forwards() {
+        if !self.forwarder.may_forward() {
             return Ok(self.find_here(request).await);
         }
-        let (found, searched) = deadline.bound(self.find_reachable(request)).await?;
+        let (found, searched) = deadline.run(self.find_reachable(request)).await?;
         let known: BTreeSet<_> = found.messages.iter().map(|message| &message.provider_id).collect();
         if !provider_ids.iter().all(|id| known.contains(id)) {
             searched?;
@@ -56,9 +56,14 @@ impl MessageService {
         let here = async { Ok(self.find_here(request).await) };
         let parts = self
             .forwarder
-            .ask_known_leaders(Deadline::after(2 * SEARCH_MAX), request, here, method!(MessageServiceClient::find))
+            .query_known_leaders(
+                CallDeadline::after(2 * SEARCH_MAX),
+                request,
+                here,
+                method!(MessageServiceClient::find),
+            )
             .await;
-        let found = combine(parts.into_iter().filter_map(|part| part.answer.ok()));
+        let found = combine(parts.into_iter().filter_map(|part| part.result.ok()));
         let searched = self.forwarder.check_searched(|shard| found.shards.contains(&shard.0));
         (found, searched)
     }

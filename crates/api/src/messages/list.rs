@@ -10,9 +10,9 @@ use baton_model::slots::SlotTable;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::CALL_MAX;
-use baton_rpc::request::{RequestError, check_workspace, optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CALL_TIMEOUT_MAX;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_rpc::{method, page};
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, attempts, load_customer, load_customer_lazily};
 use baton_wire::message;
@@ -91,20 +91,22 @@ impl MessageService {
     pub(super) async fn list_of_all(
         &self,
         request: Request<pb::ListMessagesRequest>,
-    ) -> Result<pb::ListMessagesResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+    ) -> Result<pb::ListMessagesResponse, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let request = request.into_inner();
         let list = list_name(&request, &self.system.topology().slots);
         let limit = page::size(request.page_size)?;
         let here = self.list_here(request.clone());
         let there = method!(MessageServiceClient::list);
-        self.forwarder.ask_leaders(deadline, &request, here, there, |pages| merge::pages(&list, limit, pages)).await
+        self.forwarder
+            .query_all_leaders(deadline, &request, here, there, |pages| merge::pages(&list, limit, pages))
+            .await
     }
 
     pub(super) async fn list_here(
         &self,
         request: pb::ListMessagesRequest,
-    ) -> Result<pb::ListMessagesResponse, Failure> {
+    ) -> Result<pb::ListMessagesResponse, RpcError> {
         let list = list_name(&request, &self.system.topology().slots);
         let (mut sends, next) = self.stored_messages(parse_filter(request, &list)?).await?;
         let waiting = self.providers.waiting.all();
@@ -112,7 +114,7 @@ impl MessageService {
         for view in &mut sends {
             view.attempts.extend(why_waiting(&waiting, &view.found.send, now));
         }
-        let next_page_token = next.map(|next| page::token(&list, &place::text(next))).unwrap_or_default();
+        let next_page_token = next.map(|next| page::encode_token(&list, &place::text(next))).unwrap_or_default();
         Ok(pb::ListMessagesResponse { messages: sends.iter().map(SendView::to_pb).collect(), next_page_token })
     }
 
@@ -280,7 +282,7 @@ pub(crate) fn why_waiting(waiting: &[WaitingSendGroup], send: &SendRecord, now: 
 fn list_name(request: &pb::ListMessagesRequest, slots: &SlotTable) -> String {
     let pb::ListMessagesRequest { customer_id, journey, channel, state, .. } = request;
     let list = format!("messages {customer_id}\0{journey}\0{channel}\0{state}");
-    if customer_id.is_empty() { page::by_shard(list, slots) } else { list }
+    if customer_id.is_empty() { page::sharded_list_name(list, slots) } else { list }
 }
 
 pub(crate) fn parse_filter(request: pb::ListMessagesRequest, list: &str) -> Result<MessageFilter, RequestError> {
@@ -288,14 +290,19 @@ pub(crate) fn parse_filter(request: pb::ListMessagesRequest, list: &str) -> Resu
     check_workspace(workspace)?;
     let states = [&message::STATES[..], &MessageStatus::REPORTED.map(MessageStatus::name)].concat();
     if !state.is_empty() && !states.contains(&state.as_str()) {
-        return Err(wrong("state", format!("`{state}` is not a message state: expected one of {}", states.join(", "))));
+        return Err(invalid_field(
+            "state",
+            format!("`{state}` is not a message state: expected one of {}", states.join(", ")),
+        ));
     }
     Ok(MessageFilter {
-        customer: optional("customer_id", &customer_id, CustomerId::new)?,
-        journey: optional("journey", &journey, JourneyId::new)?,
-        channel: optional("channel", &channel, ChannelId::new)?,
+        customer: parse_optional_id("customer_id", &customer_id, CustomerId::new)?,
+        journey: parse_optional_id("journey", &journey, JourneyId::new)?,
+        channel: parse_optional_id("channel", &channel, ChannelId::new)?,
         state: (!state.is_empty()).then_some(state),
-        after: page::place(list, &page_token)?.map(|text| place::parse(&text).ok_or_else(page::invalid)).transpose()?,
+        after: page::decode_token(list, &page_token)?
+            .map(|text| place::parse(&text).ok_or_else(page::invalid_token))
+            .transpose()?,
         limit: page::size(page_size)?,
     })
 }

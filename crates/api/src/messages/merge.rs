@@ -2,8 +2,8 @@
 
 use baton_model::ids::{SendId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_rpc::places::{self, Place};
-use baton_rpc::status::Failure;
+use baton_rpc::sharded_list::{self, ListCursor};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 
 /// The most attempts that the sends of a page may have together, which keeps answers below 4 MiB. A page with more ends sooner.
@@ -23,15 +23,15 @@ pub(super) fn pages(
     list: &str,
     limit: usize,
     pages: Vec<pb::ListMessagesResponse>,
-) -> Result<pb::ListMessagesResponse, Failure> {
+) -> Result<pb::ListMessagesResponse, RpcError> {
     let pages = pages.into_iter().map(|page| (page.messages, page.next_page_token));
-    let mut page = places::merge(list, pages, place_of, limit)?;
+    let mut page = sharded_list::merge(list, pages, place_of, limit)?;
     page.truncate(fitting(page.items().map(|message| message.attempts.len())));
-    let (messages, next_page_token) = page.with_token(list);
+    let (messages, next_page_token) = page.into_items_and_token(list);
     Ok(pb::ListMessagesResponse { messages, next_page_token })
 }
 
-fn place_of(message: &pb::Message) -> Option<Place<SendId>> {
+fn place_of(message: &pb::Message) -> Option<ListCursor<SendId>> {
     Some((ShardId(message.shard?), CustomerId::new(&message.customer_id).ok()?, message.id.parse().ok()?))
 }
 

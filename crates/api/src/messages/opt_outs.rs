@@ -12,9 +12,9 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::Owner;
 use baton_model::value::Fields;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{self, RequestError, check_workspace, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{self, RequestError, check_workspace, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_storage::records::{opt_out, opt_out_write};
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -43,7 +43,7 @@ pub struct OptOutRequest {
 }
 
 impl MessageService {
-    pub(super) async fn opt_out_here(&self, request: pb::GetOptOutRequest) -> Result<pb::OptOut, Failure> {
+    pub(super) async fn opt_out_here(&self, request: pb::GetOptOutRequest) -> Result<pb::OptOut, RpcError> {
         let pb::GetOptOutRequest { workspace, channel_type, phone } = request;
         let said = self.read_opt_out(number(workspace, &channel_type, &self.completed(phone))?).await?;
         Ok(said.map(to_pb).unwrap_or_default())
@@ -52,15 +52,15 @@ impl MessageService {
     pub(super) async fn set_opt_out_here(
         &self,
         request: pb::SetOptOutRequest,
-        by: &Actor,
-    ) -> Result<pb::SetOptOutResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::SetOptOutResponse, RpcError> {
         let pb::SetOptOutRequest { workspace, channel_type, phone, opt_out, id } = request;
         let number = number(workspace, &channel_type, &self.completed(phone))?;
         let pb::OptOut { stopped, time, .. } = opt_out.unwrap_or_default();
         let request = OptOutRequest {
             number,
             is_stopped: stopped,
-            at: request::instant("opt_out.time", time)?,
+            at: request::parse_optional_timestamp("opt_out.time", time)?,
             by: by.owner()?,
             id: statement_id(id)?,
         };
@@ -87,7 +87,11 @@ impl MessageService {
         Ok(entry.map(|entry| NumberOptOut { is_stopped: entry.is_active, at: entry.at, by: entry.by.clone() }))
     }
 
-    async fn write_opt_out(&self, request: OptOutRequest, actor: &Actor) -> Result<(NumberOptOut, bool), ClusterError> {
+    async fn write_opt_out(
+        &self,
+        request: OptOutRequest,
+        actor: &AuditActor,
+    ) -> Result<(NumberOptOut, bool), ClusterError> {
         self.system.check_format(DataFormat::OPT_OUTS).map_err(ClusterError::refused)?;
         if !self.list.exists() {
             return self.write_to_system(request).await;
@@ -138,10 +142,10 @@ fn number(workspace: u32, channel_type: &str, phone: &str) -> Result<OptOutNumbe
     check_workspace(workspace)?;
     let kind = [ChannelKind::Sms, ChannelKind::Whatsapp].into_iter().find(|kind| kind.name() == channel_type);
     let kind = kind.ok_or_else(|| {
-        wrong("channel_type", "must be a channel type that uses phone numbers: expected `sms` or `whatsapp`")
+        invalid_field("channel_type", "must be a channel type that uses phone numbers: expected `sms` or `whatsapp`")
     })?;
     OptOutNumber::new(kind, phone)
-        .ok_or_else(|| wrong("phone", "contains no digits: expected a phone number such as `+4915112345678`"))
+        .ok_or_else(|| invalid_field("phone", "contains no digits: expected a phone number such as `+4915112345678`"))
 }
 
 fn to_pb(NumberOptOut { is_stopped, at, by }: NumberOptOut) -> pb::OptOut {

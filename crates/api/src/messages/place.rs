@@ -3,7 +3,7 @@
 use baton_model::ids::{SendId, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
-use baton_rpc::places;
+use baton_rpc::sharded_list;
 use jiff::Timestamp;
 
 /// What a place among the sends of one customer begins with. Other places begin with a number.
@@ -21,7 +21,7 @@ pub(super) enum MessagePlace {
 
 pub(super) fn text(place: MessagePlace) -> String {
     match place {
-        MessagePlace::ById(shard, customer, send) => places::text(&(shard, customer, send)),
+        MessagePlace::ById(shard, customer, send) => sharded_list::format_cursor(&(shard, customer, send)),
         MessagePlace::ByTime(at, send) => format!("{BY_TIME}{} {send}", at.as_millisecond()),
     }
 }
@@ -29,7 +29,8 @@ pub(super) fn text(place: MessagePlace) -> String {
 /// Reads what [`text`] wrote, in this release or the one before.
 pub(super) fn parse(text: &str) -> Option<MessagePlace> {
     let Some(place) = text.strip_prefix(BY_TIME) else {
-        return places::parse(text).map(|(shard, customer, send)| MessagePlace::ById(shard, customer, send));
+        return sharded_list::parse_cursor(text)
+            .map(|(shard, customer, send)| MessagePlace::ById(shard, customer, send));
     };
     let (at, send) = place.split_once(' ')?;
     Some(MessagePlace::ByTime(from_millis(at.parse().ok()?), send.parse().ok()?))

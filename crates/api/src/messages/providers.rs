@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use baton_config::ProviderKind;
-use baton_rpc::deadline::CALL_MAX;
+use baton_rpc::deadline::CALL_TIMEOUT_MAX;
 use baton_rpc::method;
 use baton_rpc::request::check_workspace;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::message_service_client::MessageServiceClient;
@@ -22,12 +22,12 @@ impl MessageService {
     pub(super) async fn provider_status(
         &self,
         request: Request<pb::ListProvidersRequest>,
-    ) -> Result<pb::ListProvidersResponse, Failure> {
+    ) -> Result<pb::ListProvidersResponse, RpcError> {
         check_workspace(request.get_ref().workspace)?;
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
         let here = async { Ok(self.own_providers()) };
         let there = method!(MessageServiceClient::list_providers);
-        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, |parts| Ok(merge(parts))).await
+        self.forwarder.query_all_leaders(deadline, request.get_ref(), here, there, |parts| Ok(merge(parts))).await
     }
 
     fn own_providers(&self) -> pb::ListProvidersResponse {

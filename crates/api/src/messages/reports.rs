@@ -10,7 +10,7 @@ use baton_model::send::{MessageStatus, SendState};
 use baton_model::text_id::CustomerId;
 use baton_model::tracking::{ReportOrigin, link_name};
 use baton_ports::errors::AskError;
-use baton_rpc::request::{self, RequestError, wrong};
+use baton_rpc::request::{self, RequestError, invalid_field};
 use baton_wire::message;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -108,13 +108,13 @@ impl MessageService {
 pub(super) fn parse(request: pb::ReportOutcomeRequest, customer: CustomerId) -> Result<OutcomeReport, RequestError> {
     let pb::ReportOutcomeRequest { message_id, outcome, time, detail, recipients, user_agent, machine, .. } = request;
     if recipients.len() > RECIPIENTS_MAX {
-        return Err(wrong("recipients", format!("has more than {RECIPIENTS_MAX} addresses")));
+        return Err(invalid_field("recipients", format!("has more than {RECIPIENTS_MAX} addresses")));
     }
     Ok(OutcomeReport {
         customer,
         send: send_id(&message_id)?,
         status: parse_outcome(outcome)?,
-        at: request::instant("time", time)?,
+        at: request::parse_optional_timestamp("time", time)?,
         detail: one_line(&detail, DETAIL_CHARS_MAX),
         origin: ReportOrigin { recipients, user_agent, is_machine: machine },
     })
@@ -124,8 +124,11 @@ fn parse_outcome(outcome: i32) -> Result<MessageStatus, RequestError> {
     match message::OUTCOMES.into_iter().find(|(known, _)| i32::from(*known) == outcome) {
         Some((_, status)) => Ok(status),
         None if outcome == 0 => {
-            Err(wrong("outcome", "is required: expected a value such as MESSAGE_OUTCOME_DELIVERED"))
+            Err(invalid_field("outcome", "is required: expected a value such as MESSAGE_OUTCOME_DELIVERED"))
         }
-        None => Err(wrong("outcome", format!("{outcome} is not a value that this release supports: expected 1 to 9"))),
+        None => Err(invalid_field(
+            "outcome",
+            format!("{outcome} is not a value that this release supports: expected 1 to 9"),
+        )),
     }
 }

@@ -7,9 +7,9 @@ use baton_model::ids::SendId;
 use baton_model::send::{OutboundMessage as SendRecord, SendState};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::AskError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{note, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{invalid_field, validate_reason};
+use baton_rpc::status::RpcError;
 use baton_storage::records::inputs;
 use baton_wire::pb::v1 as pb;
 use baton_worker::customers::World;
@@ -59,23 +59,27 @@ impl MessageService {
         &self,
         request: pb::ResendMessageRequest,
         customer: CustomerId,
-        by: &Actor,
-    ) -> Result<pb::ResendMessageResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::ResendMessageResponse, RpcError> {
         let pb::ResendMessageRequest { message_id, reason, request_id, .. } = request;
         if request_id.is_empty() {
-            return Err(
-                wrong("request_id", "is required: choose a unique string, and reuse it if you retry the call").into()
-            );
+            return Err(invalid_field(
+                "request_id",
+                "is required: choose a unique string, and reuse it if you retry the call",
+            )
+            .into());
         }
         if request_id.len() > REQUEST_ID_BYTES_MAX {
             let len = request_id.len();
-            return Err(
-                wrong("request_id", format!("is {len} bytes long, but the limit is {REQUEST_ID_BYTES_MAX}")).into()
-            );
+            return Err(invalid_field(
+                "request_id",
+                format!("is {len} bytes long, but the limit is {REQUEST_ID_BYTES_MAX}"),
+            )
+            .into());
         }
         let send = send_id(&message_id)?;
         let by = by.owner()?;
-        let reason = note(reason)?;
+        let reason = validate_reason(reason)?;
         let again = send.for_resend(&request_id);
         self.system.check_format(DataFormat::SUPPORT_ACTIONS)?;
         let known = self.customers.customer(&customer).await?;

@@ -18,8 +18,8 @@ use baton_model::value::Value;
 use baton_ports::errors::AskError;
 use baton_ports::events::WhenParked;
 use baton_ports::record_store::Records;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_storage::records::{ReadRowError, decision_records, load_customer_lazily};
 use baton_wire::event::CustomerEvent;
 use baton_wire::message;
@@ -50,7 +50,7 @@ impl MessageService {
         &self,
         request: pb::SendMessageRequest,
         customer: CustomerId,
-    ) -> Result<pb::SendMessageResponse, Failure> {
+    ) -> Result<pb::SendMessageResponse, RpcError> {
         let journey = journey_of(self.definitions.newest().current(), &request.template)?;
         let (key, event) = parse(request, &journey)?;
         let start = Start { customer: customer.clone(), journey, key, event: event.message_id.clone() };
@@ -146,9 +146,9 @@ fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>,
 fn parse(request: pb::SendMessageRequest, journey: &Journey) -> Result<(CorrelationKey, Event), RequestError> {
     let key = request.idempotency_key.trim();
     if key.is_empty() || key.len() > KEY_BYTES_MAX {
-        return Err(wrong(KEY, format!("expected 1 to {KEY_BYTES_MAX} bytes, such as an order number")));
+        return Err(invalid_field(KEY, format!("expected 1 to {KEY_BYTES_MAX} bytes, such as an order number")));
     }
-    let key = CorrelationKey::new(key).map_err(|error| wrong(KEY, error))?;
+    let key = CorrelationKey::new(key).map_err(|error| invalid_field(KEY, error))?;
     let event = pb::Event {
         customer_id: request.customer_id,
         message_id: format!("send:{}:{}", request.template, key.as_str()),
@@ -160,11 +160,11 @@ fn parse(request: pb::SendMessageRequest, journey: &Journey) -> Result<(Correlat
         traits_json: request.traits_json,
         ..Default::default()
     };
-    let mut event = CustomerEvent::try_from(event).map_err(|error| wrong(field_of(&error.field), error))?.event;
+    let mut event = CustomerEvent::try_from(event).map_err(|error| invalid_field(field_of(&error.field), error))?.event;
     let mut properties = event.properties.to_fields();
     for (name, value) in [(STARTED_JOURNEY, journey.id.as_str()), (KEY, key.as_str())] {
         if properties.insert(name.to_owned(), Value::from(value)).is_some() {
-            return Err(wrong("properties", format!("the name `{name}` is reserved: choose another")));
+            return Err(invalid_field("properties", format!("the name `{name}` is reserved: choose another")));
         }
     }
     event.properties = properties.into();

@@ -12,8 +12,8 @@ use baton_learning::fit::Quality;
 use baton_learning::{Fit, Table};
 use baton_model::email_reply::strip_quotations;
 use baton_ports::errors::AskError;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use tokio::time::Instant;
 
@@ -25,7 +25,7 @@ use crate::events::labels::Labeller;
 const WORK_MAX: usize = 5_000_000;
 
 impl ModelService {
-    pub(super) async fn train_here(&self, request: pb::TrainRequest) -> Result<pb::FitModelResponse, Failure> {
+    pub(super) async fn train_here(&self, request: pb::TrainRequest) -> Result<pb::FitModelResponse, RpcError> {
         let library = self.store().newest();
         let classifier = self.classifier(&request.id)?;
         let model = Model::named(library.current(), &request.id)?;
@@ -60,7 +60,7 @@ impl ModelService {
         &self,
         examples: &[Example],
         classifier: &Arc<Classifier>,
-    ) -> Result<Option<(ExampleSums, Vec<Quality>)>, Failure> {
+    ) -> Result<Option<(ExampleSums, Vec<Quality>)>, RpcError> {
         let descriptions = classifier
             .labelling
             .descriptions
@@ -87,7 +87,7 @@ impl ModelService {
         ))
     }
 
-    pub(super) async fn classify_here(&self, request: &pb::ClassifyRequest) -> Result<pb::ClassifyResponse, Failure> {
+    pub(super) async fn classify_here(&self, request: &pb::ClassifyRequest) -> Result<pb::ClassifyResponse, RpcError> {
         let classifier = self.classifier(&request.id)?;
         let labeller = Labeller::of(self.store(), &request.id, &classifier.labelling).await?;
         let result = labeller
@@ -111,7 +111,7 @@ impl ModelService {
         })
     }
 
-    fn classifier(&self, id: &str) -> Result<Arc<Classifier>, Failure> {
+    fn classifier(&self, id: &str) -> Result<Arc<Classifier>, RpcError> {
         let library = self.store().newest();
         let all = &library.current().classifiers;
         let known: Vec<_> = all.keys().map(baton_model::text_id::ClassifierId::as_str).collect();
@@ -124,8 +124,9 @@ fn examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Exa
     let mut examples = Vec::new();
     let mut names = BTreeSet::new();
     for (pb::Example { text, labels, line }, position) in uploaded.into_iter().zip(1..) {
-        let bad =
-            |message: String| wrong("examples", format!("line {}: {message}", if line > 0 { line } else { position }));
+        let bad = |message: String| {
+            invalid_field("examples", format!("line {}: {message}", if line > 0 { line } else { position }))
+        };
         let labels: BTreeSet<_> = labels.into_iter().collect();
         if text.trim().is_empty() {
             return Err(bad("the text is empty: remove the example".to_owned()));
@@ -151,7 +152,7 @@ fn examples(uploaded: Vec<pb::Example>, labelling: &Labelling) -> Result<Vec<Exa
         });
     }
     if examples.len() * names.len() > WORK_MAX {
-        return Err(wrong(
+        return Err(invalid_field(
             "examples",
             format!("are too many for {} labels: upload at most {}", names.len(), WORK_MAX / names.len()),
         ));

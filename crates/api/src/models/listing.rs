@@ -6,7 +6,7 @@ use baton_jobs::models::{AdaptiveSplit, Learner, Model};
 use baton_journey::score::Prediction;
 use baton_learning::fit::Quality;
 use baton_learning::{Fit, Table, to_share};
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::OPEN;
@@ -15,7 +15,7 @@ use super::ModelService;
 use crate::text;
 
 impl ModelService {
-    pub(super) async fn list_here(&self, only: &str) -> Result<pb::ListModelsResponse, Failure> {
+    pub(super) async fn list_here(&self, only: &str) -> Result<pb::ListModelsResponse, RpcError> {
         let library = self.store().newest();
         let proposals = self.store().proposals().await?;
         let mut models = Vec::new();
@@ -48,7 +48,7 @@ impl ModelService {
         Ok(pb::ListModelsResponse { models })
     }
 
-    async fn with_table(&self, model: &Model<'_>, fallback: &str) -> Result<pb::Model, Failure> {
+    async fn with_table(&self, model: &Model<'_>, fallback: &str) -> Result<pb::Model, RpcError> {
         let table = self.store().table_in_effect(model.id.as_str()).await?;
         Ok(match (table.as_ref().map(|(_, table)| &**table), model.learner) {
             (Some(Table::Classifier(learned)), Learner::Classifier(_)) => pb::Model {

@@ -7,8 +7,8 @@ use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
 use baton_ports::errors::{AskError, DefinitionsError};
 use baton_ports::items::ItemsError;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_wire::fields;
 use baton_wire::pb::v1 as pb;
 
@@ -19,15 +19,15 @@ impl ModelService {
         &self,
         request: pb::RecommendRequest,
         customer: Option<CustomerId>,
-    ) -> Result<pb::RecommendResponse, Failure> {
+    ) -> Result<pb::RecommendResponse, RpcError> {
         let (id, recommender) = self.models.recommender(&request.id)?;
         let library = self.store().newest();
         let count = Some(request.count as usize).filter(|count| *count > 0).unwrap_or(COUNT_DEFAULT);
         if count > COUNT_MAX {
-            return Err(wrong("count", format!("is too large: expected at most {COUNT_MAX}")).into());
+            return Err(invalid_field("count", format!("is too large: expected at most {COUNT_MAX}")).into());
         }
         if request.item_ids.len() > LATEST_MAX {
-            return Err(wrong("item_ids", format!("are too many: expected at most {LATEST_MAX}")).into());
+            return Err(invalid_field("item_ids", format!("are too many: expected at most {LATEST_MAX}")).into());
         }
         let basis = match customer {
             None => Basis::Items(request.item_ids),

@@ -3,9 +3,9 @@
 use baton_control::definitions::requests::{ApplyRequest, DocumentChange, DocumentView, change_to_pb};
 use baton_jobs::results::earnings::journey_insight;
 use baton_model::ids::DefinitionsVersion;
-use baton_rpc::deadline::Deadline;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::new_file;
 use jiff::Timestamp;
@@ -23,10 +23,10 @@ impl ProposalService {
     /// Stores the proposal to publish `files`. A note has none.
     pub(super) async fn file(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         mut proposal: pb::Proposal,
         files: Vec<pb::DocumentFile>,
-    ) -> Result<pb::Proposal, Failure> {
+    ) -> Result<pb::Proposal, RpcError> {
         self.publisher.check_disk()?;
         let details = proposal.details.get_or_insert_default();
         if !proposal.is_note {
@@ -45,7 +45,7 @@ impl ProposalService {
             // A large cluster may not be able to count in time, which must not keep a proposal from being stored.
             let request = pb::PreviewRequest { files: self.store().files_of(&details.changes).await?, sample_size: 0 };
             details.preview =
-                self.insights.0.preview_of_all(deadline.within(deadline.remaining() / 2), &request).await.ok();
+                self.insights.0.preview_of_all(deadline.at_most(deadline.remaining() / 2), &request).await.ok();
             if let Some(preview) = &mut details.preview {
                 let is_changed = |id: &str| proposal.documents.contains(&format!("Journey/{id}"));
                 preview.journeys.retain(|it| is_changed(&it.journey) || it.r#move + it.exit + it.enter + it.send > 0);
@@ -60,10 +60,10 @@ impl ProposalService {
     /// What the published journeys among the documents earned in the last `days`, or ever for 0, and their experiments.
     pub(super) async fn results(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         documents: &[String],
         days: u32,
-    ) -> Result<(Vec<pb::JourneyInsight>, Vec<pb::JourneyExperiment>), Failure> {
+    ) -> Result<(Vec<pb::JourneyInsight>, Vec<pb::JourneyExperiment>), RpcError> {
         let library = self.store().newest();
         let mut insights = Vec::new();
         let mut all = Vec::new();
@@ -84,7 +84,7 @@ impl ProposalService {
     }
 }
 
-fn check_size(changes: &[DocumentChange]) -> Result<(), Failure> {
+fn check_size(changes: &[DocumentChange]) -> Result<(), RpcError> {
     let longer = |change: &DocumentChange| change.text.len().max(change.before.as_ref().map_or(0, |it| it.text.len()));
     let problem = match changes.iter().map(longer).sum() {
         0 => "the documents are published as they are: change one of them".to_owned(),
@@ -94,7 +94,7 @@ fn check_size(changes: &[DocumentChange]) -> Result<(), Failure> {
             TEXT_BYTES_MAX / 1024
         ),
     };
-    Err(wrong("files", problem).into())
+    Err(invalid_field("files", problem).into())
 }
 
 /// Gives a document the marker and the line end that it needs in the place of the published one in its file.

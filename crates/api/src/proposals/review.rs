@@ -9,8 +9,8 @@ use baton_jobs::review::{Backend, Evidence, JourneyResults, RECENT_DAYS, UNUSED_
 use baton_journey::document::DocumentKind;
 use baton_journey::journey::Journey;
 use baton_model::send::Category;
-use baton_rpc::deadline::Deadline;
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use futures::future::BoxFuture;
 
@@ -18,22 +18,22 @@ use super::ProposalService;
 use crate::insights::conflicts::held_back;
 
 impl Backend for ProposalService {
-    fn evidence(&self, deadline: Deadline) -> BoxFuture<'_, Result<Evidence, Failure>> {
+    fn evidence(&self, deadline: CallDeadline) -> BoxFuture<'_, Result<Evidence, RpcError>> {
         Box::pin(self.collect(deadline))
     }
 
     fn propose(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         proposal: pb::Proposal,
         files: Vec<pb::DocumentFile>,
-    ) -> BoxFuture<'_, Result<pb::Proposal, Failure>> {
+    ) -> BoxFuture<'_, Result<pb::Proposal, RpcError>> {
         Box::pin(self.file(deadline, proposal, files))
     }
 }
 
 impl ProposalService {
-    async fn collect(&self, deadline: Deadline) -> Result<Evidence, Failure> {
+    async fn collect(&self, deadline: CallDeadline) -> Result<Evidence, RpcError> {
         let rows = async |days| {
             let request = pb::StatsRequest { days, ..Default::default() };
             self.insights.0.stats_of_all(deadline, &request).await.map(|stats| stats.rows)
@@ -69,11 +69,11 @@ impl ProposalService {
 
     async fn observe(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         journey: &Arc<Journey>,
         document: DocumentView,
         ever: pb::Figures,
-    ) -> Result<JourneyResults, Failure> {
+    ) -> Result<JourneyResults, RpcError> {
         let stats = async |by: pb::Dimension, days| {
             let request =
                 pb::StatsRequest { journey: document.id.clone(), by: vec![by.into()], days, ..Default::default() };

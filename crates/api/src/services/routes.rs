@@ -1,6 +1,6 @@
 //! Adds the services to a port.
 
-use baton_rpc::server::routes::{Port, PortRoutes};
+use baton_rpc::server::routes::{PortKind, PortRoutes};
 use baton_wire::methods;
 use baton_wire::pb::admin::v1::access_service_server::{self, AccessServiceServer};
 use baton_wire::pb::admin::v1::backup_service_server::{self, BackupServiceServer};
@@ -83,7 +83,11 @@ impl Api {
                 feed_service_server::SERVICE_NAME => {
                     add!(
                         FeedServiceServer,
-                        FeedService { feed: self.feed(), leader: self.list_leader(port), ending: routes.ending() }
+                        FeedService {
+                            feed: self.feed(),
+                            leader: self.list_leader(port),
+                            ending: routes.shutting_down()
+                        }
                     );
                 }
                 backup_service_server::SERVICE_NAME => add!(BackupServiceServer, self.backups(port)),
@@ -92,8 +96,8 @@ impl Api {
                 _ => unreachable!("{name} is in the table of roles, and needs a line here"),
             }
         }
-        if port == Port::Peer {
-            let peers = PeerServiceServer::new(self.peer_service(routes.ending()));
+        if port == PortKind::Peer {
+            let peers = PeerServiceServer::new(self.peer_service(routes.shutting_down()));
             routes.add_for_raft(peers.max_decoding_message_size(request_max).max_encoding_message_size(response_max));
         }
     }

@@ -7,8 +7,8 @@ use baton_model::source::{PartitionProgress, SkippedItem, SkippedItemKind, Sourc
 use baton_model::text_id::SourceId;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::forward::fan_out::Part;
-use baton_rpc::status::Failure;
+use baton_rpc::forward::fan_out::NodeResponse;
+use baton_rpc::status::RpcError;
 use baton_source::{Origin, Source};
 use baton_storage::records;
 use baton_wire::instant;
@@ -105,10 +105,10 @@ fn partitions(rows: &dyn Records, only: Option<&SourceId>) -> Result<Vec<Kept>, 
 }
 
 /// The sums over all nodes. The first part is that of the node that was asked.
-pub(super) fn merge(parts: Vec<Part<pb::ListSourcesResponse>>) -> Result<pb::ListSourcesResponse, Failure> {
+pub(super) fn merge(parts: Vec<NodeResponse<pb::ListSourcesResponse>>) -> Result<pb::ListSourcesResponse, RpcError> {
     let mut sources = BTreeMap::<String, pb::SourceStatus>::new();
     let mut missing_nodes = Vec::new();
-    for (place, Part { node, answer }) in parts.into_iter().enumerate() {
+    for (place, NodeResponse { node, result: answer }) in parts.into_iter().enumerate() {
         match answer {
             Ok(part) => {
                 for more in part.sources {

@@ -11,8 +11,8 @@ use baton_model::source::{ResolvedCustomers, SkippedItemKind, SourcePayload};
 use baton_model::text_id::SourceId;
 use baton_ports::errors::AskError;
 use baton_ports::events::IngestEvent;
-use baton_rpc::request::{check_workspace, optional, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{check_workspace, invalid_field, parse_optional_id};
+use baton_rpc::status::RpcError;
 use baton_source::{Gap, Left, Scheme, Signed, Source};
 use baton_wire::event::CustomerEvent;
 use baton_wire::limits::PAYLOAD_BYTES_MAX;
@@ -23,18 +23,18 @@ use super::{SourceService, named};
 use crate::blocking;
 
 impl SourceService {
-    pub(super) async fn try_payload(&self, request: pb::TrySourceRequest) -> Result<pb::TrySourceResponse, Failure> {
+    pub(super) async fn try_payload(&self, request: pb::TrySourceRequest) -> Result<pb::TrySourceResponse, RpcError> {
         let pb::TrySourceRequest { workspace, source, files, body, headers, key } = request;
         check_workspace(workspace)?;
         if body.len() > PAYLOAD_BYTES_MAX {
-            return Err(wrong(
+            return Err(invalid_field(
                 "body",
                 format!("is {} bytes long, but a webhook accepts at most {PAYLOAD_BYTES_MAX}", body.len()),
             )
             .into());
         }
         let headers = headers.into_iter().map(|(name, value)| (name.to_ascii_lowercase(), value)).collect();
-        let source = optional("source", &source, SourceId::new)?;
+        let source = parse_optional_id("source", &source, SourceId::new)?;
         let payload = SourcePayload { headers, key, body: body.into(), ..SourcePayload::default() };
         let definitions = if files.is_empty() {
             Arc::clone(self.definitions.newest().current())

@@ -9,9 +9,9 @@ use baton_model::suppression::{
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use jiff::Timestamp;
 
 use super::{SuppressionService, WrittenAddress};
@@ -53,16 +53,16 @@ pub(super) struct LiftRequest {
     /// Identifies the request; `None` for a new one.
     pub(super) id: Option<String>,
     /// Who asks.
-    pub(super) by: Actor,
+    pub(super) by: AuditActor,
     /// Why.
     pub(super) reason: String,
 }
 
 impl SuppressionService {
     /// Adds an entry, and returns whether it became active.
-    pub(super) async fn add_entry(&self, entry: NewSuppression, by: &Actor) -> Result<bool, Failure> {
+    pub(super) async fn add_entry(&self, entry: NewSuppression, by: &AuditActor) -> Result<bool, RpcError> {
         self.check_list()?;
-        let statements = self.statements(entry, &new_id(), by).map_err(|message| wrong("address", message))?;
+        let statements = self.statements(entry, &new_id(), by).map_err(|message| invalid_field("address", message))?;
         self.audit_list("add", by, self.audited(&statements).await?).await?;
         Ok(self.list.state(statements).await.map_err(ClusterError::from)?.contains(&true))
     }
@@ -109,7 +109,7 @@ impl SuppressionService {
         &self,
         entry: NewSuppression,
         usual_id: &str,
-        by: &Actor,
+        by: &AuditActor,
     ) -> Result<Vec<SuppressionStatement>, String> {
         let NewSuppression { address: written, cause, scope, at, id, detail } = entry;
         let is_valid = |DestinationAddress { address, .. }: &DestinationAddress| match address.kind {
@@ -147,7 +147,7 @@ impl SuppressionService {
     }
 
     /// An import of millions has thousands of parts, which would push everything else out of the audit log.
-    pub(super) async fn audit_import(&self, name: &str, by: &Actor) -> Result<(), ClusterError> {
+    pub(super) async fn audit_import(&self, name: &str, by: &AuditActor) -> Result<(), ClusterError> {
         let recent = self.system.audit(None, AUDIT_RECENT).await.map_err(ClusterError::unavailable)?;
         let verb = format!("import {name}");
         let undo = super::audited_call(&format!("undo {name}"), by).action;

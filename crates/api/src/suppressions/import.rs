@@ -6,10 +6,10 @@ use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
 use baton_model::suppression::SuppressionScope;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::page;
-use baton_rpc::request::{RequestError, check_workspace, note, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{RequestError, check_workspace, invalid_field, validate_reason};
+use baton_rpc::status::RpcError;
 use baton_storage::records::suppression_list::ListKey;
 use baton_wire::pb::v1 as pb;
 
@@ -19,8 +19,8 @@ impl SuppressionService {
     pub(super) async fn import_here(
         &self,
         request: pb::ImportSuppressionsRequest,
-        by: &Actor,
-    ) -> Result<pb::ImportSuppressionsResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::ImportSuppressionsResponse, RpcError> {
         let pb::ImportSuppressionsRequest { workspace, suppressions, name, dry_run, .. } = request;
         check_workspace(workspace)?;
         let name = import_name(&name)?;
@@ -57,22 +57,23 @@ impl SuppressionService {
     pub(super) async fn undo_here(
         &self,
         request: pb::UndoSuppressionImportRequest,
-        by: &Actor,
-    ) -> Result<pb::UndoSuppressionImportResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::UndoSuppressionImportResponse, RpcError> {
         check_workspace(request.workspace)?;
         self.system.check_format(DataFormat::CONTACT_IMPORTS)?;
         let name = import_name(&request.name)?;
-        let reason = note(request.reason)?;
+        let reason = validate_reason(request.reason)?;
         let verb = format!("undo {name}");
-        let after =
-            page::place(&verb, &request.page_token)?.map(|key| key.parse().map_err(|_| page::invalid())).transpose()?;
+        let after = page::decode_token(&verb, &request.page_token)?
+            .map(|key| key.parse().map_err(|_| page::invalid_token()))
+            .transpose()?;
         if after.is_none() {
             self.audit_list(&verb, by, vec![AuditChange { what: name.clone(), before: String::new(), after: reason }])
                 .await?;
         }
         let Undone { removed, kept, next } =
             self.list.undo_import(&name, after.map(ListKey)).await.map_err(ClusterError::from)?;
-        let next_page_token = next.map(|key| page::token(&verb, &key.0.to_string())).unwrap_or_default();
+        let next_page_token = next.map(|key| page::encode_token(&verb, &key.0.to_string())).unwrap_or_default();
         Ok(pb::UndoSuppressionImportResponse { removed, kept, next_page_token })
     }
 
@@ -87,7 +88,10 @@ impl SuppressionService {
 
 pub(crate) fn import_name(name: &str) -> Result<String, RequestError> {
     if name.is_empty() || name.len() > TEXT_BYTES_MAX {
-        return Err(wrong("name", format!("must be 1 to {TEXT_BYTES_MAX} bytes long: specify the name of the file")));
+        return Err(invalid_field(
+            "name",
+            format!("must be 1 to {TEXT_BYTES_MAX} bytes long: specify the name of the file"),
+        ));
     }
     Ok(one_line(name, TEXT_BYTES_MAX))
 }

@@ -4,10 +4,10 @@ use baton_model::suppression::{SuppressionCause, SuppressionRecord};
 use baton_model::taxonomy::ChannelKind;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::page;
 use baton_rpc::request::check_workspace;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
 use baton_wire::pb::v1 as pb;
@@ -32,8 +32,8 @@ impl SuppressionService {
     pub(super) async fn page(
         &self,
         request: pb::ListSuppressionsRequest,
-        exported_by: Option<&Actor>,
-    ) -> Result<pb::ListSuppressionsResponse, Failure> {
+        exported_by: Option<&AuditActor>,
+    ) -> Result<pb::ListSuppressionsResponse, RpcError> {
         let pb::ListSuppressionsRequest {
             workspace,
             address,
@@ -45,7 +45,8 @@ impl SuppressionService {
         } = request;
         check_workspace(workspace)?;
         let list = format!("suppressions {channel_type}\0{cause}\0{include_lifted}");
-        let after = page::place(&list, &page_token)?.map(|place| place.parse().map_err(|_| page::invalid()));
+        let after =
+            page::decode_token(&list, &page_token)?.map(|place| place.parse().map_err(|_| page::invalid_token()));
         let address = (!address.is_empty()).then(|| written(address, "")).transpose()?;
         let filter =
             Filter { kind: parse_kind(&channel_type)?, cause: parse_cause(&cause)?, includes_lifted: include_lifted };
@@ -67,7 +68,7 @@ impl SuppressionService {
         let (records, next) = read.await.map_err(ClusterError::from)?;
         Ok(pb::ListSuppressionsResponse {
             suppressions: records.into_iter().flat_map(to_pb).collect(),
-            next_page_token: next.map(|next| page::token(&list, &next.to_string())).unwrap_or_default(),
+            next_page_token: next.map(|next| page::encode_token(&list, &next.to_string())).unwrap_or_default(),
         })
     }
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use baton_ports::gatekeeper::Gatekeeper;
-use baton_rpc::peer::access::report_access;
+use baton_rpc::peer::access::fetch_access_report;
 use baton_rpc::peer::channels::PeerChannels;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
@@ -76,7 +76,7 @@ impl Guard {
             let known: BTreeSet<&String> =
                 topology.nodes.values().map(|node| &node.peer_address).chain(&seeds).collect();
             let mut asked: FuturesUnordered<_> =
-                known.into_iter().map(|at| report_access(&peers, at, false, ANSWER_MAX)).collect();
+                known.into_iter().map(|at| fetch_access_report(&peers, at, false, ANSWER_MAX)).collect();
             while let Some(answer) = asked.next().await {
                 self.vouched.send_modify(|vouched| vouched.extend(answer.unwrap_or_default().nodes));
             }

@@ -8,7 +8,7 @@ use baton_model::access::{AccessRequirement, CallerTransport, Keyring, Principal
 use baton_model::ids::NodeId;
 use baton_model::text_id::KeyName;
 use baton_ports::gatekeeper::Visit;
-use baton_rpc::peer::access::OpenCaller;
+use baton_rpc::peer::access::InsecureCaller;
 use jiff::Timestamp;
 use tokio::time::Instant;
 
@@ -46,15 +46,15 @@ impl Usage {
     }
 
     /// Who was served at `node`, this one, only because the cluster is open.
-    pub fn open_callers(&self, node: NodeId) -> Vec<OpenCaller> {
+    pub fn open_callers(&self, node: NodeId) -> Vec<InsecureCaller> {
         let callers = self.open_callers.iter();
         callers
-            .map(|(&(address, method, has_key), &last)| OpenCaller {
+            .map(|(&(address, method, has_key), &last)| InsecureCaller {
                 node,
                 address: address.to_string(),
                 method: method.to_owned(),
                 has_key,
-                last,
+                last_call_at: last,
             })
             .collect()
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use baton_model::ids::NodeId;
 use baton_placement::balancer::{Sight, Watch};
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use tokio::time::sleep;
 
 use crate::system::SystemGroup;
@@ -35,7 +35,7 @@ pub async fn balance(system: Arc<SystemGroup>) {
         let (_, watch) = watched.insert(before.unwrap_or((term, Watch::default())));
         let Some(lost) = look(&system, &topology, led_for, watch) else { continue };
         match system
-            .administer(Call::new(action(&lost), &Actor::component(NAME)), |placing| placing.balance(&lost, NAME))
+            .administer(Call::new(action(&lost), &AuditActor::component(NAME)), |placing| placing.balance(&lost, NAME))
             .await
         {
             Ok(begun) => tracing::info!(?lost, operations = begun.len(), "the balancer started moving replicas"),

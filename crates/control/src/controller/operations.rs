@@ -12,7 +12,7 @@ use baton_placement::observed::TargetError;
 use baton_placement::operation::{Next, Operation, OperationId, Seen, Sending, State, Step, next};
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::channels::PeerChannels;
-use baton_rpc::peer::steer::{Steered, steer};
+use baton_rpc::peer::membership_step::{ShardReplicaReport, request_step};
 use baton_storage::records::{NodeRecord, NodeRestriction};
 use futures::future::{BoxFuture, join_all};
 use jiff::SignedDuration;
@@ -46,7 +46,7 @@ pub struct Transfer {
 /// The replicas on this node, which the controller asks as it asks those of other nodes.
 pub trait Steer: Send + Sync {
     /// Makes a step towards other members of a shard, if this node leads it, and tells what this node has and sees of it.
-    fn steer(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<Steered, ClusterError>>;
+    fn steer(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>>;
 }
 
 /// What operations wait for, for people. Known to the node that looks after them.
@@ -225,7 +225,7 @@ impl Controller {
         let nodes = nodes.iter().filter_map(|node| topology.nodes.get(node));
         let looks = nodes.map(|node| async move { (node, self.ask(node, shard, Step::Look, LOOK_MAX).await) });
         let answers = join_all(looks).await.into_iter();
-        let leaders = answers.filter_map(|(node, answer)| Some((node, answer.ok()?.seen?)));
+        let leaders = answers.filter_map(|(node, answer)| Some((node, answer.ok()?.group?)));
         leaders.max_by_key(|(_, seen)| seen.term)
     }
 
@@ -235,9 +235,11 @@ impl Controller {
         shard: ShardId,
         step: Step,
         max: Duration,
-    ) -> Result<Steered, String> {
+    ) -> Result<ShardReplicaReport, String> {
         if node.node != self.system.node() {
-            return steer(&self.peers, &node.peer_address, shard, step, max).await.map_err(|error| error.to_string());
+            return request_step(&self.peers, &node.peer_address, shard, step, max)
+                .await
+                .map_err(|error| error.to_string());
         }
         let steered = tokio::time::timeout(max, self.here.steer(shard, step)).await;
         steered.map_err(|_| format!("no response within {max:?}"))?.map_err(|error| error.to_string())

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::channels::PeerChannels;
-use baton_rpc::peer::clock::{Configured, read_clock};
+use baton_rpc::peer::clock::{AdvertisedConfig, read_clock};
 use baton_storage::records::NodeRecord;
 use futures::future::join_all;
 use tokio::time::sleep;
@@ -21,7 +21,7 @@ const ASK_EVERY: Duration = Duration::from_secs(5);
 const ANSWER_MAX: Duration = Duration::from_secs(1);
 
 /// Runs on the leader of the system group. `own` is how it is configured itself.
-pub async fn keep(system: Arc<SystemGroup>, peers: PeerChannels, own: Configured) {
+pub async fn keep(system: Arc<SystemGroup>, peers: PeerChannels, own: AdvertisedConfig) {
     loop {
         sleep(ASK_EVERY).await;
 
@@ -33,7 +33,7 @@ pub async fn keep(system: Arc<SystemGroup>, peers: PeerChannels, own: Configured
             // One that does not answer has not changed.
             Some((node.node, read_clock(&peers, node.node, &node.peer_address, ANSWER_MAX).await.ok()?.configured?))
         };
-        let known = |node: &NodeRecord| Configured {
+        let known = |node: &NodeRecord| AdvertisedConfig {
             grpc_address: node.grpc_address.clone(),
             zone: node.zone.clone(),
             capacity: node.capacity,
@@ -41,7 +41,7 @@ pub async fn keep(system: Arc<SystemGroup>, peers: PeerChannels, own: Configured
         let answers = join_all(topology.nodes.values().map(ask)).await;
         let changed = |(node, now): &_| topology.nodes.get(node).is_some_and(|node| known(node) != *now);
         for (node, now) in answers.into_iter().flatten().filter(changed) {
-            let call = Call::new("configure", &Actor::node(node));
+            let call = Call::new("configure", &AuditActor::node(node));
             match system.administer(call, |placing| placing.configure(node, now)).await {
                 Ok(()) => tracing::info!(%node, "recorded a change to a node's configuration"),
                 Err(error) => tracing::debug!(%error, "failed to record a node's configuration; will retry"),

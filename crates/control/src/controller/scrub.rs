@@ -67,7 +67,8 @@ pub async fn schedule(
             }
             Some((
                 *node,
-                NodeScrubReport::decode(&scrub::report(&peers, *node, peer_address, hold, ANSWER_MAX).await?).ok()?,
+                NodeScrubReport::decode(&scrub::fetch_report(&peers, *node, peer_address, hold, ANSWER_MAX).await?)
+                    .ok()?,
             ))
         };
         let reports: Reports = join_all(topology.nodes.values().map(ask)).await.into_iter().flatten().collect();

@@ -6,7 +6,7 @@ use baton_model::ids::{NodeId, ShardId};
 use baton_placement::observed::ObservedState;
 use baton_placement::operation::{Sending, Step};
 use baton_placement::split::SplitState;
-use baton_rpc::peer::steer::Steered;
+use baton_rpc::peer::membership_step::ShardReplicaReport;
 use baton_storage::records::splits::SplitRecord;
 use futures::StreamExt;
 use futures::future::{join_all, ready};
@@ -86,7 +86,7 @@ impl Controller {
         has_both.then_some(()).ok_or("the archive has no base of the new shards yet")
     }
 
-    async fn look(&self, node: NodeId, shard: ShardId) -> Result<Steered, String> {
+    async fn look(&self, node: NodeId, shard: ShardId) -> Result<ShardReplicaReport, String> {
         let topology = self.system.topology();
         let record = topology.nodes.get(&node).ok_or_else(|| format!("node {node} was removed"))?;
         self.ask(record, shard, Step::Look, LOOK_MAX)

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::clock::read_clock;
 use futures::future::join_all;
@@ -45,7 +45,7 @@ pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: DataForma
             placing.make_link_key(link_key::draw());
             Ok(())
         };
-        match system.administer(Call::new("raise-format", &Actor::component(NAME)), raise).await {
+        match system.administer(Call::new("raise-format", &AuditActor::component(NAME)), raise).await {
             Ok(()) => tracing::info!(
                 format = %common,
                 "upgraded the cluster's data format: every node supports the new format"

@@ -6,7 +6,7 @@
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
 use baton_ports::record_store::Records;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::proposals::{proposal_details, proposal_details_write, proposal_write, proposals};
 use baton_storage::records::{ReadRowError, audit_write, revision_at};
@@ -86,7 +86,12 @@ impl DefinitionStore {
     }
 
     /// Publishes the changes of an open proposal.
-    pub async fn approve(&self, number: u64, by: &Actor, comment: String) -> Result<pb::Proposal, DefinitionsError> {
+    pub async fn approve(
+        &self,
+        number: u64,
+        by: &AuditActor,
+        comment: String,
+    ) -> Result<pb::Proposal, DefinitionsError> {
         let mut writer = self.writer().await?;
         let proposal = self.proposal(number).await?;
         let obstacle = match proposal.state.as_str() {
@@ -117,7 +122,12 @@ impl DefinitionStore {
     }
 
     /// Closes a proposal that is open or outdated.
-    pub async fn reject(&self, number: u64, by: &Actor, comment: String) -> Result<pb::Proposal, DefinitionsError> {
+    pub async fn reject(
+        &self,
+        number: u64,
+        by: &AuditActor,
+        comment: String,
+    ) -> Result<pb::Proposal, DefinitionsError> {
         let mut writer = self.writer().await?;
         let proposal = self.proposal(number).await?;
         match proposal.state.as_str() {

@@ -7,7 +7,7 @@ use baton_model::event_names::EventNames;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::text_id::JourneyId;
 use baton_ports::errors::DocumentFault;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::DocumentFile;
@@ -24,7 +24,7 @@ pub struct ApplyRequest {
     /// Answer when every shard decides under the new version.
     pub wait: bool,
     /// Who asks, for the audit log.
-    pub by: Actor,
+    pub by: AuditActor,
     /// The newest version when the documents were taken to be edited: what was published after it is not overwritten.
     pub edited: Option<DefinitionsVersion>,
     /// The documents to delete.

@@ -10,9 +10,9 @@ use baton_config::{ClusterConfig, Config};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::{Certificates, PeerTls};
-use baton_rpc::peer::channels::{Caller, PeerChannels};
-use baton_rpc::peer::join::{ANY_CLUSTER, JoinError, JoinRequest, JoinToken, Joined, join as ask_to_join};
-use baton_rpc::server::founding::{FoundRequest, Founded};
+use baton_rpc::peer::channels::{PeerChannels, PeerIdentity};
+use baton_rpc::peer::join::{ANY_CLUSTER, JoinError, JoinRequest, JoinResponse, JoinToken, join as ask_to_join};
+use baton_rpc::server::bootstrap::{BootstrapRequest, BootstrapResponse};
 use futures::future::join_all;
 use tokio::net::TcpListener;
 
@@ -65,11 +65,15 @@ pub enum BootstrapError {
 }
 
 /// Founds a cluster on an empty disk.
-pub fn found(config: &Config, request: &FoundRequest) -> Result<(Identity, Founded), IdentityError> {
+pub fn found(config: &Config, request: &BootstrapRequest) -> Result<(Identity, BootstrapResponse), IdentityError> {
     found_with(config, request, draw_token())
 }
 
-fn found_with(config: &Config, request: &FoundRequest, token: JoinToken) -> Result<(Identity, Founded), IdentityError> {
+fn found_with(
+    config: &Config,
+    request: &BootstrapRequest,
+    token: JoinToken,
+) -> Result<(Identity, BootstrapResponse), IdentityError> {
     let configured = config.cluster.id.parse().ok();
     let drawn = || ClusterId(uuid::Uuid::new_v4().as_u128());
     let cluster = request.cluster.or(configured).unwrap_or_else(drawn);
@@ -83,7 +87,7 @@ fn found_with(config: &Config, request: &FoundRequest, token: JoinToken) -> Resu
     let mut identity = Identity::new(cluster, FIRST_NODE, FIRST_REPLICA, config.cluster.shard_count, Some(founding));
     identity.closed = config.tls.is_on();
     identity.write(&config.storage.dir)?;
-    Ok((identity, Founded { cluster, token, seed: Addresses::of(config).peer }))
+    Ok((identity, BootstrapResponse { cluster, token, seed: Addresses::of(config).peer }))
 }
 
 /// What a node with an empty disk needs to join a cluster.
@@ -148,14 +152,14 @@ pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> 
     // The token goes out in plain text only from a node that is allowed plain text.
     let is_required = Arc::new(config.node.exposed().is_some().into());
     let tls = certificates.cloned().map(|certificates| PeerTls { certificates, is_required });
-    let peers = PeerChannels::new(Caller { cluster, node: NodeId(0) }, config.node.dial.clone(), tls);
+    let peers = PeerChannels::new(PeerIdentity { cluster, node: NodeId(0) }, config.node.dial.clone(), tls);
     let joined = tokio::select! {
         joined = ask_seeds(&peers, joining, &request) => joined?,
         never = address_proof::answer(listener, &nonce, &request.peer_address) => match never {},
         () = all_are_new(&peers, &seeds[1..]), if joining.bootstrap && seeds[0] == request.peer_address => {
             tracing::warn!("no seed belongs to a cluster: initialising a new one (cluster.bootstrap)");
             let nodes = u32::try_from(seeds.len()).unwrap_or(u32::MAX);
-            let init = FoundRequest { nodes, cluster: None, by: "bootstrap".to_owned() };
+            let init = BootstrapRequest { nodes, cluster: None, by: "bootstrap".to_owned() };
             return Ok(found_with(config, &init, request.token.clone())?.0);
         }
     };
@@ -163,7 +167,7 @@ pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> 
         BootstrapError::Unfit { reason: "the cluster has nodes of an earlier release: set cluster.id".to_owned() }
     })?;
     let mut identity = Identity::new(cluster, joined.node, joined.system_replica, joined.shard_count, None);
-    identity.closed = joined.is_closed;
+    identity.closed = joined.is_secured;
     identity.write(folder)?;
     Ok(identity)
 }
@@ -171,7 +175,10 @@ pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> 
 /// Waits until each of the seeds confirms that it belongs to no cluster. A silent one may have the data of a cluster, so a majority is not
 /// enough.
 async fn all_are_new(peers: &PeerChannels, seeds: &[String]) {
-    while join_all(seeds.iter().map(|seed| address_proof::is_new(peers.dialled(seed), seed))).await.contains(&false) {
+    while join_all(seeds.iter().map(|seed| address_proof::is_new(peers.dial_address(seed), seed)))
+        .await
+        .contains(&false)
+    {
         tokio::time::sleep(PROBE_EVERY).await;
     }
 }
@@ -181,7 +188,7 @@ async fn ask_seeds(
     peers: &PeerChannels,
     config: &ClusterConfig,
     request: &JoinRequest,
-) -> Result<Joined, BootstrapError> {
+) -> Result<JoinResponse, BootstrapError> {
     let mut round = 0;
     loop {
         for seed in &config.seeds {

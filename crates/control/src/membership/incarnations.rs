@@ -20,7 +20,7 @@ use std::time::Duration;
 use baton_model::ids::NodeId;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_rpc::peer::channels::PeerChannels;
-use baton_rpc::peer::recall::{Incarnation, RecallRequest, Recalled, recall};
+use baton_rpc::peer::recall::{Incarnation, RecallRequest, RecallResponse, recall};
 use baton_telemetry::Metrics;
 use futures::future::join_all;
 use tokio::sync::watch;
@@ -143,7 +143,7 @@ impl Incarnations {
             }
         });
         for (address, recalled) in join_all(asks).await {
-            let Recalled { known, forgotten, .. } = recalled.unwrap_or_default();
+            let RecallResponse { known, is_rolled_back: forgotten, .. } = recalled.unwrap_or_default();
             let folder = folder.clone();
             let lacks = known.filter(|known| !memory.own.holds(*known));
             let wrong = match lacks {
@@ -178,21 +178,28 @@ impl Incarnations {
     }
 
     /// Tells another node what this one remembers.
-    pub fn recall(&self, asked: RecallRequest) -> Recalled {
+    pub fn recall(&self, asked: RecallRequest) -> RecallResponse {
         let memory = self.memory();
         let own = memory.own.newest();
         // A node that took over another one's address asks itself about that one, and is not meant.
         if asked.from == self.node && [self.node, NodeId::default()].contains(&asked.to) {
             // It runs on a copy of this disk. Whatever that holds, this one is about to hold more.
-            return Recalled { known: own.map(|own| Incarnation { beat: own.beat + 1, ..own }), ..Recalled::default() };
+            return RecallResponse {
+                known: own.map(|own| Incarnation { tick: own.tick + 1, ..own }),
+                ..RecallResponse::default()
+            };
         }
         let is_meant = asked.to == self.node;
         let lost = asked.known.filter(|known| is_meant && !memory.own.holds(*known));
         let Some(lost) = lost else {
-            return Recalled { own: own.filter(|_| is_meant), known: memory.known(asked.from), forgotten: false };
+            return RecallResponse {
+                own: own.filter(|_| is_meant),
+                known: memory.known(asked.from),
+                is_rolled_back: false,
+            };
         };
         if self.leaves(&format!("node {}", asked.from)) {
-            return Recalled::default();
+            return RecallResponse::default();
         }
         if self.forgotten.lock().unwrap_or_else(PoisonError::into_inner).insert(lost.id) {
             self.metrics.disks_put_back.inc();
@@ -202,7 +209,7 @@ impl Incarnations {
                  acknowledged together may be lost"
             );
         }
-        Recalled { own, known: memory.known(asked.from), forgotten: true }
+        RecallResponse { own, known: memory.known(asked.from), is_rolled_back: true }
     }
 
     /// Asks the others again and again, and remembers what they say.
@@ -235,7 +242,7 @@ impl Incarnations {
         });
         let mut any_new = false;
         for (other, recalled) in join_all(asks).await {
-            let Some(Recalled { own, known, forgotten }) = recalled else { continue };
+            let Some(RecallResponse { own, known, is_rolled_back: forgotten }) = recalled else { continue };
             if known.is_some_and(|known| !memory.own.holds(known)) {
                 self.leaves(&other.peer_address);
             }

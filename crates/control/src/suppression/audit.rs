@@ -3,7 +3,7 @@
 
 use baton_model::audit::AuditRecord;
 use baton_model::suppression::{CanonicalAddress, SuppressionAction, SuppressionStatement};
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::suppression_list::{self as rows, ListKey};
 
 use super::{ListError, SuppressionList};
@@ -24,7 +24,11 @@ impl SuppressionList {
     }
 
     /// Audits those of the statements that will lift an entry. `by` is `None` for the recipient.
-    pub async fn audit_lifts(&self, statements: &[SuppressionStatement], by: Option<&Actor>) -> Result<(), ListError> {
+    pub async fn audit_lifts(
+        &self,
+        statements: &[SuppressionStatement],
+        by: Option<&AuditActor>,
+    ) -> Result<(), ListError> {
         let lifts: Vec<_> =
             statements.iter().filter(|statement| matches!(statement.action, SuppressionAction::Lift(..))).collect();
         if !lifts.is_empty() {
@@ -35,7 +39,7 @@ impl SuppressionList {
             if self.record(address.clone()).await?.apply(statement, self.clock.now()) {
                 let call = match by {
                     Some(by) => Call::new("suppression lift", by),
-                    None => Call::new("suppression resubscribe", &Actor::component("recipient")),
+                    None => Call::new("suppression resubscribe", &AuditActor::component("recipient")),
                 };
                 let reference = reference_to(self.hasher()?.address(address.kind, &address.text));
                 let subject = format!("{} {reference}", address.kind.name());

@@ -17,7 +17,7 @@ use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_ports::events::{EventAnswer, IngestEvent};
 use baton_ports::replica::{Replica, read_rows};
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::suppression_list::{self as rows, SuppressionChange, SuppressionEffect, TokenOwner};
 use baton_storage::records::{ReadRowError, profile_of};
 use futures::future::join_all;
@@ -224,7 +224,7 @@ impl SuppressionList {
                 accepted.warnings.push(EventWarning::opt_out_kept());
             }
         }
-        self.audit_lifts(&lifts, Some(&Actor::component("event"))).await?;
+        self.audit_lifts(&lifts, Some(&AuditActor::component("event"))).await?;
         self.state(lifts).await.map(drop)
     }
 }

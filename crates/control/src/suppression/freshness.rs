@@ -13,7 +13,7 @@ use baton_model::ids::NodeId;
 use baton_model::kill_switch::KillSwitches;
 use baton_model::send::Category;
 use baton_ports::record_store::Records;
-use baton_rpc::peer::suppressions::{Confirmation, confirm};
+use baton_rpc::peer::suppressions::{GroupConfirmation, confirm};
 use baton_storage::records::suppression_list::{self as rows, ListGroup};
 use baton_storage::records::{NodeRecord, cluster, kill_switches, kill_switches_write};
 use futures::future::join_all;
@@ -157,13 +157,16 @@ impl SuppressionList {
     }
 
     /// What this node knows of the list's group, or else of the system group.
-    pub async fn confirmation(&self, of_list: bool) -> Confirmation {
+    pub async fn confirmation(&self, of_list: bool) -> GroupConfirmation {
         let Some(group) = (if of_list { self.group() } else { Some(self.system.group().clone()) }) else {
-            return Confirmation::default();
+            return GroupConfirmation::default();
         };
         let is_current = self.freshness.borrow().as_of.is_some_and(|as_of| as_of.elapsed() < BEHIND_AFTER);
-        let unconfirmed =
-            Confirmation { has_quorum: self.has_quorum(&group, of_list), is_current, ..Confirmation::default() };
+        let unconfirmed = GroupConfirmation {
+            has_quorum: self.has_quorum(&group, of_list),
+            is_current,
+            ..GroupConfirmation::default()
+        };
         if !leads(&group)
             || !unconfirmed.has_quorum
             || !matches!(timeout(STEP_MAX, group.ensure_linearizable()).await, Ok(Ok(())))
@@ -176,7 +179,7 @@ impl SuppressionList {
             Ok(digest(format, &kill_switches(records)?, rows::group(records)?.as_ref()))
         };
         let digest = if of_list { Ok(0) } else { self.system.read(read).await };
-        digest.map_or(unconfirmed, |digest| Confirmation { index, digest, has_quorum: true, is_current })
+        digest.map_or(unconfirmed, |digest| GroupConfirmation { index, digest, has_quorum: true, is_current })
     }
 
     async fn confirm_copy(&self, group: &GroupHandle, of_list: bool) -> Standing {
@@ -185,20 +188,20 @@ impl SuppressionList {
             Leader::Here => (Some(self.confirmation(of_list).await), false),
             Leader::At(address) => confirm(&self.peers, &address, of_list, STEP_MAX)
                 .await
-                .map_or((Some(Confirmation::default()), false), |answer| (answer, true)),
-            Leader::Unknown => (Some(Confirmation::default()), false),
+                .map_or((Some(GroupConfirmation::default()), false), |answer| (answer, true)),
+            Leader::Unknown => (Some(GroupConfirmation::default()), false),
         };
         let lacks_quorum = is_of_leader && answer.as_ref().is_some_and(|answer| !answer.has_quorum);
         self.leader_lacks_quorum[usize::from(of_list)].store(lacks_quorum, Ordering::Relaxed);
         let as_of = match answer {
-            Some(Confirmation { index: None, .. }) if self.is_leader_heard(group, of_list).await => None,
-            Some(Confirmation { index: None, .. }) if self.was_whole(group) => return Standing::WithoutQuorum,
-            Some(Confirmation { index: None, .. }) => None,
+            Some(GroupConfirmation { index: None, .. }) if self.is_leader_heard(group, of_list).await => None,
+            Some(GroupConfirmation { index: None, .. }) if self.was_whole(group) => return Standing::WithoutQuorum,
+            Some(GroupConfirmation { index: None, .. }) => None,
             // What is still to be applied, such as a catalog, does not concern senders.
-            Some(Confirmation { digest, .. }) if !of_list && self.has_digest(digest) => {
+            Some(GroupConfirmation { digest, .. }) if !of_list && self.has_digest(digest) => {
                 return Standing::Current(asked_at);
             }
-            Some(Confirmation { index, .. }) => {
+            Some(GroupConfirmation { index, .. }) => {
                 let reached = timeout(STEP_MAX, group.applied().wait_for(|applied| *applied >= index))
                     .await
                     .is_ok_and(|it| it.is_ok());

@@ -8,7 +8,7 @@ use std::time::Duration;
 use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::read_clock;
 use baton_rpc::peer::system::{self, SystemWrite};
 use futures::future::join_all;
@@ -76,7 +76,9 @@ impl SystemGroup {
         if self.led().is_none() || self.topology().nodes.get(&node).is_some_and(|known| known.peer_address == address) {
             return Ok(());
         }
-        self.administer(Call::new("configure", &Actor::node(node)), |placing| placing.change_address(node, address))
-            .await
+        self.administer(Call::new("configure", &AuditActor::node(node)), |placing| {
+            placing.change_address(node, address)
+        })
+        .await
     }
 }

@@ -13,7 +13,7 @@ use baton_model::profile::SendingPause;
 use baton_placement::balancer::Balancer;
 use baton_placement::operation::Operation;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::rebuilds::RebuildRecord;
 use baton_storage::records::splits::SplitRecord;
 use baton_storage::records::{
@@ -43,7 +43,7 @@ pub struct Call {
 
 impl Call {
     /// A call of `action` by `by`.
-    pub fn new(action: impl Into<String>, by: &Actor) -> Self {
+    pub fn new(action: impl Into<String>, by: &AuditActor) -> Self {
         Self { by: by.to_string(), action: action.into() }
     }
 }

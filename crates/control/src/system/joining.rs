@@ -4,7 +4,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId};
 use baton_ports::errors::MembershipError;
 use baton_rpc::peer::channels::PeerChannels;
-use baton_rpc::peer::join::{JoinRequest, Joined};
+use baton_rpc::peer::join::{JoinRequest, JoinResponse};
 use baton_storage::records::{NodeRecord, cluster_write, node_write};
 
 use super::SystemGroup;
@@ -15,7 +15,7 @@ impl SystemGroup {
     /// Gives the caller its number. The same nonce gets the same one; a node whose disk was wiped has another nonce and
     /// becomes another node, because what its old replica promised is forgotten. At the address of a member it may join only while that
     /// member is silent and the address leads to the caller, and then replaces it.
-    pub async fn join(&self, request: JoinRequest, peers: &PeerChannels) -> Result<Joined, MembershipError> {
+    pub async fn join(&self, request: JoinRequest, peers: &PeerChannels) -> Result<JoinResponse, MembershipError> {
         if !is_nonce(&request.nonce) {
             let message = "is invalid: generate 32 random hexadecimal digits, and store them before calling".to_owned();
             return Err(MembershipError::Invalid { field: "nonce", message });
@@ -48,7 +48,13 @@ impl SystemGroup {
         let id = cluster.cluster;
         let shard_count = cluster.shard_count;
         let is_closed = topology.keyring.is_secured;
-        let joined = |node, system_replica| Joined { cluster: Some(id), node, system_replica, shard_count, is_closed };
+        let joined = |node, system_replica| JoinResponse {
+            cluster: Some(id),
+            node,
+            system_replica,
+            shard_count,
+            is_secured: is_closed,
+        };
         if let Some(known) = topology.nodes.values().find(|node| node.nonce == request.nonce) {
             return Ok(joined(known.node, known.system_replica));
         }
@@ -100,7 +106,7 @@ impl SystemGroup {
         let is_there = |node: &NodeId| topology.nodes[node].peer_address == request.peer_address;
         topology.cluster.as_ref().is_some_and(|cluster| cluster.token_hash == hash(&request.token))
             && self.away(&topology).iter().any(is_there)
-            && address_proof::leads_to(peers.dialled(&request.peer_address), &request.nonce).await
+            && address_proof::leads_to(peers.dial_address(&request.peer_address), &request.nonce).await
     }
 }
 

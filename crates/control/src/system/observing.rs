@@ -10,7 +10,7 @@ use baton_consensus::state_machine::generations::GroupId;
 use baton_model::ids::NodeId;
 use baton_placement::observed::{NodeStatus, ObservedState, RaftGroup, ReplicaStatus};
 use baton_rpc::peer::PeerChannels;
-use baton_rpc::peer::clock::{PeerClock, read_clock};
+use baton_rpc::peer::clock::{PeerReport, read_clock};
 use baton_storage::log::disk_guard::DiskSpace;
 use baton_storage::records::{NodeRecord, NodeRestriction};
 use futures::future::join_all;
@@ -111,7 +111,7 @@ impl SystemGroup {
     }
 
     /// Asks one node for its clock and status, and remembers the outcome.
-    pub async fn poll(&self, node: &NodeRecord) -> Option<PeerClock> {
+    pub async fn poll(&self, node: &NodeRecord) -> Option<PeerReport> {
         match read_clock(&self.local.channels, node.node, &node.peer_address, RESPONSE_MAX).await {
             Ok(mut response) => {
                 if response.removed {
@@ -129,7 +129,7 @@ impl SystemGroup {
                 if error.removed {
                     self.note_removed();
                 }
-                if let Some(occupant) = error.answered_by {
+                if let Some(occupant) = error.responding_node {
                     self.note_occupant(&node.peer_address, occupant).await;
                 }
                 self.peers.missed(node.node, &error);

@@ -14,7 +14,7 @@ use baton_model::source::PartitionId;
 use baton_model::text_id::CustomerId;
 use baton_placement::balancer::Balancer;
 use baton_placement::operation::{Operation, OperationId};
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
 use baton_storage::records::job_runs::{JobRun, job_runs};
 use baton_storage::records::rebuilds::{RebuildRecord, rebuilds};
@@ -266,7 +266,7 @@ impl SystemGroup {
     }
 
     /// Notes where customer time was stepped to. Only the leader can.
-    pub async fn write_test_clock(&self, to: Timestamp, by: &Actor) -> Result<(), WriteError> {
+    pub async fn write_test_clock(&self, to: Timestamp, by: &AuditActor) -> Result<(), WriteError> {
         let mut writer = self.writer().await?;
         let unread = |error: SystemRowsError| WriteError::Unknown { reason: error.to_string() };
         let known = self.read_topology().await.map_err(unread)?;

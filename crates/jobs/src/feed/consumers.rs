@@ -6,9 +6,9 @@ use baton_control::system::audit::Call;
 use baton_model::feed::{CHANGE_TYPES, FeedCursor, FeedCursorError};
 use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::{RequestError, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::{RequestError, invalid_field};
+use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows, ConsumerRecord, ConsumerSettings};
 use baton_wire::pb::v1 as pb;
 
@@ -31,7 +31,7 @@ const RENEW_AFTER: Duration = Duration::from_hours(1);
 
 impl Feed {
     /// Registers a consumer, or changes its settings.
-    pub async fn create(&self, request: pb::CreateConsumerRequest, by: &Actor) -> Result<pb::Consumer, Failure> {
+    pub async fn create(&self, request: pb::CreateConsumerRequest, by: &AuditActor) -> Result<pb::Consumer, RpcError> {
         let settings = self.parse(&request)?;
         let _lock = self.progress.consumers_lock.lock().await;
         let all = self.consumers().await?;
@@ -61,7 +61,7 @@ impl Feed {
     }
 
     /// Starts a consumer again at the present.
-    pub async fn reset(&self, request: pb::ResetConsumerRequest, by: &Actor) -> Result<pb::Consumer, Failure> {
+    pub async fn reset(&self, request: pb::ResetConsumerRequest, by: &AuditActor) -> Result<pb::Consumer, RpcError> {
         check_name(&request.name)?;
         let _lock = self.progress.consumers_lock.lock().await;
         let mut record = self.consumer(&request.name).await?;
@@ -71,26 +71,26 @@ impl Feed {
     }
 
     /// Deletes a consumer.
-    pub async fn delete(&self, name: &str, by: &Actor) -> Result<(), Failure> {
+    pub async fn delete(&self, name: &str, by: &AuditActor) -> Result<(), RpcError> {
         let _lock = self.progress.consumers_lock.lock().await;
         self.audit("feed delete", by, &self.consumer(name).await?.settings).await?;
         Ok(self.write_list(vec![rows::consumer_write(name, None)]).await?)
     }
 
     /// Stores the cursor of a consumer that reads the feed itself.
-    pub async fn acknowledge(&self, name: &str, cursor: &str) -> Result<(), Failure> {
+    pub async fn acknowledge(&self, name: &str, cursor: &str) -> Result<(), RpcError> {
         if let Some(provider) = self.consumer(name).await?.settings.provider {
             return Err(ClusterError::refused(format!("Baton sends the changes of `{name}` to provider `{provider}`: create a consumer without a provider to read them")).into());
         }
         self.save(name, &self.decrypt(cursor).await?).await
     }
 
-    pub(super) async fn save(&self, name: &str, cursor: &FeedCursor) -> Result<(), Failure> {
+    pub(super) async fn save(&self, name: &str, cursor: &FeedCursor) -> Result<(), RpcError> {
         let _lock = self.progress.consumers_lock.lock().await;
         let record = self.consumer(name).await?;
         let stored = self.cursor_of(&record).await?;
         if stored.origin != cursor.origin {
-            return Err(Failure::Feed(FeedCursorError::Reset));
+            return Err(RpcError::Feed(FeedCursorError::Reset));
         }
         if stored != *cursor {
             self.store(&ConsumerRecord { cursor: self.encrypt(cursor)?, ..record }).await?;
@@ -120,7 +120,7 @@ impl Feed {
         Ok(all)
     }
 
-    pub(super) async fn consumer(&self, name: &str) -> Result<ConsumerRecord, Failure> {
+    pub(super) async fn consumer(&self, name: &str) -> Result<ConsumerRecord, RpcError> {
         let all = self.consumers().await?;
         let names: Vec<_> = all.iter().map(|known| known.settings.name.as_str()).collect();
         Ok(all
@@ -131,7 +131,7 @@ impl Feed {
     }
 
     /// A consumer's acknowledged cursor.
-    pub(super) async fn cursor_of(&self, record: &ConsumerRecord) -> Result<FeedCursor, Failure> {
+    pub(super) async fn cursor_of(&self, record: &ConsumerRecord) -> Result<FeedCursor, RpcError> {
         check_name(&record.settings.name)?;
         if record.cursor.is_empty() {
             return Err(ClusterError::refused(
@@ -141,12 +141,12 @@ impl Feed {
         }
         match self.decrypt(&record.cursor).await {
             // Only a restore changes the key.
-            Err(Failure::Request(_)) => Err(Failure::Feed(FeedCursorError::Restored)),
+            Err(RpcError::Request(_)) => Err(RpcError::Feed(FeedCursorError::Restored)),
             other => other,
         }
     }
 
-    async fn restart(&self, record: &mut ConsumerRecord, with_snapshot: bool) -> Result<(), Failure> {
+    async fn restart(&self, record: &mut ConsumerRecord, with_snapshot: bool) -> Result<(), RpcError> {
         record.cursor = self.encrypt(&self.open(with_snapshot).await?)?;
         Ok(self.store(record).await?)
     }
@@ -155,7 +155,7 @@ impl Feed {
         self.write_list(vec![rows::consumer_write(&record.settings.name, Some(record))]).await
     }
 
-    async fn audit(&self, action: &str, by: &Actor, settings: &ConsumerSettings) -> Result<(), ClusterError> {
+    async fn audit(&self, action: &str, by: &AuditActor, settings: &ConsumerSettings) -> Result<(), ClusterError> {
         let detail = settings
             .provider
             .as_ref()
@@ -166,7 +166,7 @@ impl Feed {
     fn parse(&self, request: &pb::CreateConsumerRequest) -> Result<ConsumerSettings, RequestError> {
         check_name(&request.name)?;
         if let Some(unknown) = request.types.iter().find(|kind| !CHANGE_TYPES.contains(&kind.as_str())) {
-            return Err(wrong(
+            return Err(invalid_field(
                 "types",
                 format!("`{unknown}` is unknown: expected some of {}", CHANGE_TYPES.join(", ")),
             ));
@@ -174,14 +174,14 @@ impl Feed {
         let retention_seconds = match request.retention_seconds {
             0 => RETENTION_DEFAULT,
             seconds @ ..=RETENTION_MAX => seconds,
-            _ => return Err(wrong("retention_seconds", "is too long: expected at most 30 days")),
+            _ => return Err(invalid_field("retention_seconds", "is too long: expected at most 30 days")),
         };
         let provider = Some(request.provider.clone()).filter(|name| !name.is_empty());
         provider
             .as_deref()
             .map(|name| self.check_provider(name))
             .transpose()
-            .map_err(|reason| wrong("provider", reason))?;
+            .map_err(|reason| invalid_field("provider", reason))?;
         let types = CHANGE_TYPES.map(str::to_owned).into_iter().filter(|kind| request.types.contains(kind)).collect();
         Ok(ConsumerSettings { name: request.name.clone(), provider, types, retention_seconds })
     }
@@ -189,12 +189,12 @@ impl Feed {
 
 fn check_name(name: &str) -> Result<(), RequestError> {
     if name == EXPORT {
-        return Err(wrong("name", "`export` is reserved for `baton export`: use another name"));
+        return Err(invalid_field("name", "`export` is reserved for `baton export`: use another name"));
     }
     if (1..=NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
     {
         return Ok(());
     }
-    Err(wrong("name", format!("expected 1 to {NAME_BYTES_MAX} letters, digits, `-` and `_`")))
+    Err(invalid_field("name", format!("expected 1 to {NAME_BYTES_MAX} letters, digits, `-` and `_`")))
 }

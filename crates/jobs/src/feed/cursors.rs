@@ -3,8 +3,8 @@
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_model::feed::{FeedCursor, FeedCursorError, FeedOrigin, FeedPosition, PartitionCursor};
 use baton_ports::errors::{AskError, ClusterError};
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows};
 use baton_wire::pb::peer::v1::FeedMode;
 use futures::future::try_join_all;
@@ -18,7 +18,7 @@ impl Feed {
     /// Turns the feed on, and returns a cursor at its end. Only the leader of the suppression list can.
     ///
     /// A consumer or a sync must exist by then, or the feed is turned off again.
-    pub(crate) async fn open(&self, with_snapshot: bool) -> Result<FeedCursor, Failure> {
+    pub(crate) async fn open(&self, with_snapshot: bool) -> Result<FeedCursor, RpcError> {
         let origin = FeedOrigin {
             incarnation: self.ensure_incarnation().await?,
             recovery: self.recovery(),
@@ -57,7 +57,7 @@ impl Feed {
     }
 
     /// Equal cursors have equal texts.
-    pub(super) fn encrypt(&self, cursor: &FeedCursor) -> Result<String, Failure> {
+    pub(super) fn encrypt(&self, cursor: &FeedCursor) -> Result<String, RpcError> {
         let (cipher, nonce_key) = self.cursor_keys()?;
         let mut bytes = Vec::from(rows::encode_cursor(cursor));
         let nonce = *hmac::sign(&nonce_key, &bytes).as_ref().first_chunk().expect("SHA-256 has 32 bytes");
@@ -69,7 +69,7 @@ impl Feed {
     }
 
     /// The cursor with today's shards, unless the cluster has lost changes since it was made.
-    pub(super) async fn decrypt(&self, text: &str) -> Result<FeedCursor, Failure> {
+    pub(super) async fn decrypt(&self, text: &str) -> Result<FeedCursor, RpcError> {
         let (cipher, _) = self.cursor_keys()?;
         let parsed = BASE64_URL_SAFE_NO_PAD.decode(text.trim()).ok().and_then(|mut bytes| {
             let (sealed, nonce) = bytes.split_last_chunk_mut()?;
@@ -77,12 +77,12 @@ impl Feed {
                 .ok()
         });
         let mut cursor = parsed.ok_or_else(|| {
-            wrong("cursor", "is not one of this cluster: expected the `cursor` of a batch, unchanged")
+            invalid_field("cursor", "is not one of this cluster: expected the `cursor` of a batch, unchanged")
         })?;
         if self.read_list(rows::incarnation).await? != Some(cursor.origin.incarnation)
             || cursor.origin.recovery != self.recovery()
         {
-            return Err(Failure::Feed(FeedCursorError::Restored));
+            return Err(RpcError::Feed(FeedCursorError::Restored));
         }
         cursor.follow_splits(&self.customers.system.topology().slots);
         Ok(cursor)

@@ -15,7 +15,7 @@ use baton_ports::errors::{AskError, ClusterError};
 use baton_ports::record_store::Records;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows};
 use baton_storage::records::feed::customers::{self, CustomerFeedEntry, FeedSubject};
 use baton_storage::records::feed::{self, FeedBatch};
@@ -55,35 +55,35 @@ impl Feed {
         &self,
         cursor: PartitionCursor,
         query: FeedQuery,
-    ) -> BoxFuture<'_, Result<(PartitionCursor, FeedPage), Failure>> {
+    ) -> BoxFuture<'_, Result<(PartitionCursor, FeedPage), RpcError>> {
         Box::pin(async move {
             if query.recovery != self.recovery() {
-                return Err(Failure::Feed(FeedCursorError::Restored));
+                return Err(RpcError::Feed(FeedCursorError::Restored));
             }
             let query = FeedQuery { cursor: rows::encode_partition(&cursor), ..query };
             let page = if let Some(slots) = cursor.slots {
                 let shard = self.customers.system.topology().slots.owner(slots.start);
                 let mut request = Request::new(query);
                 request.set_timeout(READ_MAX);
-                let read = self.forwarder.ask_leader(
+                let read = self.forwarder.serve_on_shard_leader(
                     shard,
                     request,
                     |query| self.read_here(query),
                     method!(PeerServiceClient::read_feed),
                 );
-                read.await.map_err(|status| PeerError::Answered(Box::new(status)))?.into_inner()
+                read.await.map_err(|status| PeerError::Remote(Box::new(status)))?.into_inner()
             } else {
                 self.read_here(query).await?
             };
             if page.is_expired {
-                return Err(Failure::Feed(FeedCursorError::Expired));
+                return Err(RpcError::Feed(FeedCursorError::Expired));
             }
             Ok((rows::decode_partition(&page.cursor).map_err(AskError::internal)?, page))
         })
     }
 
     /// Answers a query about a partition that this node serves.
-    pub fn read_here(&self, query: FeedQuery) -> BoxFuture<'_, Result<FeedPage, Failure>> {
+    pub fn read_here(&self, query: FeedQuery) -> BoxFuture<'_, Result<FeedPage, RpcError>> {
         Box::pin(async move {
             let cursor = rows::decode_partition(&query.cursor).map_err(AskError::internal)?;
             let served = cursor.slots.as_ref().map(|slots| self.shard_with(slots)).transpose()?;
@@ -130,7 +130,7 @@ impl Feed {
         served: Option<&ServedShard>,
         cursor: PartitionCursor,
         query: FeedQuery,
-    ) -> Result<FeedPage, Failure> {
+    ) -> Result<FeedPage, RpcError> {
         let hasher = self.list.hasher().map_err(ClusterError::from)?;
         let now = self.customers.clock.now();
         self.read_rows(served, move |records| {
@@ -145,7 +145,7 @@ impl Feed {
         &self,
         served: Option<&ServedShard>,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<T, Failure> {
+    ) -> Result<T, RpcError> {
         Ok(match served {
             Some(served) => served.read(read).await?,
             None => self.read_list(read).await?,

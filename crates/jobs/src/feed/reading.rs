@@ -7,7 +7,7 @@ use baton_model::erasure::ErasureId;
 use baton_model::feed::{FeedCursor, FeedCursorError, PartitionCursor};
 use baton_ports::errors::ClusterError;
 use baton_rpc::request::RequestError;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::limits::encoded_bytes;
 use baton_wire::pb::peer::v1::{FeedMode, FeedPage, FeedQuery};
 use baton_wire::pb::v1 as pb;
@@ -45,7 +45,7 @@ type IndexedPage = (usize, PartitionCursor, FeedPage);
 
 impl Feed {
     /// The next changes of a consumer.
-    pub async fn read(&self, request: pb::ReadFeedRequest) -> Result<pb::ChangeBatch, Failure> {
+    pub async fn read(&self, request: pb::ReadFeedRequest) -> Result<pb::ChangeBatch, RpcError> {
         let (mut cursor, query) = self.start(&request).await?;
         let (pages, caught_up) = self.read_all(&mut cursor, &query).await?;
         Ok(pb::ChangeBatch {
@@ -59,7 +59,7 @@ impl Feed {
     pub async fn follow(
         self,
         request: pb::ReadFeedRequest,
-    ) -> Result<BoxStream<'static, Result<pb::ChangeBatch, Failure>>, Failure> {
+    ) -> Result<BoxStream<'static, Result<pb::ChangeBatch, RpcError>>, RpcError> {
         let (cursor, query) = self.start(&request).await?;
         let follower = Follower {
             feed: self,
@@ -74,14 +74,15 @@ impl Feed {
     }
 
     /// Who has changed since an export's cursor. Only the leader of the suppression list can answer.
-    pub async fn list_changed(&self, cursor: &str) -> Result<pb::ListChangedResponse, Failure> {
+    pub async fn list_changed(&self, cursor: &str) -> Result<pb::ListChangedResponse, RpcError> {
         self.renew_export().await?;
         let continued = async {
             let mut cursor = self.decrypt(cursor).await?;
             Ok((self.subjects(&mut cursor, FeedMode::Subjects).await?, cursor))
         };
         let continued = continued.await;
-        let restarted = matches!(continued, Err(Failure::Feed(_) | Failure::Request(RequestError::Field { .. })));
+        let restarted =
+            matches!(continued, Err(RpcError::Feed(_) | RpcError::Request(RequestError::InvalidField { .. })));
         let (subjects, cursor) = if restarted {
             (Subjects { is_at_end: true, ..Subjects::default() }, self.open(false).await?)
         } else {
@@ -105,7 +106,7 @@ impl Feed {
     }
 
     /// The next subjects after a cursor, which is advanced.
-    pub(crate) async fn subjects(&self, cursor: &mut FeedCursor, mode: FeedMode) -> Result<Subjects, Failure> {
+    pub(crate) async fn subjects(&self, cursor: &mut FeedCursor, mode: FeedMode) -> Result<Subjects, RpcError> {
         let (pages, is_at_end) = self.read_all(cursor, &query(cursor.origin, mode)).await?;
         let mut subjects = Subjects { is_at_end, ..Subjects::default() };
         for page in pages {
@@ -121,7 +122,7 @@ impl Feed {
         &self,
         cursor: &mut FeedCursor,
         query: &FeedQuery,
-    ) -> Result<(Vec<FeedPage>, bool), Failure> {
+    ) -> Result<(Vec<FeedPage>, bool), RpcError> {
         cursor.follow_splits(&self.customers.system.topology().slots);
         let reads: Vec<_> =
             cursor.partitions.iter().map(|partition| self.read_partition(partition.clone(), query.clone())).collect();
@@ -143,14 +144,14 @@ impl Feed {
     }
 
     /// The cursor at which a request starts, and the query for its consumer's changes.
-    pub(super) async fn start(&self, request: &pb::ReadFeedRequest) -> Result<(FeedCursor, FeedQuery), Failure> {
+    pub(super) async fn start(&self, request: &pb::ReadFeedRequest) -> Result<(FeedCursor, FeedQuery), RpcError> {
         let record = self.consumer(&request.consumer).await?;
         let mut cursor = self.cursor_of(&record).await?;
         let origin = cursor.origin;
         if !request.cursor.is_empty() {
             cursor = match self.decrypt(&request.cursor).await {
                 Ok(given) if given.origin == origin => given,
-                Ok(_) | Err(Failure::Feed(_)) => return Err(Failure::Feed(FeedCursorError::Reset)),
+                Ok(_) | Err(RpcError::Feed(_)) => return Err(RpcError::Feed(FeedCursorError::Reset)),
                 Err(error) => return Err(error),
             };
         }
@@ -163,7 +164,7 @@ impl Feed {
         index: usize,
         cursor: PartitionCursor,
         query: FeedQuery,
-    ) -> BoxStream<'static, Result<IndexedPage, Failure>> {
+    ) -> BoxStream<'static, Result<IndexedPage, RpcError>> {
         stream::try_unfold((self, cursor, query), move |(feed, cursor, query)| async move {
             if query.wait {
                 sleep(READ_PAUSE).await;
@@ -175,7 +176,7 @@ impl Feed {
                         let query = FeedQuery { wait: page.is_at_end, ..query };
                         return Ok(Some(((index, next.clone(), page), (feed, next, query))));
                     }
-                    Err(error @ Failure::Feed(_)) => return Err(error),
+                    Err(error @ RpcError::Feed(_)) => return Err(error),
                     Err(error) if failing_since.get_or_insert_with(Instant::now).elapsed() > FAILING_MAX => {
                         return Err(ClusterError::unavailable(error).into());
                     }
@@ -193,14 +194,14 @@ struct Follower {
     name: String,
     cursor: FeedCursor,
     query: FeedQuery,
-    pages: BoxStream<'static, Vec<Result<IndexedPage, Failure>>>,
+    pages: BoxStream<'static, Vec<Result<IndexedPage, RpcError>>>,
     /// Whether each partition has been read to its end once.
     has_ended: Vec<bool>,
     heartbeat_at: Instant,
 }
 
 impl Follower {
-    async fn next(&mut self) -> Result<pb::ChangeBatch, Failure> {
+    async fn next(&mut self) -> Result<pb::ChangeBatch, RpcError> {
         let was_caught_up = self.is_caught_up();
         let mut changes = Vec::new();
         while changes.is_empty() && self.is_caught_up() == was_caught_up {
@@ -238,7 +239,7 @@ impl Follower {
         }
     }
 
-    async fn check_consumer(&mut self) -> Result<(), Failure> {
+    async fn check_consumer(&mut self) -> Result<(), RpcError> {
         let request =
             pb::ReadFeedRequest { workspace: 0, consumer: self.name.clone(), cursor: self.feed.encrypt(&self.cursor)? };
         let (_, query) = self.feed.start(&request).await?;

@@ -8,7 +8,7 @@ use std::time::Duration;
 use baton_model::feed::FeedPosition;
 use baton_model::ids::Epoch;
 use baton_ports::errors::{AskError, ClusterError};
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::feed;
 use baton_worker::shards::ServedShard;
@@ -24,7 +24,7 @@ const SYNC_RETENTION_SECONDS: u32 = 60 * 60;
 
 impl Feed {
     /// Returns the end of the feed of a shard, or else of the suppression list.
-    pub(super) async fn turn_on(&self, served: Option<&ServedShard>) -> Result<FeedPosition, Failure> {
+    pub(super) async fn turn_on(&self, served: Option<&ServedShard>) -> Result<FeedPosition, RpcError> {
         let _lock = self.lock_of(served).lock().await;
         let gate = self.group_of(served)?.gate();
         let (position, switch) = self.read_rows(served, move |records| feed::open(records, gate)).await?;
@@ -47,7 +47,7 @@ impl Feed {
         }
     }
 
-    async fn trim(&self, served: Option<&ServedShard>) -> Result<(), Failure> {
+    async fn trim(&self, served: Option<&ServedShard>) -> Result<(), RpcError> {
         let group = self.group_of(served)?;
         // This needs no round of heartbeats, so an idle cluster stays quiet.
         let is_unused = group.read(|records| Ok(feed::is_unused(records))).await;
@@ -88,7 +88,7 @@ impl Feed {
         served: Option<&ServedShard>,
         epoch: Epoch,
         writes: Vec<RowWrite>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let Some(served) = served else { return Ok(self.write_list(writes).await?) };
         if writes.is_empty() || served.handle.write(epoch, writes).await {
             return Ok(());

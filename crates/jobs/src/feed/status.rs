@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_ports::errors::ClusterError;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{ConsumerRecord, ConsumerSettings};
 use baton_wire::pb::peer::v1::FeedMode;
 use baton_wire::pb::v1 as pb;
@@ -37,7 +37,7 @@ impl Feed {
         let lag_seconds = measured.as_ref().map_or(0, |(lag, _)| *lag);
         let (state, error) = match measured {
             _ if name == EXPORT => ("untracked", None),
-            Err(Failure::Feed(interruption)) => ("interrupted", Some(interruption.to_string())),
+            Err(RpcError::Feed(interruption)) => ("interrupted", Some(interruption.to_string())),
             Err(error) => ("failing", Some(error.to_string())),
             Ok(_) if failure.is_some() => ("failing", failure),
             Ok(_) if lag_seconds >= BEHIND_SECONDS => ("behind", None),
@@ -65,7 +65,7 @@ impl Feed {
     }
 
     /// The lag in seconds, and whether the snapshot is unfinished.
-    async fn measure(&self, record: &ConsumerRecord) -> Result<(u64, bool), Failure> {
+    async fn measure(&self, record: &ConsumerRecord) -> Result<(u64, bool), RpcError> {
         let mut cursor = self.cursor_of(record).await?;
         let query = query(cursor.origin, FeedMode::Lag);
         let (pages, _) = self.read_all(&mut cursor, &query).await?;

@@ -12,7 +12,7 @@ use baton_model::feed::{FeedCursor, FeedCursorError};
 use baton_model::ids::SendId;
 use baton_model::redaction::redacted;
 use baton_ports::channel::{Delivery, FeedNotice, Outcome, Rendered};
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows, ConsumerSettings};
 use baton_wire::pb::peer::v1::{FeedMode, FeedQuery};
 use baton_wire::pb::v1 as pb;
@@ -109,7 +109,7 @@ impl Webhook {
         let mut is_told = false;
         let mut pause = SAVE_EVERY;
         loop {
-            if let Err(Failure::Feed(interruption @ (FeedCursorError::Expired | FeedCursorError::Restored))) =
+            if let Err(RpcError::Feed(interruption @ (FeedCursorError::Expired | FeedCursorError::Restored))) =
                 self.deliver(&mut is_told).await
                 && !is_told
             {
@@ -127,7 +127,7 @@ impl Webhook {
     }
 
     /// Delivers from the stored cursor until a shard is split, or the cursor becomes invalid. `is_told` is cleared once it is known to be valid.
-    async fn deliver(&self, is_told: &mut bool) -> Result<(), Failure> {
+    async fn deliver(&self, is_told: &mut bool) -> Result<(), RpcError> {
         let (start, query) = self
             .feed
             .start(&pb::ReadFeedRequest { consumer: self.settings.name.clone(), ..Default::default() })
@@ -161,7 +161,7 @@ impl Webhook {
         index: usize,
         cursor: &Mutex<FeedCursor>,
         query: &FeedQuery,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let mut accepted = BTreeSet::new();
         let mut retry = READ_PAUSE;
         loop {
@@ -169,7 +169,7 @@ impl Webhook {
             let (next, page) = match self.feed.read_partition(position, FeedQuery { wait: true, ..query.clone() }).await
             {
                 Ok(read) => read,
-                Err(error @ Failure::Feed(_)) => return Err(error),
+                Err(error @ RpcError::Feed(_)) => return Err(error),
                 Err(_) => {
                     sleep(READ_PAUSE).await;
                     continue;

@@ -11,10 +11,10 @@ use baton_model::span::CalendarSpan;
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_stats::Calendar;
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail};
 use baton_wire::pb::v1 as pb;
@@ -45,7 +45,7 @@ pub(super) fn users(definitions: &Definitions) -> impl Iterator<Item = &JourneyI
 }
 
 impl Models {
-    pub(super) async fn fit_engagement(&self, deadline: Deadline, model: &Model<'_>) -> Result<Fitted, Failure> {
+    pub(super) async fn fit_engagement(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<Fitted, RpcError> {
         let forwarder = &self.forwarder;
         let counted = self.count(forwarder, deadline, &pb::CountEngagementRequest::default()).await?;
         let all = from_pb(&counted.all.unwrap_or_default());
@@ -77,16 +77,16 @@ impl Models {
     pub async fn count(
         &self,
         forwarder: &Forwarder,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::CountEngagementRequest,
-    ) -> Result<pb::EngagementCounts, Failure> {
+    ) -> Result<pb::EngagementCounts, RpcError> {
         let here = async {
             let candidate = request.test.as_ref().map(|counts| from_pb(counts).fit());
             let calendar = self.customers.calendar();
             Ok(sum(self.customers.walk_led(move |records| scan(records, candidate.as_ref(), &calendar)).await?))
         };
         let there = method!(ModelServiceClient::count_engagement);
-        forwarder.ask_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await
+        forwarder.query_all_leaders(deadline, request, here, there, |parts| Ok(sum(parts))).await
     }
 }
 

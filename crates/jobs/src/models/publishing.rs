@@ -5,9 +5,9 @@ use baton_learning::{Fit, classifier};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::plural::counted;
 use baton_ports::errors::DefinitionsError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::{FIT, LEARNING, OPEN, is_fit};
 
@@ -20,7 +20,7 @@ pub const FITS_MAX: usize = 20;
 
 impl Models {
     /// Publishes or proposes a new fit, as its model says.
-    pub async fn submit(&self, model: &Model<'_>, fitted: Fitted) -> Result<pb::FitModelResponse, Failure> {
+    pub async fn submit(&self, model: &Model<'_>, fitted: Fitted) -> Result<pb::FitModelResponse, RpcError> {
         let without_fit =
             |result: &str, detail| pb::FitModelResponse { result: result.to_owned(), detail, ..Default::default() };
         let (fit, _held) = match fitted {
@@ -45,7 +45,7 @@ impl Models {
         };
         let doubt = doubt(model, &fit);
         if model.is_automatic() && doubt.is_none() {
-            return Ok(self.publish_fit(&fit, Actor::component("standing approval (approve: automatic)")).await?);
+            return Ok(self.publish_fit(&fit, AuditActor::component("standing approval (approve: automatic)")).await?);
         }
         let number = fit.number;
         let proposal = self.propose_fit(model, &fit).await?;
@@ -55,7 +55,11 @@ impl Models {
     }
 
     /// Refused if another fit of the model has been published since this one was begun.
-    pub(super) async fn publish_fit(&self, fit: &Fit, by: Actor) -> Result<pb::FitModelResponse, DefinitionsError> {
+    pub(super) async fn publish_fit(
+        &self,
+        fit: &Fit,
+        by: AuditActor,
+    ) -> Result<pb::FitModelResponse, DefinitionsError> {
         let ApplyReport { version, .. } = self.backend.publish(ApplyRequest { wait: true, by, ..request(fit) }).await?;
         let detail = format!("fit {} is published as version {version}", fit.number);
         Ok(pb::FitModelResponse { result: "published".to_owned(), detail, number: fit.number, proposal: 0 })
@@ -66,13 +70,13 @@ impl Models {
         &self,
         model: &Model<'_>,
         number: u32,
-        by: Actor,
-    ) -> Result<pb::FitModelResponse, Failure> {
+        by: AuditActor,
+    ) -> Result<pb::FitModelResponse, RpcError> {
         let fits = self.store().fits(model.id.as_str(), FITS_MAX).await?;
         let Some(earlier) = fits.iter().filter_map(|(_, document)| document.fit()).find(|fit| fit.number == number)
         else {
             let message = format!("{number} is not among the latest fits: see `baton model show {}`", model.id);
-            return Err(wrong("number", message).into());
+            return Err(invalid_field("number", message).into());
         };
         let next = model.next_fit();
         let mut fit = Fit { number: next.number, based_on: next.based_on, ..earlier.clone() };
@@ -84,13 +88,13 @@ impl Models {
                 let message = format!(
                     "fit {number} does not match the split's current seed, variants and `learn`: choose a later one"
                 );
-                return Err(wrong("number", message).into());
+                return Err(invalid_field("number", message).into());
             }
             restored.stopped = split.stops(split.fit(model.definitions)).into_iter().cloned().collect();
         }
         if matches!(model.learner, Learner::Score(prediction) if prediction.points(Some(earlier)).is_none()) {
             let message = format!("fit {number} was learned for other `predicts` or `signals`: choose a later one");
-            return Err(wrong("number", message).into());
+            return Err(invalid_field("number", message).into());
         }
         let _held = self.store().hold_tables().await;
         if let Some(digest) = &fit.table
@@ -98,13 +102,13 @@ impl Models {
         {
             let message =
                 format!("fit {number} is too old: only the latest three of a {} can be restored", model.kind());
-            return Err(wrong("number", message).into());
+            return Err(invalid_field("number", message).into());
         }
         Ok(self.publish_fit(&fit, by).await?)
     }
 
     /// Stores a proposal in place of the open one, and gives its number.
-    async fn propose_fit(&self, model: &Model<'_>, fit: &Fit) -> Result<u64, Failure> {
+    async fn propose_fit(&self, model: &Model<'_>, fit: &Fit) -> Result<u64, RpcError> {
         let changes = self.backend.publish(ApplyRequest { dry_run: true, ..request(fit) }).await?.changed;
         let learned_for = match model.learner {
             Learner::Split(split) => Some(format!("Journey/{}", split.journey.id)),
@@ -134,7 +138,7 @@ impl Models {
         for earlier in proposals_of(model, &self.store().proposals().await?) {
             if earlier.state == OPEN && earlier.number < number {
                 self.store()
-                    .reject(earlier.number, &Actor::component(LEARNING), format!("Replaced by proposal {number}"))
+                    .reject(earlier.number, &AuditActor::component(LEARNING), format!("Replaced by proposal {number}"))
                     .await?;
             }
         }

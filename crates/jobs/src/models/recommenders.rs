@@ -9,10 +9,10 @@ use baton_learning::{Fit, Table};
 use baton_model::text_id::RecommenderId;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
@@ -30,7 +30,7 @@ const BYTES_MAX: usize = 8 << 20;
 const ITEMS_MAX: usize = 2 * LATEST_MAX;
 
 impl Models {
-    pub(super) async fn fit_recommender(&self, deadline: Deadline, model: &Model<'_>) -> Result<Fitted, Failure> {
+    pub(super) async fn fit_recommender(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<Fitted, RpcError> {
         let request = pb::SampleBasketsRequest { workspace: 0, id: model.id.to_string() };
         let sample = self.sample(&self.forwarder, deadline, &request).await?.baskets.into_iter();
         let baskets: Vec<_> =
@@ -54,14 +54,14 @@ impl Models {
     pub async fn sample(
         &self,
         forwarder: &Forwarder,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::SampleBasketsRequest,
-    ) -> Result<pb::Baskets, Failure> {
+    ) -> Result<pb::Baskets, RpcError> {
         let join = |parts: Vec<pb::Baskets>| {
             Ok(pb::Baskets { baskets: parts.into_iter().flat_map(|it| it.baskets).collect() })
         };
         forwarder
-            .ask_leaders(
+            .query_all_leaders(
                 deadline,
                 request,
                 self.sample_here(&request.id),
@@ -71,7 +71,7 @@ impl Models {
             .await
     }
 
-    async fn sample_here(&self, id: &str) -> Result<pb::Baskets, Failure> {
+    async fn sample_here(&self, id: &str) -> Result<pb::Baskets, RpcError> {
         let (_, recommender) = self.recommender(id)?;
         let now = self.customers.clock.now();
         let shards = self.customers.led().len();

@@ -8,9 +8,9 @@ use baton_control::definitions::requests::{ApplyRequest, Deleting};
 use baton_journey::document::DocumentKind;
 use baton_model::format::DataFormat;
 use baton_model::text_id::FitId;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::{CALL_MAX, Deadline, WALK_MAX};
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline, SCAN_TIMEOUT_MAX};
+use baton_rpc::status::RpcError;
 use baton_stats::Calendar;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -56,7 +56,7 @@ impl Models {
         let library = self.store().newest();
         let mut result = Ok(());
         for model in Model::all(library.current()) {
-            let guarded = self.guard(Deadline::after(CALL_MAX), &model).await;
+            let guarded = self.guard(CallDeadline::after(CALL_TIMEOUT_MAX), &model).await;
             result = result.and(guarded.map_err(|failure| format!("model {}: {failure}", model.id)));
         }
         result
@@ -81,7 +81,7 @@ impl Models {
         id: &FitId,
         calendar: &Calendar,
         attempts: &mut BTreeMap<FitId, Timestamp>,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let library = self.store().newest();
         let Some((model, every)) =
             Model::named(library.current(), id.as_str()).ok().and_then(|it| it.every().map(|every| (it, every)))
@@ -99,7 +99,7 @@ impl Models {
         let last = last.filter(|_| !is_void);
         let is_due =
             last.is_none_or(|last| calendar.day(every.after(last, &calendar.zone)) <= calendar.day(calendar.now));
-        let deadline = Deadline::after(WALK_MAX);
+        let deadline = CallDeadline::after(SCAN_TIMEOUT_MAX);
         let waits = !model.is_automatic() && proposed.iter().any(|proposal| proposal.state == OPEN);
         if !is_due || waits || !self.is_in_use(deadline, &model).await? {
             return Ok(());
@@ -119,7 +119,7 @@ impl Models {
     }
 
     /// Customers are not scanned for journeys that have never had a message.
-    async fn is_in_use(&self, deadline: Deadline, model: &Model<'_>) -> Result<bool, Failure> {
+    async fn is_in_use(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<bool, RpcError> {
         if !matches!(model.learner, Learner::Engagement) {
             return Ok(true);
         }
@@ -128,7 +128,7 @@ impl Models {
         Ok(engagement::users(model.definitions).any(|journey| has_sent(journey.as_str())))
     }
 
-    async fn delete_unused(&self, used: &[FitId], now: Timestamp) -> Result<(), Failure> {
+    async fn delete_unused(&self, used: &[FitId], now: Timestamp) -> Result<(), RpcError> {
         let library = self.store().newest();
         for id in library.current().fits.keys() {
             let is_old = async || {
@@ -138,7 +138,7 @@ impl Models {
             if !used.contains(id) && is_old().await {
                 let delete = Deleting::Named(vec![(DocumentKind::Fit.name().to_owned(), id.to_string())]);
                 self.backend
-                    .publish(ApplyRequest { delete, by: Actor::component(LEARNING), ..ApplyRequest::default() })
+                    .publish(ApplyRequest { delete, by: AuditActor::component(LEARNING), ..ApplyRequest::default() })
                     .await?;
             }
         }

@@ -9,11 +9,11 @@ use baton_learning::fit::Quality;
 use baton_learning::score::{self, CASES_MIN, Learned, Pattern};
 use baton_model::bucket::HashVersion;
 use baton_ports::record_store::Records;
-use baton_rpc::deadline::Deadline;
+use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::model_service_client::ModelServiceClient;
@@ -40,10 +40,10 @@ type Counts = BTreeMap<(u64, bool), (u64, u64)>;
 impl Models {
     pub(super) async fn fit_score(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         model: &Model<'_>,
         prediction: &Prediction,
-    ) -> Result<Fitted, Failure> {
+    ) -> Result<Fitted, RpcError> {
         let id = model.id.to_string();
         let digest = prediction.digest.clone();
         let request = pb::CountSignalsRequest { workspace: 0, id, digest };
@@ -86,27 +86,29 @@ impl Models {
     pub async fn count_patterns(
         &self,
         forwarder: &Forwarder,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &pb::CountSignalsRequest,
-    ) -> Result<pb::SignalCounts, Failure> {
+    ) -> Result<pb::SignalCounts, RpcError> {
         let there = method!(ModelServiceClient::count_signals);
-        forwarder.ask_leaders(deadline, request, self.count_here(request), there, |parts| Ok(sum(parts))).await
+        forwarder.query_all_leaders(deadline, request, self.count_here(request), there, |parts| Ok(sum(parts))).await
     }
 
     async fn count_here(
         &self,
         pb::CountSignalsRequest { id, digest, .. }: &pb::CountSignalsRequest,
-    ) -> Result<pb::SignalCounts, Failure> {
+    ) -> Result<pb::SignalCounts, RpcError> {
         let world = Arc::new(self.customers.world());
         let library = self.store().newest();
         let led = self.customers.led();
         let found = library.current().scores.get(id.as_str()).and_then(|it| Some((&it.rule, it.prediction.as_ref()?)));
         let (rule, prediction) =
-            found.ok_or_else(|| wrong("id", format!("`{id}` is not a published score with `predicts`")))?;
+            found.ok_or_else(|| invalid_field("id", format!("`{id}` is not a published score with `predicts`")))?;
         if !digest.is_empty() && *digest != prediction.digest {
-            return Err(
-                wrong("digest", format!("is not that of the score `{id}`, which has just changed: try again")).into()
-            );
+            return Err(invalid_field(
+                "digest",
+                format!("is not that of the score `{id}`, which has just changed: try again"),
+            )
+            .into());
         }
         let most = PATTERNS_MAX / led.len().max(1);
         let rule = Arc::clone(rule);

@@ -6,9 +6,9 @@ use baton_learning::split::{self, GOALS_MIN, Period, SplitFit, Tally, UNITS_MIN}
 use baton_learning::{Fit, real};
 use baton_model::send::MessageStatus;
 use baton_model::text_id::SegmentId;
-use baton_rpc::actor::Actor;
-use baton_rpc::deadline::Deadline;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::deadline::CallDeadline;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::LEARNING;
 use baton_wire::summary::{verdict_name, what_to_check};
@@ -27,10 +27,10 @@ const CHANGE_MIN: f64 = 0.02;
 impl Models {
     pub(super) async fn fit_split(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         model: &Model<'_>,
         adaptive: AdaptiveSplit<'_>,
-    ) -> Result<Fitted, Failure> {
+    ) -> Result<Fitted, RpcError> {
         let AdaptiveSplit { journey, step, split, .. } = adaptive;
         let Some(learn) = split.learn() else { return Ok(Fitted::NotLearning) };
         let request = pb::StatsRequest {
@@ -88,7 +88,7 @@ impl Models {
     }
 
     /// Stops the variants that exceed a guardrail, except the last one, and leaves a note for the journey's owner.
-    pub async fn guard(&self, deadline: Deadline, model: &Model<'_>) -> Result<(), Failure> {
+    pub async fn guard(&self, deadline: CallDeadline, model: &Model<'_>) -> Result<(), RpcError> {
         let Some(adaptive) = model.split().filter(|it| !it.adaptation.guardrails.is_empty()) else { return Ok(()) };
         let split = adaptive.split;
         let current = adaptive.split.fit(model.definitions);
@@ -123,7 +123,7 @@ impl Models {
             let split = Some(SplitFit { seed: split.seed.clone(), weights, stopped });
             self.publish_fit(
                 &Fit { number: next.number, based_on: next.based_on, split, ..fit },
-                Actor::component("guardrail"),
+                AuditActor::component("guardrail"),
             )
             .await?;
         }

@@ -5,9 +5,9 @@ use baton_model::format::DataFormat;
 use baton_model::sync::{BrakeState, ExternalList, SyncBrake};
 use baton_model::text_id::SyncId;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
-use baton_rpc::request::wrong;
-use baton_rpc::status::Failure;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::request::invalid_field;
+use baton_rpc::status::RpcError;
 use baton_storage::records::syncs::{self as rows, ListControl};
 use baton_wire::pb::v1 as pb;
 
@@ -36,17 +36,17 @@ impl Syncs {
         &self,
         control: Control,
         request: pb::ControlSyncRequest,
-        by: &Actor,
-    ) -> Result<pb::ControlSyncResponse, Failure> {
+        by: &AuditActor,
+    ) -> Result<pb::ControlSyncResponse, RpcError> {
         self.system.check_format(DataFormat::FEED)?;
-        let id = SyncId::new(&request.sync).map_err(|error| wrong("sync", error))?;
+        let id = SyncId::new(&request.sync).map_err(|error| invalid_field("sync", error))?;
         let may_be_unknown = match control {
             Control::Pause => request.unpublished,
             Control::Resume => self.paused().await?.contains(&id),
             Control::Resync | Control::Confirm => false,
         };
         let mut lists = match self.lists_of(id.as_str()).await {
-            Err(Failure::Ask(_)) if may_be_unknown => Vec::new(),
+            Err(RpcError::Shard(_)) if may_be_unknown => Vec::new(),
             lists => lists?,
         };
         if control == Control::Confirm {
@@ -89,7 +89,7 @@ impl Syncs {
     }
 
     /// Gives up emptying the former lists of a sync.
-    pub async fn abandon(&self, sync: &str, by: &Actor) -> Result<pb::AbandonListsResponse, Failure> {
+    pub async fn abandon(&self, sync: &str, by: &AuditActor) -> Result<pb::AbandonListsResponse, RpcError> {
         let mut former = self.lists().await?;
         former.retain(|_, list| {
             list.sync.is_none()
@@ -112,7 +112,7 @@ impl Syncs {
     }
 
     /// The current and the former lists of a sync. Fails if there are none.
-    pub(super) async fn lists_of(&self, sync: &str) -> Result<Vec<List>, Failure> {
+    pub(super) async fn lists_of(&self, sync: &str) -> Result<Vec<List>, RpcError> {
         let (own, others): (Vec<_>, Vec<_>) =
             self.lists().await?.into_values().partition(|list| list.record.sync.as_str() == sync);
         let known: Vec<_> = others.iter().map(|list| list.record.sync.as_str()).collect();

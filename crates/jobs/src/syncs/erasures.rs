@@ -11,7 +11,7 @@ use baton_model::sync::MemberResponse;
 use baton_ports::errors::AskError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::syncs::{self as rows, SyncedListRecord, holders};
 use baton_storage::records::{ReadRowError, erasures, receipts};
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
@@ -75,7 +75,7 @@ impl Syncs {
         }
         for (shard, request) in requests {
             let request = Request::new(peer::ErasureRequeue { shard: shard.0, ..request });
-            let asked = self.forwarder.ask_leader(
+            let asked = self.forwarder.serve_on_shard_leader(
                 shard,
                 request,
                 |request| self.requeue_here(request),
@@ -87,7 +87,7 @@ impl Syncs {
     }
 
     /// The same for a shard that this node leads.
-    pub async fn requeue_here(&self, request: peer::ErasureRequeue) -> Result<peer::ErasureRequeueResponse, Failure> {
+    pub async fn requeue_here(&self, request: peer::ErasureRequeue) -> Result<peer::ErasureRequeueResponse, RpcError> {
         let served = self.customers.served(ShardId(request.shard))?;
         let epoch = served.group.gate().epoch;
         let writes = served

@@ -8,7 +8,7 @@ use baton_model::sync::{BrakeState, ExternalList};
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::page;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::syncs::{self as rows, SyncedListRecord, holders};
 use baton_wire::pb::v1 as pb;
@@ -23,7 +23,7 @@ const PLAN_WAIT_MAX: Duration = Duration::from_secs(8);
 
 impl Syncs {
     /// The changes that wait. A pass that is sending is not interrupted, so its own plan is returned.
-    pub async fn preview(&self, sync: &str) -> Result<pb::PreviewSyncResponse, Failure> {
+    pub async fn preview(&self, sync: &str) -> Result<pb::PreviewSyncResponse, RpcError> {
         let deadline = Instant::now() + PLAN_WAIT_MAX;
         let mut lists = Vec::new();
         for list in self.lists_of(sync).await? {
@@ -61,11 +61,11 @@ impl Syncs {
     }
 
     /// A page of the members whose latest change was refused.
-    pub async fn refused(&self, request: pb::ListRefusedRequest) -> Result<pb::ListRefusedResponse, Failure> {
+    pub async fn refused(&self, request: pb::ListRefusedRequest) -> Result<pb::ListRefusedResponse, RpcError> {
         self.system.check_format(DataFormat::FEED)?;
         let name = format!("refused {}", request.sync);
         let limit = page::size(request.page_size)?;
-        let after = page::place(&name, &request.page_token)?.unwrap_or_default();
+        let after = page::decode_token(&name, &request.page_token)?.unwrap_or_default();
         let lists = self.lists_of(&request.sync).await?;
         let read = self.store.read(move |records, hasher| {
             let mut members = Vec::new();
@@ -78,7 +78,7 @@ impl Syncs {
                     if members.len() == limit {
                         return Ok(pb::ListRefusedResponse {
                             members,
-                            next_page_token: page::token(&name, &(prefix + &key)),
+                            next_page_token: page::encode_token(&name, &(prefix + &key)),
                         });
                     }
                 }

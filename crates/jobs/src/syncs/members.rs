@@ -15,7 +15,7 @@ use baton_model::value::{Fields, Value};
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::{
     ReadRowError, has_customer, identity_of, is_member, is_parked, members, profile_of, segment_sizes,
 };
@@ -48,7 +48,7 @@ impl Syncs {
             ..query
         };
         let with_excluded = query.with_excluded;
-        let found = self.forwarder.ask_leader(
+        let found = self.forwarder.serve_on_shard_leader(
             ShardId(query.shard),
             Request::new(query),
             |query| self.members_here(query),
@@ -73,7 +73,7 @@ impl Syncs {
     }
 
     /// Answers a query about a shard that this node leads.
-    pub async fn members_here(&self, query: SyncQuery) -> Result<SyncMembers, Failure> {
+    pub async fn members_here(&self, query: SyncQuery) -> Result<SyncMembers, RpcError> {
         let sync = self.sync_of(&query)?;
         let served = self.customers.served(ShardId(query.shard))?;
         let status = served.handle.status();

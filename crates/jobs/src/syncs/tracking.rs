@@ -12,7 +12,7 @@ use baton_model::feed::FeedCursor;
 use baton_model::sync::{KeyHolder, SyncEligibility};
 use baton_model::text_id::CustomerId;
 use baton_ports::record_store::Records;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::syncs::{self as rows, holders};
 use baton_wire::pb::peer::v1::{self as peer, SyncMember, SyncQuery};
@@ -89,7 +89,7 @@ impl Pass<'_> {
         let deadline = Instant::now() + READING_MAX;
         while let Some(mut cursor) = self.memory.tracker.cursor.clone() {
             let subjects = match self.service.feed.subjects(&mut cursor, peer::FeedMode::SyncSubjects).await {
-                Err(Failure::Feed(_)) => break,
+                Err(RpcError::Feed(_)) => break,
                 read => read.map_err(|error| format!("cannot read the segment: {error}"))?,
             };
             self.memory.tracker.is_behind = !subjects.is_at_end;

@@ -11,7 +11,7 @@ use baton_http::HttpServer;
 use baton_net::Certificates;
 use baton_ports::errors::MembershipError;
 use baton_ports::readiness::{Obstacle, Readiness};
-use baton_rpc::server::founding::{FoundingServer, InitCluster};
+use baton_rpc::server::bootstrap::{BootstrapServer, InitCluster};
 use baton_telemetry::NodeState;
 use tokio::sync::watch;
 
@@ -27,7 +27,7 @@ pub(super) async fn founded(config: &Config, guard: &Arc<Guard>) -> Result<Ident
     let (born, mut birth) = watch::channel(None);
     let folder = &config.storage.dir;
     std::fs::create_dir_all(folder).map_err(|source| StartError::Folder { folder: folder.clone(), source })?;
-    let server = FoundingServer::bind(config.node.grpc, found_once(config.clone(), born), guard.entrance(config))?;
+    let server = BootstrapServer::bind(config.node.grpc, found_once(config.clone(), born), guard.entrance(config))?;
     tracing::info!(grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
     let mut seen = birth.clone();
     let was_founded = Box::pin(async move {

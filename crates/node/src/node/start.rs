@@ -39,7 +39,7 @@ use baton_net::Certificates;
 use baton_ports::broker::{Broker, BrokerError, Connection};
 use baton_ports::clock::Clock;
 use baton_ports::routing::PeerNode;
-use baton_rpc::peer::channels::{Caller, PeerChannels};
+use baton_rpc::peer::channels::{PeerChannels, PeerIdentity};
 use baton_source::BrokerKind;
 use baton_storage::records::NodeRecord;
 use baton_telemetry::Metrics;
@@ -215,7 +215,7 @@ impl Context {
 
     /// New connections to the other nodes.
     fn peers(&self) -> PeerChannels {
-        let caller = Caller { cluster: self.cluster(), node: self.node() };
+        let caller = PeerIdentity { cluster: self.cluster(), node: self.node() };
         PeerChannels::new(caller, self.config.node.dial.clone(), self.guard.peer_tls())
     }
 

@@ -1,40 +1,48 @@
-//! One batch: what is no event is answered at once, the rest goes to the leaders of its shards, and the answers keep the order.
+//! Ingests one batch of events: rejects the invalid ones, routes the rest to the leaders of their shards, and returns
+//! the results in the original order.
 
 use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
 use baton_wire::event::{CustomerEvent, EventError};
 use baton_wire::pb::v1 as pb;
 
-use super::answer;
-use super::router::{Router, Taken};
-use crate::deadline::Deadline;
+use super::event_result;
+use super::router::{BatchResults, EventRouter};
+use crate::deadline::CallDeadline;
 
-/// An event, or why it is none.
-pub(super) type Parsed = Result<IngestEvent, EventError>;
+/// A valid event, or the reason why it failed to parse.
+pub(super) type ParsedEvent = Result<IngestEvent, EventError>;
 
-/// Parses a message.
-pub(super) fn parse(message: pb::Event, has_visitors: bool) -> Parsed {
-    CustomerEvent::parse(message, has_visitors).map(for_ingest)
+/// Parses a protobuf event. `has_visitors` is whether the cluster accepts events of anonymous visitors.
+pub(super) fn parse(message: pb::Event, has_visitors: bool) -> ParsedEvent {
+    CustomerEvent::parse(message, has_visitors).map(to_ingest_event)
 }
 
-pub(super) fn for_ingest(CustomerEvent { customer, event }: CustomerEvent) -> IngestEvent {
+pub(super) fn to_ingest_event(CustomerEvent { customer, event }: CustomerEvent) -> IngestEvent {
     IngestEvent { customer, event }
 }
 
-/// Takes a batch and answers each event in its order. Events that were not answered within the deadline may have been taken.
-pub(super) async fn take(router: &Router, batch: Vec<Parsed>, parked: WhenParked, deadline: Deadline) -> Taken {
+/// Returns one result per event, in order. An event without a result by the deadline gets `Unknown`, because it may
+/// have been accepted.
+pub(super) async fn ingest(
+    router: &EventRouter,
+    batch: Vec<ParsedEvent>,
+    when_parked: WhenParked,
+    deadline: CallDeadline,
+) -> BatchResults {
     let mut events = Vec::with_capacity(batch.len());
-    let mut answers = Vec::with_capacity(batch.len());
+    let mut results = Vec::with_capacity(batch.len());
     for parsed in batch {
         match parsed {
             Ok(event) => {
                 events.push(event);
-                answers.push(None);
+                results.push(None);
             }
-            Err(error) => answers.push(Some(answer::rejected(error))),
+            Err(error) => results.push(Some(event_result::rejected(error))),
         }
     }
-    let Taken { answers: taken, hints } = router.take(events, parked, deadline).await;
-    let mut taken = taken.into_iter();
-    let answer = |edge: Option<EventAnswer>| edge.or_else(|| taken.next()).unwrap_or(EventAnswer::Unknown);
-    Taken { answers: answers.into_iter().map(answer).collect(), hints }
+    let BatchResults { results: routed, hints } = router.ingest(events, when_parked, deadline).await;
+    let mut routed = routed.into_iter();
+    let next_result =
+        |rejection: Option<EventAnswer>| rejection.or_else(|| routed.next()).unwrap_or(EventAnswer::Unknown);
+    BatchResults { results: results.into_iter().map(next_result).collect(), hints }
 }

@@ -1,7 +1,8 @@
-//! Events go to the leaders of their customers' shards: those of a batch are grouped by node, forwarded at once, and
-//! answered in the order of the batch.
+//! Routes events to the leaders of their customers' shards. A batch is grouped by node, the groups are sent
+//! concurrently, and the results are returned in the order of the batch.
 //!
-//! The events of one customer go one way together, so that whatever happens on it happens to all of them in order.
+//! All events of one customer travel in the same group, so they stay in order and a failure affects them together. An
+//! event for an alias (an id that was merged into another customer, its primary) is resent to the primary.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -20,146 +21,161 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
 use futures::future::join_all;
 
-use super::answer;
-use crate::deadline::Deadline;
+use super::event_result;
+use crate::deadline::CallDeadline;
 use crate::forward::ALIAS_HOPS_MAX;
 use crate::forward::{Forwarder, PeerError};
 use crate::method;
 
-/// Takes events to the leaders of their shards.
-pub struct Router {
-    /// Takes the events of the shards that this node leads.
+/// Passes each event to the leader of its shard, on this node or another.
+pub struct EventRouter {
+    /// Ingests events into the shards that this node leads.
     pub local: Arc<dyn Events>,
     /// Reaches the other leaders.
     pub forwarder: Forwarder,
 }
 
-/// What became of a batch.
+/// The outcome of ingesting a batch of events.
 #[derive(Debug, Default)]
-pub struct Taken {
-    /// One per event, in order.
-    pub answers: Vec<EventAnswer>,
-    /// The leaders of the shards whose events were forwarded.
+pub struct BatchResults {
+    /// One result per event, in the order of the batch.
+    pub results: Vec<EventAnswer>,
+    /// The leaders to which events were forwarded, so that the client can call them directly next time.
     pub(crate) hints: Vec<pb::RoutingHint>,
 }
 
-/// The events of a batch that go one way.
-struct Part {
+/// The events of a batch that have the same destination.
+struct SubBatch {
     route: Route,
-    /// Their places in the batch.
-    places: Vec<usize>,
+    /// The index of each event in the original batch.
+    indices: Vec<usize>,
     shards: BTreeSet<ShardId>,
     events: Vec<IngestEvent>,
 }
 
-/// What tells ways apart.
+/// The key by which a batch is grouped into sub-batches.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Destination {
-    Here,
+    Local,
     Node(NodeId),
     NoLeader(ShardId),
 }
 
-impl Router {
-    /// Takes a batch. Events that were not answered within the deadline may have been taken.
-    pub async fn take(&self, events: Vec<IngestEvent>, parked: WhenParked, deadline: Deadline) -> Taken {
-        if !self.forwarder.forwards() {
-            return self.take_once(events, parked, deadline).await;
+impl EventRouter {
+    /// Ingests a batch. An event without a result by the deadline gets `Unknown`, because it may have been accepted.
+    ///
+    /// `when_parked` selects whether to store or refuse the events of a parked customer, whose decisions are suspended
+    /// after repeated failures.
+    pub async fn ingest(
+        &self,
+        events: Vec<IngestEvent>,
+        when_parked: WhenParked,
+        deadline: CallDeadline,
+    ) -> BatchResults {
+        if !self.forwarder.may_forward() {
+            return self.ingest_once(events, when_parked, deadline).await;
         }
-        let mut taken = self.take_once(events.clone(), parked, deadline).await;
+        let mut batch = self.ingest_once(events.clone(), when_parked, deadline).await;
         for _ in 0..ALIAS_HOPS_MAX {
-            let redirect = |(place, (answer, sent)): (usize, (&EventAnswer, &IngestEvent))| {
-                let customer = merged_into(answer)?;
+            let redirect = |(index, (result, sent)): (usize, (&EventAnswer, &IngestEvent))| {
+                let customer = merged_into(result)?;
                 let context = with_merged_from(&sent.event.context, &sent.customer);
-                Some((place, IngestEvent { customer, event: Event { context, ..sent.event.clone() } }))
+                Some((index, IngestEvent { customer, event: Event { context, ..sent.event.clone() } }))
             };
-            let (places, moved): (Vec<_>, Vec<_>) =
-                taken.answers.iter().zip(&events).enumerate().filter_map(redirect).unzip();
-            if moved.is_empty() {
+            let (indices, redirected): (Vec<_>, Vec<_>) =
+                batch.results.iter().zip(&events).enumerate().filter_map(redirect).unzip();
+            if redirected.is_empty() {
                 break;
             }
-            for (place, answer) in places.into_iter().zip(self.take_once(moved, parked, deadline).await.answers) {
-                taken.answers[place] = answer;
+            for (index, result) in
+                indices.into_iter().zip(self.ingest_once(redirected, when_parked, deadline).await.results)
+            {
+                batch.results[index] = result;
             }
         }
-        // The call succeeds either way, so its own span does not show this.
-        if let Some(reason) = taken.answers.iter().find_map(reason_to_retry) {
+        // The gRPC call succeeds even if events must be retried, so record that in a separate, failed span.
+        if let Some(reason) = batch.results.iter().find_map(reason_to_retry) {
             Trace::current().child("not accepted").fail(reason);
         }
-        taken
+        batch
     }
 
-    /// Takes a batch without following aliases.
-    async fn take_once(&self, events: Vec<IngestEvent>, parked: WhenParked, deadline: Deadline) -> Taken {
-        let mut answers = vec![EventAnswer::Unknown; events.len()];
+    /// Ingests a batch without following aliases.
+    async fn ingest_once(
+        &self,
+        events: Vec<IngestEvent>,
+        when_parked: WhenParked,
+        deadline: CallDeadline,
+    ) -> BatchResults {
+        let mut results = vec![EventAnswer::Unknown; events.len()];
         let mut hints = Vec::new();
-        let asked = self.split(events).into_iter().map(|part| async move {
-            let Part { route, places, shards, events } = part;
-            (places, self.ask(route, shards, events, parked, deadline).await)
+        let calls = self.group_by_destination(events).into_iter().map(|sub_batch| async move {
+            let SubBatch { route, indices, shards, events } = sub_batch;
+            (indices, self.ingest_sub_batch(route, shards, events, when_parked, deadline).await)
         });
-        for (places, taken) in join_all(asked).await {
-            debug_assert_eq!(places.len(), taken.answers.len(), "each event is answered");
-            for (place, answer) in places.into_iter().zip(taken.answers) {
-                answers[place] = answer;
+        for (indices, batch) in join_all(calls).await {
+            debug_assert_eq!(indices.len(), batch.results.len(), "each event is answered");
+            for (index, result) in indices.into_iter().zip(batch.results) {
+                results[index] = result;
             }
-            hints.extend(taken.hints);
+            hints.extend(batch.hints);
         }
         hints.sort_unstable_by_key(|hint: &pb::RoutingHint| hint.shard);
-        Taken { answers, hints }
+        BatchResults { results, hints }
     }
 
-    /// Groups a batch by where its events go. A route is looked up once per shard, so that it cannot change in between.
-    fn split(&self, events: Vec<IngestEvent>) -> Vec<Part> {
+    /// Looks up each shard's route only once, so that a leader change cannot split a customer's events between groups.
+    fn group_by_destination(&self, events: Vec<IngestEvent>) -> Vec<SubBatch> {
         let mut routes = BTreeMap::new();
-        let mut parts = BTreeMap::new();
-        for (place, event) in events.into_iter().enumerate() {
+        let mut sub_batches = BTreeMap::new();
+        for (index, event) in events.into_iter().enumerate() {
             let shard = self.forwarder.routing.shard_of(&event.customer);
             let route: &Route = routes.entry(shard).or_insert_with(|| self.route(shard));
             let destination = match route {
-                Route::Here => Destination::Here,
+                Route::Here => Destination::Local,
                 Route::Peer(peer) => Destination::Node(peer.node),
                 Route::NoLeader { .. } => Destination::NoLeader(shard),
             };
-            let part = parts.entry(destination).or_insert_with(|| Part {
+            let sub_batch = sub_batches.entry(destination).or_insert_with(|| SubBatch {
                 route: route.clone(),
-                places: Vec::new(),
+                indices: Vec::new(),
                 shards: BTreeSet::new(),
                 events: Vec::new(),
             });
-            part.places.push(place);
-            part.shards.insert(shard);
-            part.events.push(event);
+            sub_batch.indices.push(index);
+            sub_batch.shards.insert(shard);
+            sub_batch.events.push(event);
         }
-        parts.into_values().collect()
+        sub_batches.into_values().collect()
     }
 
     fn route(&self, shard: ShardId) -> Route {
-        if self.forwarder.forwards() { self.forwarder.routing.shard(shard) } else { Route::Here }
+        if self.forwarder.may_forward() { self.forwarder.routing.shard(shard) } else { Route::Here }
     }
 
-    async fn ask(
+    async fn ingest_sub_batch(
         &self,
         route: Route,
         shards: BTreeSet<ShardId>,
         events: Vec<IngestEvent>,
-        parked: WhenParked,
-        deadline: Deadline,
-    ) -> Taken {
-        // Events without a leader go alone, by shard.
+        when_parked: WhenParked,
+        deadline: CallDeadline,
+    ) -> BatchResults {
+        // Wait briefly if there is no leader. A leaderless sub-batch always contains exactly one shard.
         let route = match shards.first() {
-            Some(shard) => self.forwarder.once_led(route, *shard, deadline).await,
+            Some(shard) => self.forwarder.wait_for_leader(route, *shard, deadline).await,
             None => route,
         };
         match route {
             Route::Here => {
                 let count = events.len();
-                let answers = deadline.bound(self.local.ingest(events, parked)).await;
-                let answers = answers.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]);
-                Taken { answers, hints: Vec::new() }
+                let results = deadline.run(self.local.ingest(events, when_parked)).await;
+                let results = results.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]);
+                BatchResults { results, hints: Vec::new() }
             }
-            Route::Peer(node) => self.forward(node, &shards, events, parked, deadline).await,
+            Route::Peer(node) => self.forward(node, &shards, events, when_parked, deadline).await,
             Route::NoLeader { after, .. } => {
-                Taken { answers: not_taken(&customers(&events), after), hints: Vec::new() }
+                BatchResults { results: no_leader_results(&customer_ids(&events), after), hints: Vec::new() }
             }
         }
     }
@@ -169,43 +185,43 @@ impl Router {
         node: PeerNode,
         shards: &BTreeSet<ShardId>,
         events: Vec<IngestEvent>,
-        parked: WhenParked,
-        deadline: Deadline,
-    ) -> Taken {
+        when_parked: WhenParked,
+        deadline: CallDeadline,
+    ) -> BatchResults {
         let peer = self.forwarder.peer(node);
-        let customers = customers(&events);
+        let customers = customer_ids(&events);
         let events = events.into_iter().map(to_pb).collect();
-        let store_if_parked = parked == WhenParked::Store;
+        let store_if_parked = when_parked == WhenParked::Store;
         let request = pb::IngestRequest { workspace: 0, events, store_if_parked };
-        let answered = peer.ask(deadline, request, method!(EventServiceClient::ingest)).await;
-        let answers = match answered {
+        let reply = peer.call(deadline, request, method!(EventServiceClient::ingest)).await;
+        let results = match reply {
             Ok(response) => {
-                let mut answers: Vec<_> = response.results.into_iter().map(answer::from_pb).collect();
-                answers.resize(customers.len(), EventAnswer::Unknown);
-                return Taken { hints: hints(&peer.node, shards, &answers), answers };
+                let mut results: Vec<_> = response.results.into_iter().map(event_result::from_pb).collect();
+                results.resize(customers.len(), EventAnswer::Unknown);
+                return BatchResults { hints: routing_hints(&peer.node, shards, &results), results };
             }
-            Err(PeerError::Unknown { .. }) => vec![EventAnswer::Unknown; customers.len()],
-            // A call fails as a whole only if no event was tried.
-            Err(error @ (PeerError::NotReached { .. } | PeerError::Answered(_) | PeerError::NoLeader { .. })) => {
+            Err(PeerError::OutcomeUnknown { .. }) => vec![EventAnswer::Unknown; customers.len()],
+            // `Ingest` returns an error only if it attempted no event, so none was accepted.
+            Err(error @ (PeerError::Unreachable { .. } | PeerError::Remote(_) | PeerError::NoLeader { .. })) => {
                 tracing::debug!(%error, events = customers.len(), "failed to forward events");
-                not_taken(&customers, RETRY_WITHOUT_LEADER)
+                no_leader_results(&customers, RETRY_WITHOUT_LEADER)
             }
         };
-        Taken { answers, hints: Vec::new() }
+        BatchResults { results, hints: Vec::new() }
     }
 }
 
-fn reason_to_retry(answer: &EventAnswer) -> Option<&'static str> {
-    match answer {
+fn reason_to_retry(result: &EventAnswer) -> Option<&'static str> {
+    match result {
         EventAnswer::Retry { reason, .. } => Some(reason.as_str()),
         EventAnswer::Unknown => Some("unknown"),
         _ => None,
     }
 }
 
-/// The customer to whom an alias refers an event.
-fn merged_into(answer: &EventAnswer) -> Option<CustomerId> {
-    let EventAnswer::Rejected { reason, .. } = answer else { return None };
+/// Returns the primary customer if the event was rejected because its customer id is an alias.
+fn merged_into(result: &EventAnswer) -> Option<CustomerId> {
+    let EventAnswer::Rejected { reason, .. } = result else { return None };
     (reason.code == ReasonCode::Merged).then(|| CustomerId::new(&reason.detail).ok())?
 }
 
@@ -213,27 +229,29 @@ fn to_pb(IngestEvent { customer, event }: IngestEvent) -> pb::Event {
     CustomerEvent { customer, event }.into_forwarded()
 }
 
-fn customers(events: &[IngestEvent]) -> Vec<CustomerId> {
+fn customer_ids(events: &[IngestEvent]) -> Vec<CustomerId> {
     events.iter().map(|event| event.customer.clone()).collect()
 }
 
-/// The answers to events of these customers that certainly did not reach a leader: the first of each says why.
-fn not_taken(customers: &[CustomerId], after: Duration) -> Vec<EventAnswer> {
+/// Returns `Retry` results for events that certainly reached no leader. `customers` has one entry per event. A
+/// customer's first event gets the reason `NoLeader`, and their later ones `Predecessor`.
+fn no_leader_results(customers: &[CustomerId], after: Duration) -> Vec<EventAnswer> {
     let mut seen = BTreeSet::new();
-    let answer = |customer| {
+    let result = |customer| {
         let first = seen.insert(customer);
         let reason = if first { RetryReason::NoLeader } else { RetryReason::Predecessor };
         EventAnswer::Retry { reason, after }
     };
-    customers.iter().map(answer).collect()
+    customers.iter().map(result).collect()
 }
 
-/// What a client needs to ask `node` itself. The epoch is that of the answers, where one tells it.
-fn hints(node: &PeerNode, shards: &BTreeSet<ShardId>, answers: &[EventAnswer]) -> Vec<pb::RoutingHint> {
-    let epochs: BTreeMap<_, _> = answers
+/// Returns hints that `node` leads `shards`. A hint's epoch, which identifies the period of leadership, comes from an
+/// accepted event of the shard, and is 0 if there is none.
+fn routing_hints(node: &PeerNode, shards: &BTreeSet<ShardId>, results: &[EventAnswer]) -> Vec<pb::RoutingHint> {
+    let epochs: BTreeMap<_, _> = results
         .iter()
-        .filter_map(|answer| match answer {
-            EventAnswer::Accepted(taken) => Some((taken.position.shard, taken.position.epoch.0)),
+        .filter_map(|result| match result {
+            EventAnswer::Accepted(acceptance) => Some((acceptance.position.shard, acceptance.position.epoch.0)),
             _ => None,
         })
         .collect();

@@ -1,4 +1,5 @@
-//! The server of `baton.v1.EventService`. It is the generated one, except that `Ingest` first tries the [direct decoder](DirectRequest).
+//! The gRPC server for `baton.v1.EventService`. It delegates to tonic's generated server, except that `Ingest` first
+//! tries [`DirectRequest`], a faster decoder that builds events straight from the request's bytes.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -16,10 +17,11 @@ use tonic::{Request, Response, Status};
 
 use super::EventService;
 
+/// A tower service that dispatches HTTP requests to the event service.
 #[derive(Clone)]
 pub(crate) struct EventServer {
     pub(crate) service: Arc<EventService>,
-    /// The most bytes of a request, and of a response.
+    /// The size limits in bytes, as `(request, response)`.
     pub(crate) bytes_max: (usize, usize),
 }
 
@@ -52,7 +54,7 @@ async fn ingest(service: Arc<EventService>, request: Request<Bytes>) -> Result<R
     let (metadata, extensions, encoded) = request.into_parts();
     if let Some(decoded) = DirectRequest::decode(&encoded, service.router.local.has_visitors()) {
         drop(encoded);
-        return service.take(&metadata, decoded).await;
+        return service.ingest_parsed(&metadata, decoded).await;
     }
     service.ingest(Request::from_parts(metadata, extensions, baton_wire::request::decode(encoded)?)).await
 }

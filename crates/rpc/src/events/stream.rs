@@ -1,12 +1,12 @@
-//! One ingest stream: numbered events in, cumulative answers and credits out.
+//! The server side of one ingest stream. The client sends events with consecutive sequence numbers. The server responds
+//! with cumulative acknowledgements and credits, which limit the number of unacknowledged events.
 //!
-//! ```text
-//! requests ─► waiting (≤ CREDITS) ─► one call of the router (≤ a batch) ─► response: ack, not accepted, credits
-//! ```
+//! Events wait in a queue, and go in batches to the router, which passes them to the leaders of their shards. Only one
+//! router call is in flight at a time, so each customer's events are attempted in order. Events that arrive meanwhile
+//! form the next batch.
 //!
-//! One call is in flight at a time, so the events of a customer are tried in order; what arrives meanwhile is collected and
-//! goes together into the next call. The response stream drives everything: a client that does not read its answers is not
-//! read from either.
+//! Polling the response stream drives all of this, so the server stops reading from a client that does not read its
+//! responses.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -24,123 +24,124 @@ use tokio::sync::watch;
 use tonic::Status;
 use tonic::codegen::http::HeaderMap;
 
-use super::answer;
-use super::batch::{self, Parsed};
-use super::broken::{BROKEN_CUSTOMERS_MAX, Broken};
-use super::router::{Router, Taken};
-use crate::deadline::Deadline;
-use crate::observer::Observer;
-use crate::request::{RequestError, check_workspace, wrong};
-use crate::status::Failure;
+use super::batch::{self, ParsedEvent};
+use super::blocked_customers::{BLOCKED_CUSTOMERS_MAX, BlockedCustomers};
+use super::event_result;
+use super::router::{BatchResults, EventRouter};
+use crate::deadline::CallDeadline;
+use crate::observer::RpcObserver;
+use crate::request::{RequestError, check_workspace, invalid_field};
+use crate::status::RpcError;
 
-/// How many events of one stream may be unanswered: two batches keep the next call full while one is in flight. A client
-/// that sends more is refused and its stream ends.
+/// The most unacknowledged events per stream. Two batches let the next one fill while one is in flight. If a client
+/// sends more, its stream ends with an error.
 const CREDITS: u32 = 2_000;
 
 const _: () = assert!(CREDITS as usize == 2 * BATCH_EVENTS_MAX);
 
-/// Within this time of its receipt every event is answered. It outlives an election; the contract names it.
-pub(super) const ANSWER_WITHIN: Duration = Duration::from_secs(10);
+/// Every event gets a result within this time of its receipt. It is longer than a leader election, and is part of the
+/// API contract.
+pub(super) const RESULT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// When to send an event again that waited too long to be tried.
+/// The retry delay for an event that was not attempted, because it timed out in the queue or its customer is blocked.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// One stream.
-pub(super) struct Session {
-    router: Arc<Router>,
-    observer: Arc<dyn Observer>,
+/// The state of one ingest stream.
+pub(super) struct IngestSession {
+    router: Arc<EventRouter>,
+    observer: Arc<dyn RpcObserver>,
     requests: BoxStream<'static, Result<pb::IngestStreamRequest, Status>>,
-    ending: watch::Receiver<bool>,
-    answer_within: Duration,
+    shutting_down: watch::Receiver<bool>,
+    result_timeout: Duration,
     /// The stream's headers. Each batch is sampled and traced like a call with these.
     headers: HeaderMap,
     phase: Phase,
-    /// The number of the last event received.
+    /// The sequence number of the last event received.
     received: u64,
-    /// The number of the last event answered.
+    /// The sequence number of the last event acknowledged.
     acknowledged: u64,
-    waiting: VecDeque<Waiting>,
-    call: Option<Call>,
-    broken: Broken,
+    waiting: VecDeque<QueuedEvent>,
+    call: Option<RouterCall>,
+    /// Customers whose events are refused until the client resends an earlier event of theirs.
+    blocked: BlockedCustomers,
 }
 
-/// How far the stream is.
+/// The lifecycle of a stream.
 enum Phase {
-    /// The first credits are not granted.
+    /// The initial credits have not been sent yet.
     New,
-    /// Requests are read.
+    /// Requests are being read.
     Open,
-    /// Nothing is read any more; what was received is answered, then the stream ends so.
+    /// No more requests are read. Once all received events are acknowledged, the stream ends with this status.
     Closing(Result<(), Box<Status>>),
-    /// Over.
     Ended,
 }
 
-/// An event that was received and is not tried.
-struct Waiting {
-    event: Parsed,
-    answer_by: Deadline,
+/// An event that was received but not yet attempted.
+struct QueuedEvent {
+    event: ParsedEvent,
+    deadline: CallDeadline,
 }
 
-/// A call of the router in flight.
-struct Call {
-    /// The events it answers, in order of their numbers.
-    slots: Vec<Slot>,
-    /// The router's answers to those that it was asked about.
-    answers: BoxFuture<'static, Taken>,
+/// A batch that the router is processing.
+struct RouterCall {
+    /// All events of the batch, in sequence order.
+    events: Vec<InFlightEvent>,
+    /// The results of the `Routed` events, in the same order.
+    results: BoxFuture<'static, BatchResults>,
 }
 
-/// What is known of an event while its call is in flight.
-enum Slot {
-    /// It was not tried, and this is its answer.
-    Answered(EventAnswer),
-    /// The router was asked.
-    Asked(CustomerId, MessageId),
+/// One event of a [`RouterCall`].
+enum InFlightEvent {
+    /// The event got this result without being routed.
+    Resolved(EventAnswer),
+    /// The event was passed to the router.
+    Routed(CustomerId, MessageId),
 }
 
-/// What woke the stream.
-enum Woken {
-    Answers(Taken),
+/// The reason why the session woke up. `Request(None)` means that the client closed its side of the stream.
+enum Wakeup {
+    Results(BatchResults),
     Request(Option<Result<pb::IngestStreamRequest, Status>>),
-    Ending,
+    Shutdown,
 }
 
-impl Session {
-    /// A stream at its beginning. It ends early when `ending` becomes true, and answers each event within `answer_within`
-    /// of its receipt.
+impl IngestSession {
+    /// Creates a session that gives each event a result within `result_timeout` of its receipt, and closes early when
+    /// `shutting_down` becomes true.
     pub(super) fn new(
-        router: Arc<Router>,
-        observer: Arc<dyn Observer>,
+        router: Arc<EventRouter>,
+        observer: Arc<dyn RpcObserver>,
         requests: BoxStream<'static, Result<pb::IngestStreamRequest, Status>>,
-        ending: watch::Receiver<bool>,
-        answer_within: Duration,
+        shutting_down: watch::Receiver<bool>,
+        result_timeout: Duration,
         headers: HeaderMap,
     ) -> Self {
         Self {
             router,
             observer,
             requests,
-            ending,
-            answer_within,
+            shutting_down,
+            result_timeout,
             headers,
             phase: Phase::New,
             received: 0,
             acknowledged: 0,
             waiting: VecDeque::new(),
             call: None,
-            broken: Broken::default(),
+            blocked: BlockedCustomers::default(),
         }
     }
 
-    /// The answers, until the client has sent all and everything is answered.
+    /// Returns the response stream, which ends once the session is closed and every received event is acknowledged.
     pub(super) fn responses(self) -> impl Stream<Item = Result<pb::IngestStreamResponse, Status>> {
-        futures::stream::unfold(self, |mut session| async move { Some((session.next().await?, session)) })
+        futures::stream::unfold(self, |mut session| async move { Some((session.next_response().await?, session)) })
     }
 
-    async fn next(&mut self) -> Option<Result<pb::IngestStreamResponse, Status>> {
+    async fn next_response(&mut self) -> Option<Result<pb::IngestStreamResponse, Status>> {
         if matches!(self.phase, Phase::New) {
             self.phase = Phase::Open;
-            return Some(Ok(self.response(&[], Vec::new())));
+            return Some(Ok(self.acknowledge(&[], Vec::new())));
         }
         loop {
             if self.call.is_none() && !self.waiting.is_empty() {
@@ -149,37 +150,38 @@ impl Session {
             if self.call.is_none() && !matches!(self.phase, Phase::Open) {
                 return self.end();
             }
-            match self.wake().await {
-                Woken::Answers(taken) => return Some(Ok(self.finish_call(taken))),
-                Woken::Request(Some(Ok(request))) => {
+            match self.next_wakeup().await {
+                Wakeup::Results(batch) => return Some(Ok(self.finish_call(batch))),
+                Wakeup::Request(Some(Ok(request))) => {
                     if let Err(error) = self.receive(request) {
                         self.close(Err(error));
                     }
                 }
-                Woken::Request(Some(Err(status))) => self.phase = Phase::Closing(Err(Box::new(status))),
-                Woken::Request(None) => self.close(Ok(())),
-                Woken::Ending => self.close(Err(RequestError::ShuttingDown)),
+                Wakeup::Request(Some(Err(status))) => self.phase = Phase::Closing(Err(Box::new(status))),
+                Wakeup::Request(None) => self.close(Ok(())),
+                Wakeup::Shutdown => self.close(Err(RequestError::ShuttingDown)),
             }
         }
     }
 
-    /// Waits for whatever comes first. Each branch can be dropped without loss.
-    async fn wake(&mut self) -> Woken {
+    /// Waits for the router's results, a request or shutdown. Every branch is cancel-safe.
+    async fn next_wakeup(&mut self) -> Wakeup {
         let open = matches!(self.phase, Phase::Open);
-        let answers = async {
+        let results = async {
             match &mut self.call {
-                Some(call) => (&mut call.answers).await,
+                Some(call) => (&mut call.results).await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
-            answers = answers => Woken::Answers(answers),
-            request = self.requests.next(), if open => Woken::Request(request),
-            _ = self.ending.wait_for(|ending| *ending), if open => Woken::Ending,
+            results = results => Wakeup::Results(results),
+            request = self.requests.next(), if open => Wakeup::Request(request),
+            _ = self.shutting_down.wait_for(|shutting_down| *shutting_down), if open => Wakeup::Shutdown,
         }
     }
 
-    /// Takes the events of a request, if their numbers follow the last one and the client had the credits.
+    /// Queues the events of a request. Fails if their sequence numbers do not follow the last one, or exceed the
+    /// credits.
     fn receive(&mut self, request: pb::IngestStreamRequest) -> Result<(), RequestError> {
         check_workspace(request.workspace)?;
         let expected = self.received + 1;
@@ -188,7 +190,7 @@ impl Session {
                 "expected {expected}, the number of the next event in this stream, but found {}",
                 request.first_sequence
             );
-            return Err(wrong("first_sequence", message));
+            return Err(invalid_field("first_sequence", message));
         }
         let received = self.received + request.events.len() as u64;
         let granted = self.acknowledged + u64::from(CREDITS);
@@ -197,101 +199,102 @@ impl Session {
                 "the request ends at event {received}, but credits are granted only up to {granted}: wait for the \
                      next response"
             );
-            return Err(wrong("events", message));
+            return Err(invalid_field("events", message));
         }
         self.received = received;
-        let answer_by = Deadline::after(self.answer_within);
+        let deadline = CallDeadline::after(self.result_timeout);
         let has_visitors = self.router.local.has_visitors();
         let events = request.events.into_iter().map(|event| batch::parse(event, has_visitors));
-        self.waiting.extend(events.map(|event| Waiting { event, answer_by }));
+        self.waiting.extend(events.map(|event| QueuedEvent { event, deadline }));
         Ok(())
     }
 
-    /// Asks the router about as many waiting events as one batch holds.
-    fn start_call(&mut self) -> Call {
+    /// Passes up to one batch of queued events to the router.
+    fn start_call(&mut self) -> RouterCall {
         let count = self.waiting.len().min(BATCH_EVENTS_MAX);
         let batch: Vec<_> = self.waiting.drain(..count).collect();
-        let answer_by = batch.first().map_or_else(|| Deadline::after(self.answer_within), |oldest| oldest.answer_by);
-        let mut asked = Vec::with_capacity(count);
-        let slots = batch.into_iter().map(|waiting| self.slot(waiting, &mut asked)).collect();
+        let deadline = batch.first().map_or_else(|| CallDeadline::after(self.result_timeout), |oldest| oldest.deadline);
+        let mut to_route = Vec::with_capacity(count);
+        let events = batch.into_iter().map(|waiting| self.admit_event(waiting, &mut to_route)).collect();
         let router = Arc::clone(&self.router);
         let span = Span::server("baton.v1.EventService/IngestStream", &self.headers);
-        let answers = async move { span.trace().scope(router.take(asked, WhenParked::Retry, answer_by)).await };
-        Call { slots, answers: Box::pin(answers) }
+        let results = async move { span.trace().scope(router.ingest(to_route, WhenParked::Retry, deadline)).await };
+        RouterCall { events, results: Box::pin(results) }
     }
 
-    /// Decides whether the router is asked about an event.
-    fn slot(&mut self, waiting: Waiting, asked: &mut Vec<IngestEvent>) -> Slot {
+    /// Adds the event to `to_route`, unless it is invalid, its customer is blocked or its deadline has passed.
+    fn admit_event(&mut self, waiting: QueuedEvent, to_route: &mut Vec<IngestEvent>) -> InFlightEvent {
         let event = match waiting.event {
             Ok(event) => event,
-            Err(error) => return Slot::Answered(answer::rejected(error)),
+            Err(error) => return InFlightEvent::Resolved(event_result::rejected(error)),
         };
-        if !self.broken.admits(&event) {
-            return Slot::Answered(retry(RetryReason::Predecessor));
+        if !self.blocked.try_admit(&event) {
+            return InFlightEvent::Resolved(retry(RetryReason::Predecessor));
         }
         let customer = event.customer.clone();
         let message = event.event.message_id.clone();
-        if waiting.answer_by.has_passed() {
-            let answer = retry(RetryReason::ShardBusy);
-            self.broken.note(&customer, &message, &answer);
-            return Slot::Answered(answer);
+        if waiting.deadline.has_passed() {
+            let result = retry(RetryReason::ShardBusy);
+            self.blocked.record_result(&customer, &message, &result);
+            return InFlightEvent::Resolved(result);
         }
-        asked.push(event);
-        Slot::Asked(customer, message)
+        to_route.push(event);
+        InFlightEvent::Routed(customer, message)
     }
 
-    /// Puts the answers of a call in order and tells them.
-    fn finish_call(&mut self, Taken { answers, hints }: Taken) -> pb::IngestStreamResponse {
-        let slots = self.call.take().map(|call| call.slots).unwrap_or_default();
-        let mut taken = answers.into_iter();
-        let mut answers = Vec::with_capacity(slots.len());
-        for slot in slots {
-            answers.push(match slot {
-                Slot::Answered(answer) => answer,
-                Slot::Asked(customer, message) => {
-                    let answer = taken.next().unwrap_or(EventAnswer::Unknown);
-                    self.broken.note(&customer, &message, &answer);
-                    answer
+    /// Merges the router's results with those of the events that were not routed, and acknowledges them all.
+    fn finish_call(&mut self, BatchResults { results, hints }: BatchResults) -> pb::IngestStreamResponse {
+        let events = self.call.take().map(|call| call.events).unwrap_or_default();
+        let mut routed = results.into_iter();
+        let mut results = Vec::with_capacity(events.len());
+        for event in events {
+            results.push(match event {
+                InFlightEvent::Resolved(result) => result,
+                InFlightEvent::Routed(customer, message) => {
+                    let result = routed.next().unwrap_or(EventAnswer::Unknown);
+                    self.blocked.record_result(&customer, &message, &result);
+                    result
                 }
             });
         }
-        answer::count(&*self.observer, &answers);
-        if self.broken.is_over_full() {
+        event_result::record_metrics(&*self.observer, &results);
+        if self.blocked.exceeds_limit() {
             let message = format!(
-                "events of more than {BROKEN_CUSTOMERS_MAX} customers were not accepted: open a new stream and \
+                "events of more than {BLOCKED_CUSTOMERS_MAX} customers were not accepted: open a new stream and \
                  resend, in order, every event that was not accepted"
             );
-            self.close(Err(RequestError::StreamBound { message }));
+            self.close(Err(RequestError::StreamLimit { message }));
         }
-        self.response(&answers, hints)
+        self.acknowledge(&results, hints)
     }
 
-    /// Acknowledges the next `answers`.
-    fn response(&mut self, answers: &[EventAnswer], hints: Vec<pb::RoutingHint>) -> pb::IngestStreamResponse {
+    /// Builds the response that acknowledges the next events, one per result. It omits events accepted without
+    /// warnings.
+    fn acknowledge(&mut self, results: &[EventAnswer], hints: Vec<pb::RoutingHint>) -> pb::IngestStreamResponse {
         let mut not_accepted = Vec::new();
         let mut warned = Vec::new();
-        for (sequence, answer) in (self.acknowledged + 1..).zip(answers) {
-            let told = match answer {
-                EventAnswer::Accepted(taken) if taken.warnings.is_empty() => continue,
+        for (sequence, result) in (self.acknowledged + 1..).zip(results) {
+            let list = match result {
+                EventAnswer::Accepted(acceptance) if acceptance.warnings.is_empty() => continue,
                 EventAnswer::Accepted(_) => &mut warned,
                 _ => &mut not_accepted,
             };
-            told.push(pb::SequencedResult { sequence, result: Some(answer::to_pb(answer)) });
+            list.push(pb::SequencedResult { sequence, result: Some(event_result::to_pb(result)) });
         }
-        self.acknowledged += answers.len() as u64;
+        self.acknowledged += results.len() as u64;
         debug_assert!(self.acknowledged <= self.received, "nothing is answered that was not received");
         let acknowledged_sequence = self.acknowledged;
         pb::IngestStreamResponse { acknowledged_sequence, not_accepted, credits: CREDITS, hints, warned }
     }
 
-    /// Reads no more; the stream ends so once everything received is answered.
+    /// Stops reading requests. The stream ends with `end` once every received event is acknowledged.
     fn close(&mut self, end: Result<(), RequestError>) {
         if matches!(self.phase, Phase::Open) {
-            self.phase = Phase::Closing(end.map_err(|error| Box::new(Failure::from(error).into())));
+            self.phase = Phase::Closing(end.map_err(|error| Box::new(RpcError::from(error).into())));
         }
     }
 
-    /// The end, told once.
+    /// Ends the stream. Only the first call returns the closing error, if there is one.
     fn end(&mut self) -> Option<Result<pb::IngestStreamResponse, Status>> {
         match std::mem::replace(&mut self.phase, Phase::Ended) {
             Phase::Closing(Err(status)) => Some(Err(*status)),

@@ -1,4 +1,7 @@
-//! Calls about one customer: answered by the node that leads the customer's shard, which the reply names.
+//! Routes a call about one customer to its owner, the node that leads the customer's shard. The response names the
+//! owner, so that the client can call it directly next time.
+//!
+//! In each method, `local` handles the call on this node, and `remote` makes the gRPC call to another node.
 
 use std::future::Future;
 
@@ -11,32 +14,32 @@ use tonic::transport::Channel;
 use tonic::{Extensions, Request, Response, Status};
 
 use super::{ALIAS_HOPS_MAX, Forwarder, PeerError};
-use crate::deadline::{CALL_MAX, Deadline};
-use crate::request::{RequestError, check_workspace, customer};
-use crate::status::{Failure, merged_into};
+use crate::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
+use crate::request::{RequestError, check_workspace, parse_customer_id};
+use crate::status::{RpcError, merged_into};
 
-/// The metadata of a reply that names who leads the customer's shard: `<node>;<grpc address>;<shard>`.
+/// The response header that names the owner, as `<node>;<grpc address>;<shard>`.
 pub(crate) const OWNER_KEY: &str = "baton-owner";
 
 /// A request that names one customer.
-pub trait AboutCustomer {
-    /// Whom.
+pub trait CustomerRequest {
+    /// Validates the workspace, and returns the customer's id.
     fn customer(&self) -> Result<CustomerId, RequestError>;
 
-    /// Whether it is a question whose answer may be stale.
+    /// Returns whether the request is a read that accepts stale data, which any replica may serve.
     fn may_be_stale(&self) -> bool;
 
-    /// Makes it a request about another customer.
+    /// Replaces the customer id in the request.
     fn redirect(&mut self, customer: &CustomerId);
 }
 
-/// Declares requests that name one customer.
+/// Implements [`CustomerRequest`] for protobuf requests. The first argument implements `may_be_stale`.
 macro_rules! about_customer {
     ($may_be_stale:expr; $($request:ident),*) => {
-        $(impl AboutCustomer for pb::$request {
+        $(impl CustomerRequest for pb::$request {
             fn customer(&self) -> Result<CustomerId, RequestError> {
                 check_workspace(self.workspace)?;
-                customer(&self.customer_id)
+                parse_customer_id(&self.customer_id)
             }
 
             fn may_be_stale(&self) -> bool {
@@ -64,134 +67,141 @@ about_customer!(
 );
 
 impl Forwarder {
-    /// Answers a call about one customer, `here` or `there`: by the leader, or by any replica if it may be stale. A call about an
-    /// alias is answered for its primary.
-    pub async fn ask_owner<Q: AboutCustomer + Clone, A, H, P>(
+    /// Serves a call on the leader of the customer's shard, or on any replica if it accepts stale data. If the customer
+    /// was merged into another one (the primary), repeats the call for the primary.
+    pub async fn serve_for_customer<Q: CustomerRequest + Clone, A, H, P>(
         &self,
         request: Request<Q>,
-        here: impl Fn(Q, CustomerId) -> H,
-        there: impl Fn(Channel, Request<Q>) -> P,
+        local: impl Fn(Q, CustomerId) -> H,
+        remote: impl Fn(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
         let (metadata, _, mut message) = request.into_parts();
-        let mut hops = if self.forwards() { ALIAS_HOPS_MAX } else { 0 };
+        let mut hops = if self.may_forward() { ALIAS_HOPS_MAX } else { 0 };
         loop {
             let request = Request::from_parts(metadata.clone(), Extensions::default(), message.clone());
-            let reply = self.ask_as_named(request, &here, &there).await;
+            let reply = self.serve_without_redirect(request, &local, &remote).await;
             let Some(primary) = reply.as_ref().err().and_then(merged_into).filter(|_| hops > 0) else { return reply };
             message.redirect(&primary);
             hops -= 1;
         }
     }
 
-    async fn ask_as_named<Q: AboutCustomer + Clone, A, H, P>(
+    async fn serve_without_redirect<Q: CustomerRequest + Clone, A, H, P>(
         &self,
         request: Request<Q>,
-        here: impl FnOnce(Q, CustomerId) -> H,
-        there: impl Fn(Channel, Request<Q>) -> P,
+        local: impl FnOnce(Q, CustomerId) -> H,
+        remote: impl Fn(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        let customer = request.get_ref().customer().map_err(Failure::from)?;
-        if !(request.get_ref().may_be_stale() && self.forwards()) {
-            return self.ask_leader_of(customer, request, here, there).await;
+        let customer = request.get_ref().customer().map_err(RpcError::from)?;
+        if !(request.get_ref().may_be_stale() && self.may_forward()) {
+            return self.serve_on_customer_leader(customer, request, local, remote).await;
         }
-        let deadline = Deadline::of(request.metadata(), CALL_MAX).map_err(Failure::from)?;
-        let holders = self.routing.holders(self.routing.shard_of(&customer));
-        if holders.contains(&self.routing.here()) {
-            return tell(None, within(deadline, Box::pin(here(request.into_inner(), customer))).await);
+        let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX).map_err(RpcError::from)?;
+        let replica_nodes = self.routing.holders(self.routing.shard_of(&customer));
+        if replica_nodes.contains(&self.routing.here()) {
+            return with_owner_header(
+                None,
+                run_with_deadline(deadline, Box::pin(local(request.into_inner(), customer))).await,
+            );
         }
-        tell(None, self.ask_holder(&holders, deadline, request.into_inner(), there).await)
+        with_owner_header(None, self.call_any_replica(&replica_nodes, deadline, request.into_inner(), remote).await)
     }
 
-    /// Answers a call by the leader of that customer's shard.
-    pub async fn ask_leader_of<Q, A, H, P>(
+    /// Serves a call on the leader of the customer's shard.
+    pub async fn serve_on_customer_leader<Q, A, H, P>(
         &self,
         customer: CustomerId,
         request: Request<Q>,
-        here: impl FnOnce(Q, CustomerId) -> H,
-        there: impl Fn(Channel, Request<Q>) -> P,
+        local: impl FnOnce(Q, CustomerId) -> H,
+        remote: impl Fn(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
         let shard = self.routing.shard_of(&customer);
-        self.ask_leader(shard, request, |request| here(request, customer), there).await
+        self.serve_on_shard_leader(shard, request, |request| local(request, customer), remote).await
     }
 
-    /// Answers a call by the leader of that shard.
-    pub async fn ask_leader<Q, A, H, P>(
+    /// Serves a call on the leader of `shard`.
+    pub async fn serve_on_shard_leader<Q, A, H, P>(
         &self,
         shard: ShardId,
         request: Request<Q>,
-        here: impl FnOnce(Q) -> H,
-        there: impl Fn(Channel, Request<Q>) -> P,
+        local: impl FnOnce(Q) -> H,
+        remote: impl Fn(Channel, Request<Q>) -> P,
     ) -> Result<Response<A>, Status>
     where
-        H: Future<Output = Result<A, Failure>>,
+        H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        let deadline = Deadline::of(request.metadata(), CALL_MAX).map_err(Failure::from)?;
+        let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX).map_err(RpcError::from)?;
         let request = request.into_inner();
-        let route = if self.forwards() { self.routing.shard(shard) } else { Route::Here };
-        let route = self.once_led(route, shard, deadline).await;
-        let owner = self.owner(shard, &route);
-        let answer = match route {
-            Route::Here => within(deadline, Box::pin(here(request))).await,
-            Route::Peer(node) => self.peer(node).ask(deadline, request, there).await.map_err(Failure::from),
+        let route = if self.may_forward() { self.routing.shard(shard) } else { Route::Here };
+        let route = self.wait_for_leader(route, shard, deadline).await;
+        let owner = self.owner_header(shard, &route);
+        let result = match route {
+            Route::Here => run_with_deadline(deadline, Box::pin(local(request))).await,
+            Route::Peer(node) => self.peer(node).call(deadline, request, remote).await.map_err(RpcError::from),
             Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         };
-        tell(owner, answer)
+        with_owner_header(owner, result)
     }
 
-    /// Asks the first of those nodes that can be reached.
-    pub async fn ask_holder<Q: Clone, A, P>(
+    /// Calls the first reachable node of `replica_nodes`.
+    pub async fn call_any_replica<Q: Clone, A, P>(
         &self,
-        holders: &[PeerNode],
-        deadline: Deadline,
+        replica_nodes: &[PeerNode],
+        deadline: CallDeadline,
         request: Q,
-        there: impl Fn(Channel, Request<Q>) -> P,
-    ) -> Result<A, Failure>
+        remote: impl Fn(Channel, Request<Q>) -> P,
+    ) -> Result<A, RpcError>
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
         let mut error =
             PeerError::NoLeader { reason: "no node has the shard yet".to_owned(), after: RETRY_WITHOUT_LEADER };
-        for holder in holders {
-            match self.peer(holder.clone()).ask(deadline, request.clone(), &there).await {
-                Err(not_reached @ PeerError::NotReached { .. }) => error = not_reached,
-                answer => return answer.map_err(Failure::from),
+        for node in replica_nodes {
+            match self.peer(node.clone()).call(deadline, request.clone(), &remote).await {
+                Err(not_reached @ PeerError::Unreachable { .. }) => error = not_reached,
+                result => return result.map_err(RpcError::from),
             }
         }
         Err(error.into())
     }
 
-    /// The owner as a reply names it. Other nodes know it already.
-    fn owner(&self, shard: ShardId, route: &Route) -> Option<AsciiMetadataValue> {
+    /// Returns the value of the [`OWNER_KEY`] header. Returns `None` if there is no leader, or if the caller is another
+    /// node, which already knows the owner.
+    fn owner_header(&self, shard: ShardId, route: &Route) -> Option<AsciiMetadataValue> {
         let node = match route {
-            Route::Here if self.forwards() => &self.routing.here(),
+            Route::Here if self.may_forward() => &self.routing.here(),
             Route::Peer(node) => node,
             Route::Here | Route::NoLeader { .. } => return None,
         };
         let PeerNode { node, grpc_address, .. } = node;
-        // An address that is no metadata cannot be called either.
+        // An address that is not a valid header value could not be dialled either, so it is omitted.
         format!("{node};{grpc_address};{shard}").parse().ok()
     }
 }
 
-async fn within<A>(deadline: Deadline, here: impl Future<Output = Result<A, Failure>>) -> Result<A, Failure> {
-    deadline.bound(here).await?
+async fn run_with_deadline<A>(
+    deadline: CallDeadline,
+    local: impl Future<Output = Result<A, RpcError>>,
+) -> Result<A, RpcError> {
+    deadline.run(local).await?
 }
 
-/// Puts the owner into a reply, be it an answer or an error.
-fn tell<A>(owner: Option<AsciiMetadataValue>, answer: Result<A, Failure>) -> Result<Response<A>, Status> {
-    let mut reply = answer.map(Response::new).map_err(Status::from);
+/// Converts `result` to a gRPC response or status, and adds the owner header to either.
+fn with_owner_header<A>(owner: Option<AsciiMetadataValue>, result: Result<A, RpcError>) -> Result<Response<A>, Status> {
+    let mut reply = result.map(Response::new).map_err(Status::from);
     if let Some(owner) = owner {
         let metadata = match &mut reply {
             Ok(response) => response.metadata_mut(),

@@ -1,7 +1,8 @@
-//! Questions about all shards: every node answers for what it leads, and the answers become one.
+//! Fans a query out over all shards: each node responds for the shards that it leads, and the responses are merged. In
+//! each method, `local` computes this node's response, and `remote` makes the gRPC call to another node.
 //!
-//! The asker names the shards that it means. A node that does not lead one of them refuses, so that none is missed and none
-//! is counted twice while leadership moves.
+//! The calling node lists the shards that it expects each node to lead. A node that does not lead one of them refuses,
+//! so that no shard is missed or counted twice while leadership moves.
 
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -16,28 +17,28 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use super::{Forwarder, PeerError};
-use crate::deadline::Deadline;
-use crate::status::Failure;
+use crate::deadline::CallDeadline;
+use crate::status::RpcError;
 
-/// The metadata that names the shards which are meant, as `0,5,7`.
+/// The request header that lists the shards which the receiver is expected to lead, such as `0,5,7`.
 const SHARDS_KEY: &str = "baton-shards";
 
-/// What a node said.
-pub struct Part<A> {
-    /// Which node.
+/// One node's response to a fanned-out query.
+pub struct NodeResponse<A> {
+    /// The node that was queried.
     pub node: PeerNode,
-    /// Its answer.
-    pub answer: Result<A, Failure>,
+    /// The node's response, or the reason why the call failed.
+    pub result: Result<A, RpcError>,
 }
 
 /// A node, and the shards that it leads.
-struct Leads {
+struct NodeShards {
     node: PeerNode,
     shards: Vec<ShardId>,
 }
 
 impl Forwarder {
-    /// Refuses an answer for which some shard was not searched.
+    /// Fails with a retryable error unless `is_searched` is true for every shard.
     pub fn check_searched(&self, is_searched: impl Fn(ShardId) -> bool) -> Result<(), AskError> {
         match self.routing.shards().into_iter().find(|shard| !is_searched(*shard)) {
             Some(shard) => Err(AskError::Unavailable {
@@ -49,121 +50,125 @@ impl Forwarder {
         }
     }
 
-    /// Asks all nodes that lead a shard at once, and has `merge` make one answer of theirs, this node's first. Fails if a shard has no
-    /// leader or a node does not answer. On the peer port, `here` is the answer.
-    pub fn ask_leaders<Q: Clone, A, P>(
+    /// Queries all shard leaders concurrently, and passes their responses to `merge`, this node's first. Fails if a
+    /// shard has no leader or any call fails. If another node forwarded the query, only runs `local`.
+    pub fn query_all_leaders<Q: Clone, A, P>(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &Q,
-        here: impl Future<Output = Result<A, Failure>> + Send,
-        there: impl Fn(Channel, Request<Q>) -> P,
-        merge: impl FnOnce(Vec<A>) -> Result<A, Failure>,
-    ) -> impl Future<Output = Result<A, Failure>>
+        local: impl Future<Output = Result<A, RpcError>> + Send,
+        remote: impl Fn(Channel, Request<Q>) -> P,
+        merge: impl FnOnce(Vec<A>) -> Result<A, RpcError>,
+    ) -> impl Future<Output = Result<A, RpcError>>
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        // Unboxed, every layer below would hold another copy of it.
-        let here = Box::pin(here);
+        // Boxed, because each enclosing future would otherwise reserve space for another copy of this one.
+        let local = Box::pin(local);
         async move {
-            let here = async { deadline.bound(here).await? };
-            if !self.forwards() {
-                return here.await;
+            let local = async { deadline.run(local).await? };
+            if !self.may_forward() {
+                return local.await;
             }
-            let (leaders, are_all_led) = self.leaders();
-            are_all_led?;
-            let parts = self.ask_nodes(leaders, deadline, request, here, there).await.into_iter();
+            let (leaders, leader_check) = self.leaders();
+            leader_check?;
+            let responses = self.query_nodes(leaders, deadline, request, local, remote).await.into_iter();
             merge(
-                parts
-                    .map(|Part { node, answer }| answer.map_err(|failure| name(&node, failure)))
+                responses
+                    .map(|NodeResponse { node, result }| {
+                        result.map_err(|failure| unknown_as_unreachable(&node, failure))
+                    })
                     .collect::<Result<_, _>>()?,
             )
         }
     }
 
-    /// Asks all nodes at once, whichever leads and whether one does, and gives what each said, this node first.
-    pub fn ask_as_they_are<Q: Clone, A, P>(
+    /// Queries every node concurrently, regardless of leadership. Returns each node's result, this node's first.
+    pub fn query_all_nodes<Q: Clone, A, P>(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &Q,
-        here: impl Future<Output = Result<A, Failure>> + Send,
-        there: impl Fn(Channel, Request<Q>) -> P,
-    ) -> impl Future<Output = Vec<Part<A>>>
+        local: impl Future<Output = Result<A, RpcError>> + Send,
+        remote: impl Fn(Channel, Request<Q>) -> P,
+    ) -> impl Future<Output = Vec<NodeResponse<A>>>
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
         let nodes = self.routing.peers().into_iter().chain([self.routing.here()]);
-        let nodes = nodes.map(|node| (node.node, Leads { node, shards: Vec::new() })).collect();
-        self.ask_nodes(nodes, deadline, request, Box::pin(here), there)
+        let nodes = nodes.map(|node| (node.node, NodeShards { node, shards: Vec::new() })).collect();
+        self.query_nodes(nodes, deadline, request, Box::pin(local), remote)
     }
 
-    /// The same for only the nodes that are known to lead a shard.
-    pub fn ask_known_leaders<Q: Clone, A, P>(
+    /// Like [`Self::query_all_nodes`], but queries only the nodes that are known to lead a shard.
+    pub fn query_known_leaders<Q: Clone, A, P>(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         request: &Q,
-        here: impl Future<Output = Result<A, Failure>> + Send,
-        there: impl Fn(Channel, Request<Q>) -> P,
-    ) -> impl Future<Output = Vec<Part<A>>>
+        local: impl Future<Output = Result<A, RpcError>> + Send,
+        remote: impl Fn(Channel, Request<Q>) -> P,
+    ) -> impl Future<Output = Vec<NodeResponse<A>>>
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        self.ask_nodes(self.leaders().0, deadline, request, Box::pin(here), there)
+        self.query_nodes(self.leaders().0, deadline, request, Box::pin(local), remote)
     }
 
-    async fn ask_nodes<Q: Clone, A, P>(
+    async fn query_nodes<Q: Clone, A, P>(
         &self,
-        mut nodes: BTreeMap<NodeId, Leads>,
-        deadline: Deadline,
+        mut nodes: BTreeMap<NodeId, NodeShards>,
+        deadline: CallDeadline,
         request: &Q,
-        here: impl Future<Output = Result<A, Failure>> + Send,
-        there: impl Fn(Channel, Request<Q>) -> P,
-    ) -> Vec<Part<A>>
+        local: impl Future<Output = Result<A, RpcError>> + Send,
+        remote: impl Fn(Channel, Request<Q>) -> P,
+    ) -> Vec<NodeResponse<A>>
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
         let this = self.routing.here();
-        let is_asked = nodes.remove(&this.node).is_some();
-        let there = &there;
-        let asked = nodes.into_values().map(|Leads { node, shards }| async move {
-            let name = |channel, mut asked: Request<Q>| {
-                asked.metadata_mut().insert(SHARDS_KEY, names(&shards));
-                there(channel, asked)
+        let includes_this_node = nodes.remove(&this.node).is_some();
+        let remote = &remote;
+        let outgoing = nodes.into_values().map(|NodeShards { node, shards }| async move {
+            let call_with_shards = |channel, mut outgoing: Request<Q>| {
+                outgoing.metadata_mut().insert(SHARDS_KEY, shards_header(&shards));
+                remote(channel, outgoing)
             };
-            let answer = self.peer(node.clone()).ask(deadline, request.clone(), name).await;
-            Part { node, answer: answer.map_err(Failure::from) }
+            let result = self.peer(node.clone()).call(deadline, request.clone(), call_with_shards).await;
+            NodeResponse { node, result: result.map_err(RpcError::from) }
         });
-        let here = async { if is_asked { Some(Part { node: this, answer: here.await }) } else { None } };
-        let (here, there) = futures::join!(here, join_all(asked));
-        here.into_iter().chain(there).collect()
+        let local =
+            async { if includes_this_node { Some(NodeResponse { node: this, result: local.await }) } else { None } };
+        let (local, remote) = futures::join!(local, join_all(outgoing));
+        local.into_iter().chain(remote).collect()
     }
 
-    /// Every node that leads a shard, and the error for the first shard without one.
-    fn leaders(&self) -> (BTreeMap<NodeId, Leads>, Result<(), AskError>) {
-        let mut are_all_led = Ok(());
+    /// Returns the nodes that lead a shard, and an error for the first shard without a leader, if any.
+    fn leaders(&self) -> (BTreeMap<NodeId, NodeShards>, Result<(), AskError>) {
+        let mut leader_check = Ok(());
         let mut leaders = BTreeMap::new();
-        let mut lead = |node: PeerNode, shard| {
-            let leads = leaders.entry(node.node).or_insert_with(|| Leads { node, shards: Vec::new() });
-            leads.shards.push(shard);
+        let mut add_shard = |node: PeerNode, shard| {
+            let entry = leaders.entry(node.node).or_insert_with(|| NodeShards { node, shards: Vec::new() });
+            entry.shards.push(shard);
         };
         for shard in self.routing.shards() {
             match self.routing.shard(shard) {
-                Route::Here => lead(self.routing.here(), shard),
-                Route::Peer(node) => lead(node, shard),
+                Route::Here => add_shard(self.routing.here(), shard),
+                Route::Peer(node) => add_shard(node, shard),
                 Route::NoLeader { reason, after } => {
-                    are_all_led = are_all_led.and(Err(AskError::Unavailable { shard, reason, after }));
+                    leader_check = leader_check.and(Err(AskError::Unavailable { shard, reason, after }));
                 }
             }
         }
-        (leaders, are_all_led)
+        (leaders, leader_check)
     }
 
-    /// The deadline of a call for [`Self::ask_leaders`]. On the peer port, refuses unless this node leads every shard that the asker means.
-    pub fn deadline_as_leader(&self, metadata: &MetadataMap, call_max: Duration) -> Result<Deadline, Failure> {
-        let deadline = Deadline::of(metadata, call_max)?;
-        let Some(named) = metadata.get(SHARDS_KEY).filter(|_| !self.forwards()) else {
+    /// Returns the deadline to pass to [`Self::query_all_leaders`]. If another node forwarded the query, also checks
+    /// that this node leads every shard that the request lists.
+    pub fn deadline_as_leader(&self, metadata: &MetadataMap, timeout_max: Duration) -> Result<CallDeadline, RpcError> {
+        let deadline = CallDeadline::from_metadata(metadata, timeout_max)?;
+        let Some(header) = metadata.get(SHARDS_KEY).filter(|_| !self.may_forward()) else {
             return Ok(deadline);
         };
-        let shards = named.to_str().unwrap_or_default().split(',').filter_map(|shard| shard.parse().ok());
+        let shards = header.to_str().unwrap_or_default().split(',').filter_map(|shard| shard.parse().ok());
         for shard in shards.map(ShardId) {
             if self.routing.shard(shard) != Route::Here {
                 let reason = format!("node {} is not its leader", self.routing.here().node);
@@ -174,15 +179,15 @@ impl Forwarder {
     }
 }
 
-fn names(shards: &[ShardId]) -> tonic::metadata::AsciiMetadataValue {
+fn shards_header(shards: &[ShardId]) -> tonic::metadata::AsciiMetadataValue {
     let names: Vec<_> = shards.iter().map(ShardId::to_string).collect();
     names.join(",").parse().expect("digits and commas are a metadata value")
 }
 
-/// A read that was not answered can be asked again, whatever became of it: the node is named and the outcome is no riddle.
-pub fn name(node: &PeerNode, failure: Failure) -> Failure {
+/// Turns an "outcome unknown" error into "`node` is unreachable". A read has no effects, so it can simply be retried.
+pub fn unknown_as_unreachable(node: &PeerNode, failure: RpcError) -> RpcError {
     match failure {
-        Failure::Peer(PeerError::Unknown { .. }) => Failure::from(PeerError::NotReached {
+        RpcError::Peer(PeerError::OutcomeUnknown { .. }) => RpcError::from(PeerError::Unreachable {
             node: node.node,
             address: node.peer_address.clone(),
             reason: "it did not respond".to_owned(),

@@ -1,4 +1,5 @@
-//! Another node, asked once: it gets the remaining time, and its answer comes back unchanged.
+//! Makes one call to another node, without retries. The node gets the caller's remaining time, and its response is
+//! returned unchanged.
 
 use std::fmt;
 use std::future::Future;
@@ -11,10 +12,10 @@ use baton_telemetry::trace::Trace;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
-use crate::deadline::Deadline;
-use crate::peer::{PeerChannels, reason};
+use crate::deadline::CallDeadline;
+use crate::peer::{PeerChannels, describe_status};
 
-/// Calls one method of a service at a peer, within the bounds of the peer port.
+/// Expands to a closure that calls one method of a generated gRPC client, with the message size limit between nodes.
 #[macro_export]
 macro_rules! method {
     ($client:ident::$method:ident) => {
@@ -25,115 +26,112 @@ macro_rules! method {
     };
 }
 
-/// Another node.
+/// A client for forwarding calls to one other node.
 #[derive(Clone)]
-pub struct Peer {
-    /// Its id and peer address.
+pub struct PeerClient {
+    /// The node's id and addresses.
     pub node: PeerNode,
     pub(crate) peers: PeerChannels,
 }
 
-/// Why another node did not do what was asked.
+/// The failure of a call to another node.
 #[derive(Debug, thiserror::Error)]
 pub enum PeerError {
-    /// It was not reached: certainly nothing happened.
+    /// The request was never sent, so it certainly had no effect.
     #[error("node {node} at {address} cannot be reached: {reason}")]
-    NotReached {
-        /// Which.
+    Unreachable {
+        /// The node that was called.
         node: NodeId,
         /// Its peer address.
         address: String,
-        /// What the network says.
+        /// The connection error.
         reason: String,
     },
-    /// The connection broke or the time was over before the answer came: it may have happened.
+    /// The connection broke or the deadline passed before the response arrived, so the call may have taken effect.
     #[error("node {node} did not respond, so the outcome is unknown; it is safe to retry")]
-    Unknown {
-        /// Which.
+    OutcomeUnknown {
+        /// The node that was called.
         node: NodeId,
     },
-    /// It said no; this is its answer as it came.
+    /// The node responded with this error status.
     #[error("{}", .0.message())]
-    Answered(Box<Status>),
-    /// There is no leader right now.
+    Remote(Box<Status>),
+    /// There is currently no leader to call.
     #[error("{reason}; try again in {after:?}")]
     NoLeader {
-        /// Why.
+        /// Why there is no leader.
         reason: String,
-        /// When it makes sense to try again.
+        /// The suggested delay before a retry.
         after: Duration,
     },
 }
 
-impl Peer {
-    /// Asks the node, which gets the remaining time until `deadline` and keeps a margin of it for the way back.
-    pub async fn ask<Q, A, F>(
+impl PeerClient {
+    /// Calls the node with the time left until `deadline` as the timeout. The node reserves a margin of it for the
+    /// response.
+    pub async fn call<Q, A, F>(
         &self,
-        deadline: Deadline,
+        deadline: CallDeadline,
         message: Q,
         call: impl FnOnce(Channel, Request<Q>) -> F,
     ) -> Result<A, PeerError>
     where
         F: Future<Output = Result<Response<A>, Status>>,
     {
-        let channel = self.peers.to(&self.node.peer_address).map_err(|error| self.not_reached(error))?;
+        let channel = self.peers.channel(&self.node.peer_address).map_err(|error| self.unreachable_error(error))?;
         let mut request = self.peers.request(message);
         request.set_timeout(deadline.remaining());
         let mut span = Trace::current().client("forward");
         span.set("baton.node", self.node.node);
         request.metadata_mut().as_mut().extend(span.trace().headers());
-        let answered = match deadline.bound(Box::pin(call(channel, request))).await {
-            Ok(Ok(answer)) => Ok(answer.into_inner()),
-            Ok(Err(status)) => Err(self.failure(&status)),
-            Err(_) => Err(PeerError::Unknown { node: self.node.node }),
+        let result = match deadline.run(Box::pin(call(channel, request))).await {
+            Ok(Ok(response)) => Ok(response.into_inner()),
+            Ok(Err(status)) => Err(self.classify_status(&status)),
+            Err(_) => Err(PeerError::OutcomeUnknown { node: self.node.node }),
         };
-        answered.inspect_err(|_| span.fail("forwarding_failed"))
+        result.inspect_err(|_| span.fail("forwarding_failed"))
     }
 
-    /// Tells an answer of the node from a fault of the way to it: every status that Baton makes has details.
-    fn failure(&self, status: &Status) -> PeerError {
+    /// Distinguishes an error response from a transport failure: every status that Baton creates has details.
+    fn classify_status(&self, status: &Status) -> PeerError {
         if !status.details().is_empty() {
-            // Headers of the answer are of that hop; the details are passed on as they came.
+            // Drop the response headers, which apply only to that hop, and keep the details unchanged.
             let code = status.code();
             let message = status.message().to_owned();
-            return PeerError::Answered(Box::new(Status::with_details(
-                code,
-                message,
-                status.details().to_vec().into(),
-            )));
+            return PeerError::Remote(Box::new(Status::with_details(code, message, status.details().to_vec().into())));
         }
         if was_not_sent(status) {
-            return self.not_reached(reason(status));
+            return self.unreachable_error(describe_status(status));
         }
         if status.code() == Code::Unimplemented {
             let node = self.node.node;
             let message =
                 format!("node {node} runs an earlier release that does not support this call: upgrade it first");
-            return PeerError::Answered(Box::new(Status::unimplemented(message)));
+            return PeerError::Remote(Box::new(Status::unimplemented(message)));
         }
         tracing::debug!(node = %self.node.node, %status, "the outcome of a forwarded call is unknown");
-        PeerError::Unknown { node: self.node.node }
+        PeerError::OutcomeUnknown { node: self.node.node }
     }
 
-    fn not_reached(&self, reason: impl fmt::Display) -> PeerError {
+    fn unreachable_error(&self, reason: impl fmt::Display) -> PeerError {
         let PeerNode { node, peer_address, .. } = &self.node;
-        PeerError::NotReached { node: *node, address: peer_address.clone(), reason: reason.to_string() }
+        PeerError::Unreachable { node: *node, address: peer_address.clone(), reason: reason.to_string() }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    //! What is made of statuses without details.
+    //! Tests the classification of statuses that have no details.
 
     use super::*;
+    use crate::tests::fake_cluster::peer_node;
     use crate::tests::peers::{CLUSTER, channels};
-    use crate::tests::scripted_cluster::node;
 
     #[tokio::test]
-    async fn a_node_that_does_not_know_a_call_has_not_done_it() {
-        let peer = Peer { node: node(2, "peer-2:7401"), peers: channels(CLUSTER) };
-        let answered = peer.failure(&Status::unimplemented("")).to_string();
-        assert!(answered.starts_with("node 2 runs an earlier release"), "{answered}");
-        assert!(matches!(peer.failure(&Status::unknown("")), PeerError::Unknown { .. }));
+    async fn an_unimplemented_call_is_not_an_unknown_outcome() {
+        let peer = PeerClient { node: peer_node(2, "peer-2:7401"), peers: channels(CLUSTER) };
+        let message = peer.classify_status(&Status::unimplemented("")).to_string();
+        assert!(message.starts_with("node 2 runs an earlier release"), "{message}");
+        assert!(matches!(peer.classify_status(&Status::unknown("")), PeerError::OutcomeUnknown { .. }));
     }
 }

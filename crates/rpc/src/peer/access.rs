@@ -1,4 +1,4 @@
-//! What another node knows of keys, callers and nodes.
+//! Fetches another node's report on API key usage, on clients without a key or TLS, and on its peers.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -15,68 +15,69 @@ use jiff::Timestamp;
 use tokio::time::timeout;
 use tonic::Code;
 
-use super::{PeerChannels, reason};
+use super::{PeerChannels, describe_status};
 
-/// Somebody who is served only because the cluster is open.
+/// A client without an API key or without TLS, which is served only because the cluster is not secured yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OpenCaller {
+pub struct InsecureCaller {
     /// The node that was called.
     pub node: NodeId,
-    /// From where.
+    /// The client's address.
     pub address: String,
-    /// What for.
+    /// The method that the client called.
     pub method: String,
-    /// They have a key, and lack TLS.
+    /// Whether the client presented a key, and so lacks only TLS.
     pub has_key: bool,
-    /// When last.
-    pub last: Timestamp,
+    /// The time of the latest call.
+    pub last_call_at: Timestamp,
 }
 
-/// What one node knows of callers and of other nodes.
+/// One node's view of its clients and of the other nodes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AccessReport {
-    /// Of the keyring by which it admits.
+    /// The version of the set of API keys with which the node authenticates clients.
     pub keyring_version: u64,
-    /// When keys were last used there.
-    pub uses: BTreeMap<KeyName, Timestamp>,
-    /// Who called it without a key or without TLS.
-    pub callers: Vec<OpenCaller>,
-    /// Its node table: the peer address of each.
+    /// When each API key was last used on the node.
+    pub keys_last_used: BTreeMap<KeyName, Timestamp>,
+    /// The clients that called the node without a key or without TLS.
+    pub callers: Vec<InsecureCaller>,
+    /// The peer address of each cluster member that the node knows.
     pub nodes: BTreeMap<NodeId, String>,
-    /// What the probe found in the way of mutual TLS.
+    /// The problems that prevent mutual TLS with other nodes, if a probe was requested.
     pub obstacles: Vec<String>,
 }
 
-impl From<OpenCaller> for admin::OpenCaller {
-    fn from(OpenCaller { node, address, method, has_key, last }: OpenCaller) -> Self {
-        Self { node: node.0, address, method, has_key, last_time: Some(instant::to_pb(last)) }
+impl From<InsecureCaller> for admin::OpenCaller {
+    fn from(InsecureCaller { node, address, method, has_key, last_call_at }: InsecureCaller) -> Self {
+        Self { node: node.0, address, method, has_key, last_time: Some(instant::to_pb(last_call_at)) }
     }
 }
 
-/// Asks the peer that advertises `address`, within `max`. The error is for people.
-pub fn report_access<'a>(
+/// Fetches the report of the node at `address`. With `probe`, that node also tests mutual TLS with every other node.
+/// The error is a human-readable message.
+pub fn fetch_access_report<'a>(
     peers: &'a PeerChannels,
     address: &'a str,
     probe: bool,
-    max: Duration,
+    time_limit: Duration,
 ) -> BoxFuture<'a, Result<AccessReport, String>> {
     Box::pin(async move {
-        let mut client = PeerServiceClient::new(peers.to(address).map_err(|error| error.to_string())?);
-        match timeout(max, client.report_access(peers.request(pb::ReportAccessRequest { probe }))).await {
+        let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+        match timeout(time_limit, client.report_access(peers.request(pb::ReportAccessRequest { probe }))).await {
             Ok(Ok(report)) => Ok(from_pb(report.into_inner())),
             Ok(Err(status)) if status.code() == Code::Unimplemented => Err("it runs an earlier release".to_owned()),
-            Ok(Err(status)) => Err(reason(&status)),
-            Err(_) => Err(format!("no response within {max:?}")),
+            Ok(Err(status)) => Err(describe_status(&status)),
+            Err(_) => Err(format!("no response within {time_limit:?}")),
         }
     })
 }
 
-/// The answer to another node.
+/// Converts a report to its protobuf response.
 pub fn to_pb(report: AccessReport) -> pb::AccessReport {
-    let AccessReport { keyring_version, uses, callers, nodes, obstacles } = report;
+    let AccessReport { keyring_version, keys_last_used, callers, nodes, obstacles } = report;
     pb::AccessReport {
         keyring_version,
-        uses: uses.into_iter().map(|(key, at)| (key.to_string(), at.as_millisecond())).collect(),
+        uses: keys_last_used.into_iter().map(|(key, at)| (key.to_string(), at.as_millisecond())).collect(),
         callers: callers.into_iter().map(Into::into).collect(),
         nodes: nodes.into_iter().map(|(node, address)| (node.0, address)).collect(),
         obstacles,
@@ -84,13 +85,22 @@ pub fn to_pb(report: AccessReport) -> pb::AccessReport {
 }
 
 fn from_pb(report: pb::AccessReport) -> AccessReport {
-    let pb::AccessReport { keyring_version, uses, callers, nodes, obstacles } = report;
+    let pb::AccessReport { keyring_version, uses: keys_last_used, callers, nodes, obstacles } = report;
     let caller = |admin::OpenCaller { node, address, method, has_key, last_time }| {
-        Some(OpenCaller { node: NodeId(node), address, method, has_key, last: instant::from_pb(last_time?).ok()? })
+        Some(InsecureCaller {
+            node: NodeId(node),
+            address,
+            method,
+            has_key,
+            last_call_at: instant::from_pb(last_time?).ok()?,
+        })
     };
     AccessReport {
         keyring_version,
-        uses: uses.into_iter().filter_map(|(key, at)| Some((key.parse().ok()?, from_millis(at)))).collect(),
+        keys_last_used: keys_last_used
+            .into_iter()
+            .filter_map(|(key, at)| Some((key.parse().ok()?, from_millis(at))))
+            .collect(),
         callers: callers.into_iter().filter_map(caller).collect(),
         nodes: nodes.into_iter().map(|(node, address)| (NodeId(node), address)).collect(),
         obstacles,

@@ -1,7 +1,8 @@
-//! Who may call the peer port: the nodes of this cluster, and those that join it. A refusal tells nothing that the caller did not say.
+//! Access control for the peer port, which admits only this cluster's nodes and nodes that are joining it. A joining
+//! node has no id yet, and calls as node 0. A refusal reveals nothing that the caller did not send.
 //!
-//! Over TLS a caller is the node that it claims to be if its certificate names that node's host. In plain text it is believed, for as long
-//! as the cluster is open.
+//! Over TLS, the caller's certificate must name the host of the node that it claims to be. In plaintext the claim is
+//! trusted, but only until the cluster is secured, which makes TLS mandatory.
 
 use std::sync::Arc;
 
@@ -14,12 +15,12 @@ use tonic::metadata::MetadataMap;
 use super::channels::{CLUSTER_KEY, NODE_KEY};
 use super::join::ANY_CLUSTER;
 
-/// The one method for those who are not in the node table.
-const JOIN: &str = "/baton.peer.v1.PeerService/Join";
+/// The only method meant for callers that are not cluster members yet.
+const JOIN_PATH: &str = "/baton.peer.v1.PeerService/Join";
 
-/// Looks at every call and every connection on the peer port.
+/// Checks every call and connection on the peer port.
 #[derive(Clone)]
-pub(crate) struct Admission {
+pub(crate) struct PeerAdmission {
     pub(crate) cluster: ClusterId,
     pub(crate) gatekeeper: Arc<dyn Gatekeeper>,
 }
@@ -32,31 +33,31 @@ pub enum PeerRefusal {
         "this node does not belong to cluster {theirs}: correct the caller's cluster.id, or the address that it calls"
     )]
     OtherCluster {
-        /// The caller's, as it was told.
+        /// The cluster id that the caller sent.
         theirs: String,
     },
-    /// The caller names no cluster, so it is no node.
+    /// The caller sent no cluster id, so it is not a node.
     #[error("this is a node's peer port: clients must connect to the address in node.grpc")]
-    NoPeer,
-    /// It shows no certificate.
+    NotAPeer,
+    /// The cluster is secured, and the caller presented no certificate.
     #[error("this cluster is secured: every node needs a certificate in the `tls` section of its configuration")]
     Plaintext,
-    /// It shows that of another host.
+    /// The caller presented the certificate of another host.
     #[error(
         "the caller's certificate does not match the host of its peer address: issue one for the host in \
          node.advertise_peer"
     )]
-    WrongName,
-    /// It is no node any more.
+    WrongCertificate,
+    /// The caller was removed from the cluster.
     #[error("the calling node was removed from the cluster: stop it")]
     Removed,
-    /// It is no node yet.
+    /// This node does not know the caller as a cluster member yet.
     #[error("this node does not know the caller as a cluster member, so the caller may only request to join")]
-    Unlisted,
+    NotAMember,
 }
 
-impl Admission {
-    /// Decides about a call.
+impl PeerAdmission {
+    /// Admits or refuses a call, and records the admitted node in `origin`, the state of its connection.
     pub(crate) fn check(&self, origin: &Origin, path: &str, headers: &HeaderMap) -> Result<(), PeerRefusal> {
         let node = self.identify(origin, path, headers).inspect_err(|_| self.gatekeeper.count("peer"))?;
         if node != NodeId(0) {
@@ -65,7 +66,7 @@ impl Admission {
         Ok(())
     }
 
-    /// Decides whether a connection goes on.
+    /// Decides whether an open connection must be closed, or stays open until the next review.
     pub(crate) fn review(&self, origin: &Origin) -> Review {
         match (&origin.certificate, origin.admitted.get()) {
             (None, _) if self.gatekeeper.is_closed() => Review::End("the cluster is secured and requires TLS"),
@@ -77,39 +78,39 @@ impl Admission {
     }
 
     fn identify(&self, origin: &Origin, path: &str, headers: &HeaderMap) -> Result<NodeId, PeerRefusal> {
-        let said = |key| headers.get(key).map(|value| value.to_str().unwrap_or_default());
-        let theirs = said(CLUSTER_KEY).ok_or(PeerRefusal::NoPeer)?;
+        let header = |key| headers.get(key).map(|value| value.to_str().unwrap_or_default());
+        let theirs = header(CLUSTER_KEY).ok_or(PeerRefusal::NotAPeer)?;
         if origin.certificate.is_none() && self.gatekeeper.is_closed() {
             return Err(PeerRefusal::Plaintext);
         }
-        if !theirs.parse().is_ok_and(|id: ClusterId| id == self.cluster || (id == ANY_CLUSTER && path == JOIN)) {
-            // What a stranger sent is told in the shape of an id only.
+        if !theirs.parse().is_ok_and(|id: ClusterId| id == self.cluster || (id == ANY_CLUSTER && path == JOIN_PATH)) {
+            // The error echoes untrusted input, so reduce it to the shape of a cluster id.
             return Err(PeerRefusal::OtherCluster {
                 theirs: theirs.chars().filter(char::is_ascii_hexdigit).take(32).collect(),
             });
         }
-        let claimed = said(NODE_KEY).and_then(|node| node.parse().ok()).map(NodeId);
+        let claimed = header(NODE_KEY).and_then(|node| node.parse().ok()).map(NodeId);
         let Some(certificate) = &origin.certificate else { return Ok(claimed.unwrap_or(NodeId(0))) };
         match claimed {
-            // The service holds the address that it joins with against the certificate.
-            Some(NodeId(0)) if path == JOIN => Ok(NodeId(0)),
-            Some(NodeId(0)) | None => Err(PeerRefusal::Unlisted),
+            // The `Join` handler checks the certificate against the peer address in the request.
+            Some(NodeId(0)) if path == JOIN_PATH => Ok(NodeId(0)),
+            Some(NodeId(0)) | None => Err(PeerRefusal::NotAMember),
             Some(node) => match self.gatekeeper.node(node) {
                 Listed::At(address) if certificate.names(&address) => Ok(node),
-                Listed::At(_) => Err(PeerRefusal::WrongName),
+                Listed::At(_) => Err(PeerRefusal::WrongCertificate),
                 Listed::Removed => Err(PeerRefusal::Removed),
-                Listed::Unknown => Err(PeerRefusal::Unlisted),
+                Listed::Unknown => Err(PeerRefusal::NotAMember),
             },
         }
     }
 }
 
-/// Whether the caller is not a node yet.
+/// Returns whether the caller is a joining node, which has no id yet.
 pub(super) fn is_joining(metadata: &MetadataMap) -> bool {
-    caller(metadata) == Some(NodeId(0))
+    claimed_node_id(metadata) == Some(NodeId(0))
 }
 
-/// The node that calls, as it says.
-pub fn caller(metadata: &MetadataMap) -> Option<NodeId> {
+/// Returns the node id that the caller sent in the request's metadata.
+pub fn claimed_node_id(metadata: &MetadataMap) -> Option<NodeId> {
     metadata.get(NODE_KEY)?.to_str().ok()?.parse().ok().map(NodeId)
 }

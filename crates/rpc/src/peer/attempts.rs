@@ -1,4 +1,5 @@
-//! What another node knows of attempts at messages of a shard, asked by its new leader.
+//! Lets a shard's new leader fetch the delivery attempts that another node started, but whose outcome that node could
+//! not record.
 
 use std::time::Duration;
 
@@ -12,25 +13,26 @@ use tonic::Code;
 
 use super::channels::PeerChannels;
 
-/// Asks the node at `address` for the attempts that it holds; `None` if it does not answer within `max`.
-pub async fn held_attempts(
+/// Fetches the unrecorded attempts for `shard` from the node at `address`. `epoch` identifies the caller's period of
+/// leadership. Returns `None` if the call fails or times out.
+pub async fn fetch_unrecorded_attempts(
     peers: &PeerChannels,
     address: &str,
     (shard, epoch): (ShardId, Epoch),
-    max: Duration,
+    time_limit: Duration,
 ) -> Option<Vec<HeldAttempt>> {
-    let channel = peers.to(address).ok()?;
+    let channel = peers.channel(address).ok()?;
     let mut request = peers.request(pb::HeldAttemptsRequest { shard: shard.0, epoch: epoch.0 });
-    request.set_timeout(max);
-    match timeout(max, async { PeerServiceClient::new(channel).held_attempts(request).await }).await {
-        Ok(Ok(answer)) => Some(answer.into_inner().attempts.into_iter().filter_map(from_pb).collect()),
-        // A node of the release before holds none.
+    request.set_timeout(time_limit);
+    match timeout(time_limit, async { PeerServiceClient::new(channel).held_attempts(request).await }).await {
+        Ok(Ok(response)) => Some(response.into_inner().attempts.into_iter().filter_map(from_pb).collect()),
+        // A release without this method keeps no such attempts.
         Ok(Err(status)) if status.code() == Code::Unimplemented => Some(Vec::new()),
         Ok(Err(_)) | Err(_) => None,
     }
 }
 
-/// The answer to another node.
+/// Converts an attempt to protobuf, for the response to the new leader.
 pub fn to_pb(attempt: HeldAttempt) -> pb::HeldAttempt {
     let end = attempt.end.map(|end| pb::HeldEnd {
         customer_id: end.customer.as_str().to_owned(),
@@ -44,7 +46,7 @@ pub fn to_pb(attempt: HeldAttempt) -> pb::HeldAttempt {
     pb::HeldAttempt { send: attempt.send.0.to_be_bytes().to_vec().into(), end }
 }
 
-/// `None` for what no node says.
+/// Returns `None` if the send id or customer id is malformed.
 fn from_pb(attempt: pb::HeldAttempt) -> Option<HeldAttempt> {
     let send = SendId(u128::from_be_bytes(attempt.send.as_ref().try_into().ok()?));
     let end = match attempt.end {
@@ -67,15 +69,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn attempts_arrive_as_they_were_sent() {
+    fn attempts_round_trip_through_protobuf() {
         let customer = CustomerId::new("ana").unwrap();
         let provider = "relay".to_owned();
         let answer = "250 OK".to_owned();
         let outcome = vec![1, 2].into();
         let end = HeldEnd { customer, epoch: Epoch(9), number: 3, failed: 1, outcome, provider, answer };
         for end in [None, Some(end)] {
-            let held = HeldAttempt { send: SendId(u128::MAX - 7), end };
-            assert_eq!(from_pb(to_pb(held.clone())), Some(held));
+            let attempt = HeldAttempt { send: SendId(u128::MAX - 7), end };
+            assert_eq!(from_pb(to_pb(attempt.clone())), Some(attempt));
         }
     }
 }

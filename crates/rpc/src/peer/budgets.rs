@@ -1,19 +1,24 @@
-//! Draws on a budget at the leader of the system group.
+//! Draws a portion of a journey's budget, which all nodes share. The leader of the system group, the Raft group for
+//! cluster-wide state, grants the portions.
 
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use futures::future::BoxFuture;
 
-use super::{PeerChannels, reason};
+use super::{PeerChannels, describe_status};
 
-/// Makes the call once. The error is for people.
+/// Sends `draw` to the leader at `address`. The call must not be retried. The error is a human-readable message.
 pub fn draw_budget<'a>(
     peers: &'a PeerChannels,
     address: &'a str,
     draw: pb::BudgetDraw,
 ) -> BoxFuture<'a, Result<pb::BudgetGrant, String>> {
     Box::pin(async move {
-        let mut client = PeerServiceClient::new(peers.to(address).map_err(|error| error.to_string())?);
-        client.draw_budget(peers.request(draw)).await.map(tonic::Response::into_inner).map_err(|status| reason(&status))
+        let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+        client
+            .draw_budget(peers.request(draw))
+            .await
+            .map(tonic::Response::into_inner)
+            .map_err(|status| describe_status(&status))
     })
 }

@@ -1,6 +1,7 @@
-//! The connections to other nodes: one per peer, opened by the first call and again by the first one after it broke.
+//! The pool of connections to other nodes. There is one per peer, which is opened lazily and reopened by the first call
+//! after a failure.
 //!
-//! Raft, snapshots and forwarded calls share it, each as streams of its own.
+//! Raft, snapshots and forwarded calls share the connection as separate HTTP/2 streams.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -13,99 +14,105 @@ use tonic::Request;
 use tonic::metadata::{AsciiMetadataValue, MetadataValue};
 use tonic::transport::{Channel, Endpoint};
 
-use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_AFTER, KEEPALIVE_WITHIN, STREAM_WINDOW_BYTES};
+use super::{CONNECTION_WINDOW_BYTES, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, STREAM_WINDOW_BYTES};
 
-/// The metadata that names the caller's cluster.
+/// The request header with the caller's cluster id.
 pub(super) const CLUSTER_KEY: &str = "baton-cluster";
 
-/// The metadata that names the caller's node; 0 while it joins.
+/// The request header with the caller's node id, which is 0 while it joins.
 pub(super) const NODE_KEY: &str = "baton-node";
 
-/// How long opening a connection may take. Within one network it takes a round trip; a peer that needs longer is taken for
-/// gone until the next call. A handshake gets as much again.
-const CONNECT_MAX: Duration = Duration::from_millis(500);
+/// The timeout for opening a connection, doubled for TLS. Connecting within one network takes a round trip, so a slower
+/// peer is treated as unreachable until the next call.
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Who calls.
+/// The identity that a node sends with every call to a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Caller {
-    /// The cluster it belongs to, or joins.
+pub struct PeerIdentity {
+    /// The cluster that the node belongs to or is joining.
     pub cluster: ClusterId,
-    /// Its number; 0 while it joins.
+    /// The node's id, or 0 while it joins.
     pub node: NodeId,
 }
 
-/// The connections of one node. Clones share them. There are as many as the cluster ever had addresses of nodes.
+/// A node's connections to its peers, shared between clones. Entries are never evicted, so there is one for every peer
+/// address ever called.
 #[derive(Clone)]
 pub struct PeerChannels {
     pool: Arc<Pool>,
 }
 
+/// The shared state of [`PeerChannels`]. `cluster` and `node` are the caller's identity as header values.
 struct Pool {
     cluster: AsciiMetadataValue,
     node: AsciiMetadataValue,
-    dial: BTreeMap<String, String>,
+    dial_overrides: BTreeMap<String, String>,
     tls: Option<PeerTls>,
-    /// Each with the generation of the certificates at which it was made.
+    /// The channel for each advertised address, with the certificate generation it was created under. Reloading the
+    /// certificates starts a new generation.
     channels: Mutex<BTreeMap<String, (u64, Channel)>>,
 }
 
 impl fmt::Debug for PeerChannels {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Pool { cluster, node, dial, .. } = &*self.pool;
+        let Pool { cluster, node, dial_overrides, .. } = &*self.pool;
         let mut shown = f.debug_struct("PeerChannels");
-        shown.field("cluster", cluster).field("node", node).field("dial", dial).finish_non_exhaustive()
+        shown.field("cluster", cluster).field("node", node).field("dial", dial_overrides).finish_non_exhaustive()
     }
 }
 
-/// The address of a peer is none.
+/// A peer address is malformed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("`{address}` is not a valid address: expected `host:port`")]
-pub struct AddressError {
+pub struct PeerAddressError {
     address: String,
 }
 
 impl PeerChannels {
-    /// No connection yet. `dial` says for an advertised address which one to call instead, if not that one.
-    pub fn new(caller: Caller, dial: BTreeMap<String, String>, tls: Option<PeerTls>) -> Self {
+    /// Creates an empty pool. `dial_overrides` maps an advertised address to the address to connect to instead.
+    pub fn new(caller: PeerIdentity, dial_overrides: BTreeMap<String, String>, tls: Option<PeerTls>) -> Self {
         let cluster = caller.cluster.to_string().parse().expect("hexadecimal digits are a metadata value");
-        let pool = Pool { cluster, node: MetadataValue::from(caller.node.0), dial, tls, channels: Mutex::default() };
+        let pool =
+            Pool { cluster, node: MetadataValue::from(caller.node.0), dial_overrides, tls, channels: Mutex::default() };
         Self { pool: Arc::new(pool) }
     }
 
-    /// New connections of the same caller, with other TLS settings.
+    /// Returns a new, empty pool with the same identity and different TLS settings.
     #[must_use]
     pub fn with_tls(&self, tls: PeerTls) -> Self {
-        let Pool { cluster, node, dial, .. } = &*self.pool;
+        let Pool { cluster, node, dial_overrides, .. } = &*self.pool;
         let cluster = cluster.clone();
         let node = node.clone();
-        let dial = dial.clone();
-        Self { pool: Arc::new(Pool { cluster, node, dial, tls: Some(tls), channels: Mutex::default() }) }
+        let dial_overrides = dial_overrides.clone();
+        Self { pool: Arc::new(Pool { cluster, node, dial_overrides, tls: Some(tls), channels: Mutex::default() }) }
     }
 
-    /// The connection to the peer that advertises `address`. It is not opened before it is used. Must be called within a
+    /// Returns the channel to the peer that advertises `address`, which connects on first use. Must be called within a
     /// tokio runtime.
-    pub fn to(&self, address: &str) -> Result<Channel, AddressError> {
+    pub fn channel(&self, address: &str) -> Result<Channel, PeerAddressError> {
         let mut channels = self.pool.channels.lock().unwrap_or_else(PoisonError::into_inner);
-        // Calls in flight end on the connection that is replaced.
+        // A certificate reload replaces the channel. Calls in flight finish on the old connection.
         let generation = self.pool.tls.as_ref().map_or(0, |tls| tls.certificates.generation());
-        if let Some((_, channel)) = channels.get(address).filter(|(made_at, _)| *made_at == generation) {
+        if let Some((_, channel)) =
+            channels.get(address).filter(|(cached_generation, _)| *cached_generation == generation)
+        {
             return Ok(channel.clone());
         }
-        let dialled = self.dialled(address);
+        let dialled = self.dial_address(address);
         let channel = match self.pool.tls.clone() {
-            Some(tls) => Dialer::Peer(tls, address.to_owned()).lazy(&endpoint(dialled)?, 2 * CONNECT_MAX),
-            None => Dialer::Plain.lazy(&endpoint(dialled)?, CONNECT_MAX),
+            Some(tls) => Dialer::Peer(tls, address.to_owned()).lazy(&endpoint(dialled)?, 2 * CONNECT_TIMEOUT),
+            None => Dialer::Plain.lazy(&endpoint(dialled)?, CONNECT_TIMEOUT),
         };
         channels.insert(address.to_owned(), (generation, channel.clone()));
         Ok(channel)
     }
 
-    /// The address to connect to for a peer that advertises `address`.
-    pub fn dialled<'a>(&'a self, address: &'a str) -> &'a str {
-        self.pool.dial.get(address).map_or(address, String::as_str)
+    /// Returns the address to connect to for a peer that advertises `address`.
+    pub fn dial_address<'a>(&'a self, address: &'a str) -> &'a str {
+        self.pool.dial_overrides.get(address).map_or(address, String::as_str)
     }
 
-    /// A call that says who makes it.
+    /// Wraps `message` in a request that carries this node's identity.
     pub fn request<T>(&self, message: T) -> Request<T> {
         let mut request = Request::new(message);
         request.metadata_mut().insert(CLUSTER_KEY, self.pool.cluster.clone());
@@ -114,12 +121,12 @@ impl PeerChannels {
     }
 }
 
-fn endpoint(address: &str) -> Result<Endpoint, AddressError> {
+fn endpoint(address: &str) -> Result<Endpoint, PeerAddressError> {
     let endpoint = Endpoint::from_shared(format!("http://{address}"));
-    let endpoint = endpoint.map_err(|_| AddressError { address: address.to_owned() })?;
+    let endpoint = endpoint.map_err(|_| PeerAddressError { address: address.to_owned() })?;
     Ok(endpoint
-        .http2_keep_alive_interval(KEEPALIVE_AFTER)
-        .keep_alive_timeout(KEEPALIVE_WITHIN)
+        .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+        .keep_alive_timeout(KEEPALIVE_TIMEOUT)
         .keep_alive_while_idle(true)
         .initial_stream_window_size(STREAM_WINDOW_BYTES)
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES))

@@ -1,4 +1,5 @@
-//! What the wall clock of another node says, which shards it leads, and whether it takes more.
+//! The `ReadClock` call between nodes. Besides the peer's wall clock, it returns the shards that the peer leads, its
+//! configuration and the status of its replicas.
 
 use std::time::Duration;
 
@@ -14,98 +15,99 @@ use tokio::time::timeout;
 use tonic_types::StatusExt;
 
 use super::channels::PeerChannels;
-use super::reason;
+use super::describe_status;
 use crate::status::NODE_REMOVED;
 
-/// What a node's configuration says of it as a place for replicas. It may say something else after a start.
+/// The part of a node's configuration that is used for routing and replica placement. It can change at a restart.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Configured {
-    /// Where services reach it, as `host:port`.
+pub struct AdvertisedConfig {
+    /// The address at which clients reach the node, as `host:port`.
     pub grpc_address: String,
-    /// Its failure domain.
+    /// The node's failure domain.
     pub zone: String,
-    /// How much it takes beside others.
+    /// The node's weight in replica placement, relative to other nodes.
     pub capacity: u32,
 }
 
-/// A node did not say what its clock says.
+/// A `ReadClock` call failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot read the clock of {address}: {reason}")]
 pub struct ReadClockError {
     address: String,
     reason: String,
-    /// It refuses because the caller was removed from the cluster.
+    /// Whether the peer refused because the caller was removed from the cluster.
     pub removed: bool,
-    /// The node that answered at the address instead.
-    pub answered_by: Option<NodeId>,
+    /// The node that responded at the address, if it was not the expected one.
+    pub responding_node: Option<NodeId>,
 }
 
-/// What a node says of itself.
+/// A peer's response to `ReadClock`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PeerClock {
-    /// Its wall clock.
-    pub wall: Timestamp,
-    /// It takes no leadership for now: its disk is almost full, it stops, or an operator says so.
+pub struct PeerReport {
+    /// The peer's current time.
+    pub wall_clock: Timestamp,
+    /// Whether the peer currently refuses to lead shards, because its disk is almost full, it is shutting down or an
+    /// operator requested it.
     pub declines_leadership: bool,
-    /// The shards that it leads, with their epochs.
-    pub led: Vec<(ShardId, Epoch)>,
-    /// The newest format that it reads.
+    /// The shards that the peer leads, each with the epoch that identifies this period of leadership.
+    pub led_shards: Vec<(ShardId, Epoch)>,
+    /// The newest data format version that the peer can read.
     pub format: DataFormat,
-    /// How it is configured, if it says so.
-    pub configured: Option<Configured>,
-    /// The caller was removed from the cluster.
+    /// The peer's configuration, if it reports one.
+    pub configured: Option<AdvertisedConfig>,
+    /// Whether the caller was removed from the cluster.
     pub removed: bool,
-    /// It cannot connect to the caller, although it reaches a majority of the cluster.
+    /// Whether the peer cannot connect to the caller, although it reaches a majority of the cluster.
     pub cannot_reach_caller: bool,
-    /// Its free space and replicas, unless it runs an earlier release.
+    /// The peer's free space and replicas. `None` if it runs an earlier release.
     pub status: Option<NodeStatus>,
 }
 
-/// Asks `node`, which advertises `address`, for its wall clock, within `max`, with the connection that it may need. An answer
-/// from another node at that address is an error.
+/// Fetches the report of `node` at `address`. `time_limit` includes connecting. A response from a different node at
+/// that address is an error.
 pub async fn read_clock(
     peers: &PeerChannels,
     node: NodeId,
     address: &str,
-    max: Duration,
-) -> Result<PeerClock, ReadClockError> {
+    time_limit: Duration,
+) -> Result<PeerReport, ReadClockError> {
     let failed =
-        |reason: String| ReadClockError { address: address.to_owned(), reason, removed: false, answered_by: None };
-    let channel = peers.to(address).map_err(|error| failed(error.to_string()))?;
+        |reason: String| ReadClockError { address: address.to_owned(), reason, removed: false, responding_node: None };
+    let channel = peers.channel(address).map_err(|error| failed(error.to_string()))?;
     let mut request = peers.request(ReadClockRequest {});
-    request.set_timeout(max);
-    let asked = timeout(max, async { PeerServiceClient::new(channel).read_clock(request).await }).await;
-    let answer = asked.map_err(|_| failed(format!("no response within {max:?}")))?;
-    let answer = answer.map_err(|status| {
+    request.set_timeout(time_limit);
+    let result = timeout(time_limit, async { PeerServiceClient::new(channel).read_clock(request).await }).await;
+    let response = result.map_err(|_| failed(format!("no response within {time_limit:?}")))?;
+    let response = response.map_err(|status| {
         let removed = status.get_details_error_info().is_some_and(|info| info.reason == NODE_REMOVED);
-        ReadClockError { removed, ..failed(reason(&status)) }
+        ReadClockError { removed, ..failed(describe_status(&status)) }
     });
-    let answer = answer?.into_inner();
-    if ![0, node.0].contains(&answer.node) {
-        let error = failed(format!("this address belongs to node {}", answer.node));
-        return Err(ReadClockError { answered_by: Some(NodeId(answer.node)), ..error });
+    let response = response?.into_inner();
+    if ![0, node.0].contains(&response.node) {
+        let error = failed(format!("this address belongs to node {}", response.node));
+        return Err(ReadClockError { responding_node: Some(NodeId(response.node)), ..error });
     }
-    let led = answer.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
-    let wall = from_millis(answer.unix_ms);
-    let format = DataFormat(answer.format.max(1));
-    let configured = answer.configured.map(|pb::Configured { grpc_address, zone, capacity }| Configured {
+    let led_shards = response.leads.iter().map(|lead| (ShardId(lead.shard), Epoch(lead.epoch))).collect();
+    let wall_clock = from_millis(response.unix_ms);
+    let format = DataFormat(response.format.max(1));
+    let configured = response.configured.map(|pb::Configured { grpc_address, zone, capacity }| AdvertisedConfig {
         grpc_address,
         zone,
         capacity,
     });
-    Ok(PeerClock {
-        wall,
-        declines_leadership: answer.declines_leads,
-        led,
+    Ok(PeerReport {
+        wall_clock,
+        declines_leadership: response.declines_leads,
+        led_shards,
         format,
         configured,
-        removed: answer.removed,
-        cannot_reach_caller: answer.cannot_reach_caller,
-        status: answer.status.map(status_from_pb),
+        removed: response.removed,
+        cannot_reach_caller: response.cannot_reach_caller,
+        status: response.status.map(status_from_pb),
     })
 }
 
-/// This node's status, for another node.
+/// Converts this node's status to protobuf, for a `ReadClock` response.
 pub fn status_to_pb(status: NodeStatus) -> pb::NodeStatus {
     let replicas = status.replicas.into_iter().map(|(group, ReplicaStatus { lag, leads, bytes, load, applied_at })| {
         let lag_ms = lag.map(|lag| lag.as_millis().try_into().unwrap_or(u64::MAX));

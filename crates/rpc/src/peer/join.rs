@@ -1,4 +1,7 @@
-//! Joining a cluster, from both sides.
+//! The client and server sides of joining a cluster.
+//!
+//! A new node calls a seed, which is any existing node. The leader of the system group, the Raft group that stores
+//! cluster membership, decides the request.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,52 +19,52 @@ use tonic::{Code, Request, Status};
 
 use super::admission::{PeerRefusal, is_joining};
 use super::channels::PeerChannels;
-use super::reason;
-use crate::deadline::{CALL_MAX, Deadline};
+use super::describe_status;
+use crate::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use crate::forward::Forwarder;
 use crate::method;
-use crate::status::Failure;
+use crate::status::RpcError;
 
-/// How long a seed may take: it waits for a quorum of the system group, and outlives an election of it.
-const JOIN_MAX: Duration = Duration::from_secs(10);
+/// Long enough for the system group to elect a leader and reach a quorum.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The cluster id of a caller that joins whichever cluster accepts its token.
 pub const ANY_CLUSTER: ClusterId = ClusterId(0);
 
-/// A node that wants to join.
+/// A new node's request to join the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct JoinRequest {
-    /// What it shows.
+    /// The secret that authorises the request.
     pub token: JoinToken,
-    /// Tells a repetition from a wiped disk.
+    /// Distinguishes a retry, which has the same nonce, from a node whose disk was wiped.
     pub nonce: String,
-    /// Where its peers reach it.
+    /// The address at which other nodes reach the node.
     pub peer_address: String,
-    /// Where services reach it.
+    /// The address at which clients reach the node.
     pub grpc_address: String,
-    /// Its failure domain.
+    /// The node's failure domain.
     pub zone: String,
-    /// How much it takes beside others.
+    /// The node's weight in replica placement, relative to other nodes.
     pub capacity: u32,
-    /// What it is configured with, if it is.
+    /// The number of shards in the node's configuration, if set.
     pub shard_count: Option<u32>,
-    /// The newest format that it reads.
+    /// The newest data format version that the node can read.
     pub format: DataFormat,
 }
 
-/// A node joined.
+/// The response to a successful join.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Joined {
-    /// Its cluster, unless the seed runs a release that does not report it.
+pub struct JoinResponse {
+    /// The cluster's id. `None` if the seed runs a release that does not report it.
     pub cluster: Option<ClusterId>,
-    /// Its number.
+    /// The id assigned to the new node.
     pub node: NodeId,
-    /// Its replica of the system group.
+    /// The id of the new node's replica of the system group.
     pub system_replica: ReplicaId,
-    /// Shards of the cluster.
+    /// The number of shards in the cluster.
     pub shard_count: u32,
-    /// The cluster is closed.
-    pub is_closed: bool,
+    /// Whether the cluster requires TLS and authentication.
+    pub is_secured: bool,
 }
 
 /// A secret that lets a node join.
@@ -74,70 +77,70 @@ impl fmt::Debug for JoinToken {
     }
 }
 
-/// Why a seed did not make the caller a node.
+/// Why a join request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum JoinError {
-    /// The cluster refuses, and will again until the configuration is another.
+    /// The request was refused, and a retry will fail too unless the configuration changes.
     #[error("{seed} refused the join request: {reason}")]
     Refused {
-        /// Who was asked.
+        /// The seed's address.
         seed: String,
-        /// Why, and what to write instead.
+        /// What is wrong, and how to correct the configuration.
         reason: String,
     },
-    /// There was no answer, or there is no leader right now: ask the next seed, or this one again with the same nonce.
+    /// The seed did not respond, or there is currently no leader. Try the next seed, or retry with the same nonce.
     #[error("{seed} cannot accept this node right now: {reason}")]
     Unavailable {
-        /// Who was asked.
+        /// The seed's address.
         seed: String,
-        /// Why.
+        /// The cause of the failure.
         reason: String,
     },
 }
 
-/// Asks a seed to make this process a node of the cluster. `peers` call as node 0.
-pub async fn join(peers: &PeerChannels, seed: &str, request: JoinRequest) -> Result<Joined, JoinError> {
+/// Sends a join request to `seed`. `peers` must identify the caller as node 0, meaning that it has no id yet.
+pub async fn join(peers: &PeerChannels, seed: &str, request: JoinRequest) -> Result<JoinResponse, JoinError> {
     let unavailable = |reason: String| JoinError::Unavailable { seed: seed.to_owned(), reason };
     let channel = peers
-        .to(seed)
+        .channel(seed)
         .map_err(|error| JoinError::Refused { seed: seed.to_owned(), reason: format!("cluster.seeds: {error}") })?;
-    let mut request = peers.request(to_pb(request));
-    request.set_timeout(JOIN_MAX);
-    let joined = timeout(JOIN_MAX, async { PeerServiceClient::new(channel).join(request).await }).await;
-    let joined = joined.map_err(|_| unavailable(format!("no response within {JOIN_MAX:?}")))?;
-    joined.map(|joined| joined_from_pb(&joined.into_inner())).map_err(|status| error(seed, &status))
+    let mut request = peers.request(request_to_pb(request));
+    request.set_timeout(JOIN_TIMEOUT);
+    let response = timeout(JOIN_TIMEOUT, async { PeerServiceClient::new(channel).join(request).await }).await;
+    let response = response.map_err(|_| unavailable(format!("no response within {JOIN_TIMEOUT:?}")))?;
+    response.map(|response| response_from_pb(&response.into_inner())).map_err(|status| classify_status(seed, &status))
 }
 
-/// Answers a join. A node that does not decide asks the one that does, for a caller that is not a node yet: so any node is a seed, and
-/// the call makes one hop more at most.
-pub async fn accept<F: Future<Output = Result<Joined, MembershipError>>>(
+/// Handles a join request with `local`, or forwards it to the leader of the system group. Only a request that comes
+/// directly from the joining node is forwarded, so it makes at most one extra hop.
+pub async fn handle_join<F: Future<Output = Result<JoinResponse, MembershipError>>>(
     forwarder: &Forwarder,
     request: Request<pb::JoinRequest>,
-    here: impl FnOnce(JoinRequest) -> F,
-) -> Result<pb::JoinResponse, Failure> {
-    let deadline = Deadline::of(request.metadata(), CALL_MAX)?;
+    local: impl FnOnce(JoinRequest) -> F,
+) -> Result<pb::JoinResponse, RpcError> {
+    let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
     let joining = is_joining(request.metadata());
     let certificate = request.extensions().get::<Arc<Origin>>().and_then(|origin| origin.certificate.as_ref());
-    if joining && certificate.is_some_and(|shown| !shown.names(&request.get_ref().peer_address)) {
-        return Err(PeerRefusal::WrongName.into());
+    if joining && certificate.is_some_and(|presented| !presented.names(&request.get_ref().peer_address)) {
+        return Err(PeerRefusal::WrongCertificate.into());
     }
     let request = request.into_inner();
     match forwarder.routing.system() {
         Route::Peer(peer) if joining => {
             let peer = forwarder.peer(peer);
-            Ok(peer.ask(deadline, request, method!(PeerServiceClient::join)).await?)
+            Ok(peer.call(deadline, request, method!(PeerServiceClient::join)).await?)
         }
-        // A route that is behind is no reason to refuse: the system group knows its leader.
+        // The route may be stale, so try locally instead of refusing: the system group itself knows its leader.
         Route::Here | Route::Peer(_) | Route::NoLeader { .. } => {
-            let joined = deadline.bound(here(from_pb(request))).await?;
-            Ok(joined_to_pb(&joined?))
+            let response = deadline.run(local(request_from_pb(request))).await?;
+            Ok(response_to_pb(&response?))
         }
     }
 }
 
-fn error(seed: &str, status: &Status) -> JoinError {
+fn classify_status(seed: &str, status: &Status) -> JoinError {
     let seed = seed.to_owned();
-    let reason = reason(status);
+    let reason = describe_status(status);
     match status.code() {
         Code::InvalidArgument | Code::FailedPrecondition | Code::PermissionDenied => {
             JoinError::Refused { seed, reason }
@@ -147,7 +150,7 @@ fn error(seed: &str, status: &Status) -> JoinError {
     }
 }
 
-fn to_pb(request: JoinRequest) -> pb::JoinRequest {
+fn request_to_pb(request: JoinRequest) -> pb::JoinRequest {
     let JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format } =
         request;
     let shard_count = shard_count.unwrap_or(0);
@@ -155,21 +158,27 @@ fn to_pb(request: JoinRequest) -> pb::JoinRequest {
     pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 
-fn from_pb(request: pb::JoinRequest) -> JoinRequest {
+fn request_from_pb(request: pb::JoinRequest) -> JoinRequest {
     let pb::JoinRequest { token, nonce, peer_address, grpc_address, zone, capacity, shard_count, format } = request;
     let shard_count = (shard_count != 0).then_some(shard_count);
     let format = DataFormat(format.max(1));
     JoinRequest { token: JoinToken(token), nonce, peer_address, grpc_address, zone, capacity, shard_count, format }
 }
 
-fn joined_to_pb(joined: &Joined) -> pb::JoinResponse {
-    let Joined { cluster, node, system_replica, shard_count, is_closed } = *joined;
+fn response_to_pb(response: &JoinResponse) -> pb::JoinResponse {
+    let JoinResponse { cluster, node, system_replica, shard_count, is_secured } = *response;
     let cluster_id = cluster.map(|id| id.to_string()).unwrap_or_default();
-    pb::JoinResponse { node: node.0, system_replica: system_replica.0, shard_count, closed: is_closed, cluster_id }
+    pb::JoinResponse { node: node.0, system_replica: system_replica.0, shard_count, closed: is_secured, cluster_id }
 }
 
-fn joined_from_pb(joined: &pb::JoinResponse) -> Joined {
-    let pb::JoinResponse { node, system_replica, shard_count, closed, .. } = *joined;
-    let cluster = joined.cluster_id.parse().ok();
-    Joined { cluster, node: NodeId(node), system_replica: ReplicaId(system_replica), shard_count, is_closed: closed }
+fn response_from_pb(response: &pb::JoinResponse) -> JoinResponse {
+    let pb::JoinResponse { node, system_replica, shard_count, closed, .. } = *response;
+    let cluster = response.cluster_id.parse().ok();
+    JoinResponse {
+        cluster,
+        node: NodeId(node),
+        system_replica: ReplicaId(system_replica),
+        shard_count,
+        is_secured: closed,
+    }
 }

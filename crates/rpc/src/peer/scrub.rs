@@ -1,4 +1,4 @@
-//! Asks another node how far it is in removing the bytes of erased customers.
+//! Fetches another node's progress in a scrub, which rewrites its files to remove the bytes of erased customers.
 
 use std::time::Duration;
 
@@ -10,11 +10,18 @@ use tonic::codegen::Bytes;
 
 use super::channels::PeerChannels;
 
-/// The encoded report of `node`, or `None` if that node does not respond at `address` within `max`.
-pub async fn report(peers: &PeerChannels, node: NodeId, address: &str, hold: bool, max: Duration) -> Option<Bytes> {
-    let mut client = PeerServiceClient::new(peers.to(address).ok()?);
+/// Returns the encoded report of `node`, or `None` if that node does not respond at `address` in time. With `hold`, the
+/// node must not start rewriting yet, because it is another zone's turn.
+pub async fn fetch_report(
+    peers: &PeerChannels,
+    node: NodeId,
+    address: &str,
+    hold: bool,
+    time_limit: Duration,
+) -> Option<Bytes> {
+    let mut client = PeerServiceClient::new(peers.channel(address).ok()?);
     let response =
-        timeout(max, client.report_scrub(peers.request(pb::ReportScrubRequest { hold }))).await.ok()?.ok()?;
+        timeout(time_limit, client.report_scrub(peers.request(pb::ReportScrubRequest { hold }))).await.ok()?.ok()?;
     let response = response.into_inner();
     (response.node == node.0).then_some(response.report)
 }

@@ -1,4 +1,8 @@
-//! What a node asks others so that it can write to the suppression list, and trust its own copy.
+//! Calls with which a node writes to the suppression list (addresses that must not get messages), and checks that its
+//! own copy is current.
+//!
+//! The list is a Raft group with a replica on every node, as is the system group, which stores the other cluster-wide
+//! state.
 
 use std::time::Duration;
 
@@ -9,53 +13,60 @@ use tokio::time::timeout;
 use tonic::Code;
 use tonic::codegen::Bytes;
 
-use super::{MESSAGE_BYTES_MAX, PeerChannels, reason};
+use super::{MESSAGE_BYTES_MAX, PeerChannels, describe_status};
 
-/// What a node knows of a group that every node has.
+/// A node's view of the suppression list's group or the system group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Confirmation {
-    /// The last applied entry, if the node leads the group and a quorum follows it.
+pub struct GroupConfirmation {
+    /// The index of the last applied entry, if the node leads the group and a quorum follows it. A copy that has
+    /// reached this index is current.
     pub index: Option<u64>,
-    /// With `index`, for the system group: a hash of the rows that senders depend on.
+    /// A hash of the rows that message delivery depends on. Set only for the system group, together with `index`.
     pub digest: u64,
-    /// The node hears a leader.
+    /// Whether the node is in contact with a leader.
     pub has_quorum: bool,
-    /// The node has just confirmed that its own copies are current.
+    /// Whether the node has just confirmed that its own copies are current.
     pub is_current: bool,
 }
 
-/// Asks the node at `address` about the list's group, or else the system group, within `max`. `Ok(None)` if it runs a release that does
-/// not know the call. The error is for people.
+/// Queries the node at `address` about the suppression list's group, or else the system group. Returns `Ok(None)` if
+/// the node's release lacks this method. The error is a human-readable message.
 pub fn confirm<'a>(
     peers: &'a PeerChannels,
     address: &'a str,
-    of_list: bool,
-    max: Duration,
-) -> BoxFuture<'a, Result<Option<Confirmation>, String>> {
+    for_suppression_list: bool,
+    time_limit: Duration,
+) -> BoxFuture<'a, Result<Option<GroupConfirmation>, String>> {
     Box::pin(async move {
-        let mut client = PeerServiceClient::new(peers.to(address).map_err(|error| error.to_string())?);
-        match timeout(max, client.confirm(peers.request(pb::ConfirmRequest { suppression_list: of_list }))).await {
-            Ok(Ok(answer)) => {
-                let pb::ConfirmResponse { index, digest, has_quorum, is_current } = answer.into_inner();
-                Ok(Some(Confirmation { index, digest, has_quorum, is_current }))
+        let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
+        match timeout(
+            time_limit,
+            client.confirm(peers.request(pb::ConfirmRequest { suppression_list: for_suppression_list })),
+        )
+        .await
+        {
+            Ok(Ok(response)) => {
+                let pb::ConfirmResponse { index, digest, has_quorum, is_current } = response.into_inner();
+                Ok(Some(GroupConfirmation { index, digest, has_quorum, is_current }))
             }
             Ok(Err(status)) if status.code() == Code::Unimplemented => Ok(None),
-            Ok(Err(status)) => Err(reason(&status)),
-            Err(_) => Err(format!("no response within {max:?}")),
+            Ok(Err(status)) => Err(describe_status(&status)),
+            Err(_) => Err(format!("no response within {time_limit:?}")),
         }
     })
 }
 
-/// Has the leader of the list apply changes, and returns their effects, both encoded. The error is for people.
+/// Sends encoded changes to the list's leader at `address`, and returns their encoded effects. The error is a
+/// human-readable message.
 pub fn change_suppressions<'a>(
     peers: &'a PeerChannels,
     address: &'a str,
     changes: Bytes,
 ) -> BoxFuture<'a, Result<Bytes, String>> {
     Box::pin(async move {
-        let client = PeerServiceClient::new(peers.to(address).map_err(|error| error.to_string())?);
+        let client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
         let request = peers.request(pb::SuppressionChanges { changes });
-        let answer = client.max_decoding_message_size(MESSAGE_BYTES_MAX).change_suppressions(request).await;
-        answer.map(|answer| answer.into_inner().effects).map_err(|status| reason(&status))
+        let response = client.max_decoding_message_size(MESSAGE_BYTES_MAX).change_suppressions(request).await;
+        response.map(|response| response.into_inner().effects).map_err(|status| describe_status(&status))
     })
 }

@@ -1,4 +1,4 @@
-//! Calls that write to the system group on behalf of another node. Their errors are for people.
+//! Has another node write to the system group, the Raft group for cluster-wide state, on this node's behalf.
 
 use std::time::Duration;
 
@@ -6,26 +6,25 @@ use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use futures::future::BoxFuture;
 
-use super::{PeerChannels, reason};
+use super::{PeerChannels, describe_status};
 
-/// How long the other node may take.
-const RESPONSE_MAX: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What another node is asked to write.
+/// A write to the system group.
 #[derive(Debug, Clone)]
 pub enum SystemWrite {
     /// An entry of the audit log.
     Audit(pb::SupportAction),
-    /// A job run or an ended session.
+    /// A record that a background job ran, or that a user's session ended.
     Record(pb::record_request::Record),
     /// The caller's new peer address.
     Address(String),
 }
 
-/// Makes the call once.
+/// Sends `write` to the node at `address`, without retries. The error is a human-readable message.
 pub fn write<'a>(peers: &'a PeerChannels, address: &'a str, write: SystemWrite) -> BoxFuture<'a, Result<(), String>> {
     Box::pin(async move {
-        let mut client = PeerServiceClient::new(peers.to(address).map_err(|error| error.to_string())?);
+        let mut client = PeerServiceClient::new(peers.channel(address).map_err(|error| error.to_string())?);
         let call = async {
             match write {
                 SystemWrite::Audit(action) => client.audit(peers.request(action)).await.map(drop),
@@ -37,7 +36,9 @@ pub fn write<'a>(peers: &'a PeerChannels, address: &'a str, write: SystemWrite) 
                 }
             }
         };
-        let response = tokio::time::timeout(RESPONSE_MAX, call).await;
-        response.map_err(|_| format!("no response within {RESPONSE_MAX:?}"))?.map_err(|status| reason(&status))
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, call).await;
+        response
+            .map_err(|_| format!("no response within {RESPONSE_TIMEOUT:?}"))?
+            .map_err(|status| describe_status(&status))
     })
 }

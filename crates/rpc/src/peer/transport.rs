@@ -1,4 +1,4 @@
-//! The way of Raft to other nodes: streams of frames and parts of snapshots over gRPC.
+//! Raft's transport over gRPC. It carries streams of frames (batches of Raft messages) and the parts of snapshots.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,17 +23,17 @@ use tonic::transport::Channel;
 use tonic::{Request, Streaming};
 
 use super::channels::PeerChannels;
-use super::{FRAME_BYTES_MAX, MESSAGE_BYTES_MAX, PART_MAX, reason};
-use crate::deadline::Deadline;
-use crate::status::Failure;
+use super::{FRAME_BYTES_MAX, MESSAGE_BYTES_MAX, SNAPSHOT_PART_TIMEOUT, describe_status};
+use crate::deadline::CallDeadline;
+use crate::status::RpcError;
 
-/// Frames that wait for the network. When there are more, the sender waits: it collects larger frames meanwhile.
-const FRAMES_MAX: usize = 4;
+/// The most frames queued for the network. When the queue is full, the sender waits and builds larger frames meanwhile.
+const QUEUED_FRAMES_MAX: usize = 4;
 
-/// How long opening a stream may take, with the connection that it needs.
-const OPEN_MAX: Duration = Duration::from_secs(1);
+/// The timeout for opening a stream, including connecting.
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Reaches the nodes of this cluster.
+/// The sending side of the Raft transport.
 #[derive(Clone)]
 pub struct PeerTransport {
     peers: PeerChannels,
@@ -41,12 +41,13 @@ pub struct PeerTransport {
 }
 
 impl PeerTransport {
-    /// Over the connections of `peers`, which may be shared.
+    /// Creates a transport over the connections of `peers`, which may be shared with other callers.
     pub fn new(peers: PeerChannels) -> Self {
         Self { peers, address_of: Arc::new(|_| None) }
     }
 
-    /// Prefers these addresses to those in a group's membership, which a node may have changed since it was added.
+    /// Sets a lookup of current node addresses. It overrides the address in a Raft group's membership, which may be out
+    /// of date.
     #[must_use]
     pub fn with_addresses(self, address_of: impl Fn(NodeId) -> Option<String> + Send + Sync + 'static) -> Self {
         Self { address_of: Arc::new(address_of), ..self }
@@ -54,8 +55,10 @@ impl PeerTransport {
 
     fn client(&self, member: &MemberLocation, bytes_max: usize) -> Result<PeerServiceClient<Channel>, TransportError> {
         let address = (self.address_of)(member.node);
-        let channel =
-            self.peers.to(address.as_ref().unwrap_or(&member.address)).map_err(|error| failed(member, error))?;
+        let channel = self
+            .peers
+            .channel(address.as_ref().unwrap_or(&member.address))
+            .map_err(|error| transport_error(member, error))?;
         let client = PeerServiceClient::new(channel);
         Ok(client.max_encoding_message_size(bytes_max).max_decoding_message_size(bytes_max))
     }
@@ -64,16 +67,17 @@ impl PeerTransport {
 impl RaftTransport for PeerTransport {
     fn open(&self, member: &MemberLocation) -> BoxFuture<'static, Result<FrameStream, TransportError>> {
         let client = self.client(member, FRAME_BYTES_MAX);
-        let (outgoing, frames) = mpsc::channel::<RaftFrame>(FRAMES_MAX);
+        let (outgoing, frames) = mpsc::channel::<RaftFrame>(QUEUED_FRAMES_MAX);
         let frames = unfold(frames, |mut frames| async move { Some((frames.recv().await?, frames)) });
         let request = self.peers.request(frames);
         let member = member.clone();
         let open = async move {
-            let opened = timeout(OPEN_MAX, client?.raft(request)).await;
-            let opened =
-                opened.map_err(|_| failed(&member, format_args!("could not open a stream within {OPEN_MAX:?}")))?;
-            let answers = opened.map_err(|status| told(&member, &status))?.into_inner();
-            let incoming = answers.map(move |frame| frame.map_err(|status| told(&member, &status))).boxed();
+            let opened = timeout(OPEN_TIMEOUT, client?.raft(request)).await;
+            let opened = opened.map_err(|_| {
+                transport_error(&member, format_args!("could not open a stream within {OPEN_TIMEOUT:?}"))
+            })?;
+            let responses = opened.map_err(|status| status_error(&member, &status))?.into_inner();
+            let incoming = responses.map(move |frame| frame.map_err(|status| status_error(&member, &status))).boxed();
             Ok(FrameStream { outgoing, incoming })
         };
         open.boxed()
@@ -86,47 +90,47 @@ impl RaftTransport for PeerTransport {
     ) -> BoxFuture<'static, Result<SnapshotAnswer, TransportError>> {
         let client = self.client(member, MESSAGE_BYTES_MAX);
         let mut request = self.peers.request(part);
-        request.set_timeout(PART_MAX);
+        request.set_timeout(SNAPSHOT_PART_TIMEOUT);
         let member = member.clone();
         let put = async move {
-            let answered = timeout(PART_MAX, client?.put_snapshot(request)).await;
-            let answered = answered.map_err(|_| failed(&member, format_args!("no response within {PART_MAX:?}")))?;
-            Ok(answered.map_err(|status| told(&member, &status))?.into_inner())
+            let result = timeout(SNAPSHOT_PART_TIMEOUT, client?.put_snapshot(request)).await;
+            let result = result
+                .map_err(|_| transport_error(&member, format_args!("no response within {SNAPSHOT_PART_TIMEOUT:?}")))?;
+            Ok(result.map_err(|status| status_error(&member, &status))?.into_inner())
         };
         put.boxed()
     }
 }
 
-/// What a peer, or the way to it, said.
-fn told(member: &MemberLocation, status: &Status) -> TransportError {
-    failed(member, reason(status))
+fn status_error(member: &MemberLocation, status: &Status) -> TransportError {
+    transport_error(member, describe_status(status))
 }
 
-fn failed(member: &MemberLocation, reason: impl fmt::Display) -> TransportError {
+fn transport_error(member: &MemberLocation, reason: impl fmt::Display) -> TransportError {
     let MemberLocation { node, address, .. } = member;
     TransportError { reason: format!("node {node} at {address}: {reason}") }
 }
 
-/// The receiving side of a stream of frames: the answers of `inbox`, until the server ends.
+/// Passes incoming frames to `inbox`, this node's Raft receiver, and returns its responses until the server shuts down.
 pub fn accept(
     inbox: &dyn RaftInbox,
     frames: Streaming<RaftFrame>,
-    mut ending: watch::Receiver<bool>,
+    mut shutting_down: watch::Receiver<bool>,
 ) -> BoxStream<'static, Result<RaftFrame, Status>> {
-    let cut = |status: Status| TransportError { reason: status.message().to_owned() };
-    let incoming = frames.map(move |frame| frame.map_err(cut)).boxed();
-    let ended = async move {
-        // An error means that the sender is gone, which is the end as well.
-        let _ = ending.wait_for(|ending| *ending).await;
+    let to_error = |status: Status| TransportError { reason: status.message().to_owned() };
+    let incoming = frames.map(move |frame| frame.map_err(to_error)).boxed();
+    let shutdown = async move {
+        // An error means that the sender was dropped, which also counts as shutdown.
+        let _ = shutting_down.wait_for(|shutting_down| *shutting_down).await;
     };
-    inbox.accept(incoming).take_until(ended.boxed()).map(Ok).boxed()
+    inbox.accept(incoming).take_until(shutdown.boxed()).map(Ok).boxed()
 }
 
-/// The receiving side of one part of a snapshot.
+/// Passes one part of a snapshot to `inbox`, within the request's deadline.
 pub async fn receive_snapshot(
     inbox: &dyn RaftInbox,
     request: Request<SnapshotPart>,
-) -> Result<SnapshotAnswer, Failure> {
-    let deadline = Deadline::of(request.metadata(), PART_MAX)?;
-    Ok(deadline.bound(inbox.put_snapshot(request.into_inner())).await?)
+) -> Result<SnapshotAnswer, RpcError> {
+    let deadline = CallDeadline::from_metadata(request.metadata(), SNAPSHOT_PART_TIMEOUT)?;
+    Ok(deadline.run(inbox.put_snapshot(request.into_inner())).await?)
 }

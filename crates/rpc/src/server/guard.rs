@@ -1,4 +1,4 @@
-//! What stands before all routes of a port: no call reaches a service but through it.
+//! The access control in front of all routes of a port. No call reaches a service without passing it.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -19,53 +19,55 @@ use tonic::codegen::http::{Request, Response};
 use tonic::service::Routes;
 use tonic::{Code, Status};
 
-use super::drain::Drain;
-use super::json::{self, Asked};
-use super::pass::Pass;
-use super::{Entrance, ServerError};
-use crate::peer::Admission;
-use crate::status::Failure;
+use super::admitted_call::AdmittedCall;
+use super::json::{self, JsonRoute};
+use super::shutdown::GracefulShutdown;
+use super::{RpcServerError, ServerOptions};
+use crate::peer::PeerAdmission;
+use crate::status::RpcError;
 
-/// Whom a port is for.
-pub(crate) enum Guard {
-    /// Services and people, with the places for their streams.
-    Callers(Entrance, Arc<Semaphore>),
-    /// Other nodes.
-    Peers(Admission),
+/// The admission rules of a port, which depend on who calls it.
+pub(crate) enum AccessGuard {
+    /// The port for API clients. The semaphore limits their open streams.
+    Clients(ServerOptions, Arc<Semaphore>),
+    /// The port for other nodes.
+    Peers(PeerAdmission),
 }
 
+/// A tower service that passes only admitted calls to `routes`, and translates JSON requests to gRPC.
 #[derive(Clone)]
-pub(super) struct Guarded {
-    guard: Arc<Guard>,
+pub(super) struct GuardedRoutes {
+    guard: Arc<AccessGuard>,
     routes: Routes,
 }
 
-impl Guard {
-    pub(crate) fn of_callers(entrance: Entrance) -> Self {
-        let streams = Arc::new(Semaphore::new(entrance.streams_max));
-        Self::Callers(entrance, streams)
+impl AccessGuard {
+    pub(crate) fn for_clients(options: ServerOptions) -> Self {
+        let streams = Arc::new(Semaphore::new(options.streams_max));
+        Self::Clients(options, streams)
     }
 
-    pub(super) fn before(self, routes: Routes) -> Guarded {
-        Guarded { guard: Arc::new(self), routes: routes.prepare() }
+    pub(super) fn wrap(self, routes: Routes) -> GuardedRoutes {
+        GuardedRoutes { guard: Arc::new(self), routes: routes.prepare() }
     }
 
-    /// Serves `routes` behind this guard until the server ends.
+    /// Serves `routes` behind this guard until the server shuts down.
     pub(crate) fn serve(
         self,
         server: tonic::transport::Server,
         routes: Routes,
         incoming: Incoming,
-        drain: &Drain,
-    ) -> BoxFuture<'static, Result<(), ServerError>> {
-        let server = server.accept_http1(matches!(self, Self::Callers(..)));
-        let guarded = self.before(routes);
-        let served = server.serve_with_incoming_shutdown(guarded, incoming.map(Ok::<_, Infallible>), drain.ended());
-        Box::pin(async { served.await.map_err(ServerError::Transport) })
+        shutdown: &GracefulShutdown,
+    ) -> BoxFuture<'static, Result<(), RpcServerError>> {
+        let server = server.accept_http1(matches!(self, Self::Clients(..)));
+        let guarded = self.wrap(routes);
+        let served =
+            server.serve_with_incoming_shutdown(guarded, incoming.map(Ok::<_, Infallible>), shutdown.started());
+        Box::pin(async { served.await.map_err(RpcServerError::Transport) })
     }
 }
 
-impl Service<Request<Body>> for Guarded {
+impl Service<Request<Body>> for GuardedRoutes {
     type Response = Response<Body>;
     type Error = Infallible;
     type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
@@ -76,58 +78,61 @@ impl Service<Request<Body>> for Guarded {
 
     fn call(&mut self, mut request: Request<Body>) -> Self::Future {
         let origin: &Arc<Origin> = request.extensions().get().expect("each connection has an origin");
-        let (entrance, streams) = match &*self.guard {
-            Guard::Peers(admission) => {
+        let (options, streams) = match &*self.guard {
+            AccessGuard::Peers(admission) => {
                 return match admission.check(origin, request.uri().path(), request.headers()) {
                     Ok(()) => Box::pin(self.routes.call(request)),
-                    Err(refusal) => Box::pin(ready(Ok(Status::from(Failure::from(refusal)).into_http()))),
+                    Err(refusal) => Box::pin(ready(Ok(Status::from(RpcError::from(refusal)).into_http()))),
                 };
             }
-            Guard::Callers(entrance, streams) => (entrance, streams),
+            AccessGuard::Clients(options, streams) => (options, streams),
         };
-        let asked = match (!json::is_grpc(&request)).then(|| Asked::by(&request)).transpose() {
-            Ok(asked) => asked,
-            Err(error) => return Box::pin(ready(Ok(json::refused(error)))),
+        let json_route = match (!json::is_grpc(&request)).then(|| JsonRoute::from_request(&request)).transpose() {
+            Ok(json_route) => json_route,
+            Err(error) => return Box::pin(ready(Ok(json::refusal_response(error)))),
         };
-        let admitted = admit(entrance, streams, origin, &request).map(Arc::new);
-        if admitted.as_ref().is_ok_and(|pass| hides_links(pass.visit.method.requirement)) {
-            request.extensions_mut().insert(entrance.links.clone());
+        let admitted = admit(options, streams, origin, &request).map(Arc::new);
+        if admitted.as_ref().is_ok_and(|call| hides_links(call.visit.method.requirement)) {
+            request.extensions_mut().insert(options.links.clone());
         }
-        match (admitted, asked) {
-            (Ok(pass), None) => {
-                let request = request.map(|body| pass.watch_request(body));
-                Box::pin(call(&mut self.routes, request, pass).map(Ok))
+        match (admitted, json_route) {
+            (Ok(call), None) => {
+                let request = request.map(|body| call.watch_request(body));
+                Box::pin(call_admitted(&mut self.routes, request, call).map(Ok))
             }
-            (Ok(pass), Some(asked)) => Box::pin(asked.serve(self.routes.clone(), request, pass).map(Ok)),
-            (Err(refusal), asked) => {
-                entrance.gatekeeper.count(refusal.reason());
+            (Ok(call), Some(json_route)) => Box::pin(json_route.serve(self.routes.clone(), request, call).map(Ok)),
+            (Err(refusal), json_route) => {
+                options.gatekeeper.count(refusal.reason());
                 Box::pin(async move {
                     if refusal == AccessError::ManyFailures {
                         tokio::time::sleep(FAILURE_DELAY).await;
                     }
-                    let status = Status::from(Failure::Access(refusal));
-                    Ok(if asked.is_some() { json::failed(&status) } else { status.into_http() })
+                    let status = Status::from(RpcError::Access(refusal));
+                    Ok(if json_route.is_some() { json::status_response(&status) } else { status.into_http() })
                 })
             }
         }
     }
 }
 
-/// Whether signed links are disabled in the response. Responses to senders contain nothing about customers, and an inbox decides by its key.
+/// Returns whether signed links, such as unsubscribe links, are disabled in the responses of a method with this access
+/// requirement. Methods open to the `ingest` role return no customer data, and inbox methods decide by their own inbox
+/// key.
 fn hides_links(need: AccessRequirement) -> bool {
     need != AccessRequirement::Nothing && !need.roles().contains(&Role::Ingest)
 }
 
+/// Authenticates and authorises a client's call, and applies the connection, rate and stream limits.
 fn admit(
-    entrance: &Entrance,
+    options: &ServerOptions,
     streams: &Arc<Semaphore>,
     origin: &Origin,
     request: &Request<Body>,
-) -> Result<Pass, AccessError> {
+) -> Result<AdmittedCall, AccessError> {
     if origin.is_surplus {
         return Err(AccessError::Connections);
     }
-    let gatekeeper = Arc::clone(&entrance.gatekeeper);
+    let gatekeeper = Arc::clone(&options.gatekeeper);
     let method = methods::by_path(request.uri().path());
     let key = request.headers().get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
     let visit = Visit {
@@ -138,42 +143,50 @@ fn admit(
         person: request.extensions().get().cloned(),
     };
     let principal = gatekeeper.admit(&visit)?;
-    // An open cluster trusts its network, and not the pages that somebody in it looks at. gRPC of a page has passed a proxy for gRPC-Web.
+    // An unsecured cluster trusts its network, but not the web pages that users on that network visit, so a browser's
+    // JSON request needs a key. A page can send gRPC only through a gRPC-Web proxy.
     if principal == Principal::Anonymous && request.headers().contains_key(ORIGIN) && !json::is_grpc(request) {
         return Err(AccessError::NoKey);
     }
     gatekeeper.pace(&principal)?;
-    // What anybody may ask for, or has a key for, earns no place, and whoever runs the node needs none.
-    let has_place = !matches!(method.requirement, AccessRequirement::Nothing | AccessRequirement::WriteKey)
+    // An admitted call protects its connection from eviction and, if it streams, takes a permit. That excludes methods
+    // that anyone can call, with no key or a public write key, and the operator's Unix socket, which has no limits.
+    let uses_capacity = !matches!(method.requirement, AccessRequirement::Nothing | AccessRequirement::WriteKey)
         && origin.transport != CallerTransport::Socket;
-    if has_place {
+    if uses_capacity {
         origin.admitted.get_or_init(|| None);
     }
-    let place = (has_place && method.is_stream).then(|| Arc::clone(streams).try_acquire_owned());
-    let place = place.transpose().map_err(|_| AccessError::Streams)?;
-    Ok(Pass { gatekeeper, visit, principal, request_max: entrance.request_max, _place: place })
+    let stream_permit = (uses_capacity && method.is_stream).then(|| Arc::clone(streams).try_acquire_owned());
+    let stream_permit = stream_permit.transpose().map_err(|_| AccessError::Streams)?;
+    Ok(AdmittedCall {
+        gatekeeper,
+        visit,
+        principal,
+        request_timeout: options.request_timeout,
+        _stream_permit: stream_permit,
+    })
 }
 
-/// Makes a gRPC call that was admitted.
-pub(super) fn call(
+/// Passes an admitted gRPC call to its service. A response stream ends early if the caller loses access.
+pub(super) fn call_admitted(
     routes: &mut Routes,
     mut request: Request<Body>,
-    pass: Arc<Pass>,
+    call: Arc<AdmittedCall>,
 ) -> impl Future<Output = Response<Body>> + Send + use<> {
-    let method = pass.visit.method;
+    let method = call.visit.method;
 
-    request.extensions_mut().insert(Arc::clone(&pass));
+    request.extensions_mut().insert(Arc::clone(&call));
     let is_compressed = request.headers().get("grpc-encoding").is_some_and(|encoding| encoding != "identity");
-    let called = routes.call(request);
+    let future = routes.call(request);
     async move {
-        let Ok(answer) = called.await;
-        // tonic refuses both, and names the cause.
-        match answer.headers().get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes())) {
-            Some(Code::OutOfRange) => pass.gatekeeper.count("too_large"),
-            Some(Code::Unimplemented) if is_compressed => pass.gatekeeper.count("compressed"),
-            None if method.is_stream => return answer.map(|body| pass.watch_response(body)),
+        let Ok(response) = future.await;
+        // tonic itself refuses oversized and compressed requests with a clear message, so they are only counted here.
+        match response.headers().get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes())) {
+            Some(Code::OutOfRange) => call.gatekeeper.count("too_large"),
+            Some(Code::Unimplemented) if is_compressed => call.gatekeeper.count("compressed"),
+            None if method.is_stream => return response.map(|body| call.watch_response(body)),
             _ => {}
         }
-        answer
+        response
     }
 }

@@ -1,8 +1,8 @@
-//! The API as JSON over HTTP. A request becomes a gRPC call of the same routes, behind the same guard; no method knows the difference.
+//! Serves the API as JSON over HTTP.
 //!
-//! ```text
-//! POST /baton.v1.CustomerService/Get, JSON ─▶ guard ─▶ one gRPC frame ─▶ routes ─▶ frame or status ─▶ JSON
-//! ```
+//! A request such as `POST /baton.v1.CustomerService/Get` passes the same access control as gRPC. Its body becomes one
+//! gRPC frame for the same routes, and the response frame or status is converted back to JSON. Handlers cannot tell the
+//! difference.
 
 use std::sync::{Arc, LazyLock};
 
@@ -20,31 +20,30 @@ use tonic::service::Routes;
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
-use super::guard::call;
-use super::pass::Pass;
-use crate::status::Failure;
+use super::admitted_call::AdmittedCall;
+use super::guard::call_admitted;
+use crate::status::RpcError;
 
-/// Where the description of the API is.
 const OPENAPI_PATH: &str = "/openapi.json";
 
 const JSON: &str = "application/json";
 
-/// What stands before a message of gRPC: whether it is compressed, and its length.
-const FRAME_HEAD_BYTES: usize = 5;
+/// The size of a gRPC message's prefix: a compression flag and the length.
+const FRAME_HEADER_BYTES: usize = 5;
 
 static OPENAPI: LazyLock<Bytes> = LazyLock::new(|| format!("{:#}\n", openapi()).into());
 
-/// What a request that is not gRPC asks for.
-pub(super) enum Asked {
+/// The target of an HTTP request that is not gRPC.
+pub(super) enum JsonRoute {
     /// The OpenAPI document.
-    Description,
+    OpenApi,
     /// A unary method.
     Call(JsonMethod),
 }
 
-/// Why a request is no call.
+/// Why an HTTP request cannot be converted to a gRPC call.
 #[derive(Debug, thiserror::Error)]
-pub enum JsonError {
+pub enum JsonRequestError {
     #[error(
         "unknown method: send a POST request to a path such as /baton.v1.EventService/Ingest; {OPENAPI_PATH} lists \
          all methods"
@@ -64,109 +63,120 @@ pub enum JsonError {
     Body(JsonFault),
 }
 
-/// Whether a request is gRPC. tonic serves one without a content type, too.
+/// Returns whether a request is gRPC. That includes an HTTP/2 POST without a content type, which tonic also serves.
 pub(super) fn is_grpc(request: &Request<Body>) -> bool {
-    let is_declared = request.headers().get(CONTENT_TYPE).map(|kind| kind.as_bytes().starts_with(b"application/grpc"));
+    let is_declared = request
+        .headers()
+        .get(CONTENT_TYPE)
+        .map(|content_type| content_type.as_bytes().starts_with(b"application/grpc"));
     request.version() == Version::HTTP_2 && is_declared.unwrap_or(request.method() == Method::POST)
 }
 
-impl Asked {
-    /// By verb and path.
-    pub(super) fn by(request: &Request<Body>) -> Result<Self, JsonError> {
-        let (asked, verb) = match request.uri().path() {
-            OPENAPI_PATH => (Self::Description, "GET"),
-            path => match JsonMethod::at(path).ok_or(JsonError::NoMethod)? {
+impl JsonRoute {
+    /// Selects the route by the request's path, and checks the HTTP method.
+    pub(super) fn from_request(request: &Request<Body>) -> Result<Self, JsonRequestError> {
+        let (route, verb) = match request.uri().path() {
+            OPENAPI_PATH => (Self::OpenApi, "GET"),
+            path => match JsonMethod::at(path).ok_or(JsonRequestError::NoMethod)? {
                 method if method.is_unary() => (Self::Call(method), "POST"),
-                _ => return Err(JsonError::Stream),
+                _ => return Err(JsonRequestError::Stream),
             },
         };
-        if request.method() == verb { Ok(asked) } else { Err(JsonError::Verb(verb)) }
+        if request.method() == verb { Ok(route) } else { Err(JsonRequestError::Verb(verb)) }
     }
 
-    /// Answers a request that was admitted.
-    pub(super) async fn serve(self, mut routes: Routes, request: Request<Body>, pass: Arc<Pass>) -> Response<Body> {
+    /// Serves a request that has passed access control.
+    pub(super) async fn serve(
+        self,
+        mut routes: Routes,
+        request: Request<Body>,
+        admitted: Arc<AdmittedCall>,
+    ) -> Response<Body> {
         let Self::Call(method) = self else { return respond(StatusCode::OK, OPENAPI.clone()) };
-        let request = match as_grpc(&method, request, &pass).await {
+        let request = match to_grpc_request(&method, request, &admitted).await {
             Ok(request) => request,
             Err(response) => return *response,
         };
-        match answer(&method, call(&mut routes, request, pass).await).await {
-            Ok(answer) => respond(StatusCode::OK, answer),
-            Err(status) => failed(&status),
+        match response_to_json(&method, call_admitted(&mut routes, request, admitted).await).await {
+            Ok(json) => respond(StatusCode::OK, json),
+            Err(status) => status_response(&status),
         }
     }
 }
 
-async fn as_grpc(
+async fn to_grpc_request(
     method: &JsonMethod,
     request: Request<Body>,
-    pass: &Arc<Pass>,
+    admitted: &Arc<AdmittedCall>,
 ) -> Result<Request<Body>, Box<Response<Body>>> {
     let (mut head, body) = request.into_parts();
-    let refuse = |error: JsonError| {
+    let refuse = |error: JsonRequestError| {
         match error {
-            JsonError::TooLarge => pass.gatekeeper.count("too_large"),
-            JsonError::Compressed => pass.gatekeeper.count("compressed"),
+            JsonRequestError::TooLarge => admitted.gatekeeper.count("too_large"),
+            JsonRequestError::Compressed => admitted.gatekeeper.count("compressed"),
             _ => {}
         }
-        Box::new(refused(error))
+        Box::new(refusal_response(error))
     };
     let header = |name| head.headers.get(name).and_then(|value| value.to_str().ok());
-    // No page of another site can send this type without asking first, and nobody is told yes.
-    let kind = header(CONTENT_TYPE).and_then(|kind| kind.split(';').next());
-    if !kind.is_some_and(|kind| kind.trim().eq_ignore_ascii_case(JSON)) {
-        return Err(refuse(JsonError::ContentType));
+    // This prevents cross-site requests: a browser sends this content type only after a CORS preflight, which this
+    // server never approves.
+    let content_type = header(CONTENT_TYPE).and_then(|content_type| content_type.split(';').next());
+    if !content_type.is_some_and(|content_type| content_type.trim().eq_ignore_ascii_case(JSON)) {
+        return Err(refuse(JsonRequestError::ContentType));
     }
     if header(CONTENT_ENCODING).is_some_and(|encoding| encoding != "identity") {
-        return Err(refuse(JsonError::Compressed));
+        return Err(refuse(JsonRequestError::Compressed));
     }
     if header(CONTENT_LENGTH)
         .and_then(|length| length.parse().ok())
         .is_some_and(|length: usize| length > REQUEST_BYTES_MAX)
     {
-        return Err(refuse(JsonError::TooLarge));
+        return Err(refuse(JsonRequestError::TooLarge));
     }
-    let body = match Limited::new(pass.watch_request(body), REQUEST_BYTES_MAX).collect().await {
+    let body = match Limited::new(admitted.watch_request(body), REQUEST_BYTES_MAX).collect().await {
         Ok(body) => body.to_bytes(),
-        Err(error) if error.is::<LengthLimitError>() => return Err(refuse(JsonError::TooLarge)),
-        Err(error) => return Err(Box::new(failed(&Status::from_error(error)))),
+        Err(error) if error.is::<LengthLimitError>() => return Err(refuse(JsonRequestError::TooLarge)),
+        Err(error) => return Err(Box::new(status_response(&Status::from_error(error)))),
     };
-    let message = method.request(&body).map_err(|fault| refuse(JsonError::Body(fault)))?;
-    let length = u32::try_from(message.len()).map_err(|_| refuse(JsonError::TooLarge))?;
+    let message = method.request(&body).map_err(|fault| refuse(JsonRequestError::Body(fault)))?;
+    let length = u32::try_from(message.len()).map_err(|_| refuse(JsonRequestError::TooLarge))?;
     let frame = [&[0][..], &length.to_be_bytes(), &message].concat();
     head.headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     head.headers.remove(CONTENT_LENGTH);
     Ok(Request::from_parts(head, Body::new(Full::new(Bytes::from(frame)))))
 }
 
-/// The message of a gRPC response as JSON, or its status: that stands in the headers, or behind the message.
-async fn answer(method: &JsonMethod, response: Response<Body>) -> Result<Bytes, Status> {
+/// Converts a gRPC response to JSON, or returns the error status from its trailers or headers.
+async fn response_to_json(method: &JsonMethod, response: Response<Body>) -> Result<Bytes, Status> {
     let (head, body) = response.into_parts();
     let body = body.collect().await?;
     let status = Status::from_header_map(body.trailers().unwrap_or(&head.headers));
     if let Some(status) = status.filter(|status| status.code() != Code::Ok) {
         return Err(status);
     }
-    let answer = body.to_bytes().get(FRAME_HEAD_BYTES..).and_then(|message| method.answer(message));
-    answer.map(|answer| format!("{answer}\n").into()).ok_or_else(|| Status::internal("cannot decode the response"))
+    let json = body.to_bytes().get(FRAME_HEADER_BYTES..).and_then(|message| method.answer(message));
+    json.map(|json| format!("{json}\n").into()).ok_or_else(|| Status::internal("cannot decode the response"))
 }
 
-/// The answer to a request that is no call. HTTP has closer words for some than gRPC.
-pub(super) fn refused(error: JsonError) -> Response<Body> {
+/// Builds the response for `error`, with a more specific HTTP status than its gRPC code gives where there is one.
+pub(super) fn refusal_response(error: JsonRequestError) -> Response<Body> {
     let (status, allow) = match error {
-        JsonError::Verb(verb) => (Some(StatusCode::METHOD_NOT_ALLOWED), Some(verb)),
-        JsonError::ContentType | JsonError::Compressed => (Some(StatusCode::UNSUPPORTED_MEDIA_TYPE), None),
-        JsonError::TooLarge => (Some(StatusCode::PAYLOAD_TOO_LARGE), None),
-        JsonError::NoMethod | JsonError::Stream | JsonError::Body(_) => (None, None),
+        JsonRequestError::Verb(verb) => (Some(StatusCode::METHOD_NOT_ALLOWED), Some(verb)),
+        JsonRequestError::ContentType | JsonRequestError::Compressed => {
+            (Some(StatusCode::UNSUPPORTED_MEDIA_TYPE), None)
+        }
+        JsonRequestError::TooLarge => (Some(StatusCode::PAYLOAD_TOO_LARGE), None),
+        JsonRequestError::NoMethod | JsonRequestError::Stream | JsonRequestError::Body(_) => (None, None),
     };
-    let mut response = failed(&Failure::Json(error).into());
+    let mut response = status_response(&RpcError::Json(error).into());
     *response.status_mut() = status.unwrap_or(response.status());
     response.headers_mut().extend(allow.map(|verb| (ALLOW, HeaderValue::from_static(verb))));
     response
 }
 
-/// An error as `google.rpc.Status`.
-pub(super) fn failed(status: &Status) -> Response<Body> {
+/// Builds an error response whose body is `google.rpc.Status` as JSON.
+pub(super) fn status_response(status: &Status) -> Response<Body> {
     let mut response = respond(http_status(status.code()), format!("{}\n", from_status(status)).into());
     if let Some(after) = status.get_details_retry_info().and_then(|retry| retry.retry_delay) {
         let seconds = after.as_secs() + u64::from(after.subsec_nanos() > 0);
@@ -178,7 +188,7 @@ pub(super) fn failed(status: &Status) -> Response<Body> {
     response
 }
 
-/// As `google/rpc/code.proto` maps them.
+/// Maps a gRPC code to an HTTP status, as `google/rpc/code.proto` specifies.
 fn http_status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,

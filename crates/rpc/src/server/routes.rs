@@ -1,4 +1,4 @@
-//! The routes of a port: every service of the API, with its calls counted and its messages bounded.
+//! Builds the routes of a port from the API's services, with metrics and message size limits.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -13,52 +13,59 @@ use tonic::codegen::http::{Request, Response};
 use tonic::server::NamedService;
 use tonic::service::RoutesBuilder;
 
-use super::Entrance;
-use super::timed::Timed;
+use super::ServerOptions;
+use super::timed::TimedService;
 use crate::events::EventService;
-use crate::events::router::Router;
+use crate::events::router::EventRouter;
 use crate::events::server::EventServer;
-use crate::observer::{NoObserver, Observer};
+use crate::observer::{NoopRpcObserver, RpcObserver};
 use crate::peer::MESSAGE_BYTES_MAX;
-use crate::peer::aside::Aside;
+use crate::peer::offload::OffloadedService;
 
-/// What a node serves, on any of its ports.
+/// The gRPC services of a node, and the dependencies that its servers share.
 #[derive(Clone)]
-pub struct Services {
+pub struct RpcServices {
     /// Adds the services to the routes of a port.
-    pub add: Arc<dyn Fn(&mut PortRoutes) + Send + Sync>,
-    /// Who is let in, and how.
-    pub entrance: Entrance,
-    /// Says whether the node can serve; `grpc.health.v1` repeats it.
+    pub register: Arc<dyn Fn(&mut PortRoutes) + Send + Sync>,
+    /// Access control, TLS and connection limits.
+    pub options: ServerOptions,
+    /// Reports whether the node can serve, for `grpc.health.v1`.
     pub readiness: Arc<dyn Readiness>,
-    /// Counts the answers of the public port.
-    pub observer: Arc<dyn Observer>,
+    /// Records metrics for the public port.
+    pub observer: Arc<dyn RpcObserver>,
 }
 
-impl Services {
-    /// The routes of one server. Their calls run on `calls`, or where the server does.
-    pub(crate) fn routes(&self, port: Port, ending: watch::Receiver<bool>, calls: Option<Handle>) -> RoutesBuilder {
+impl RpcServices {
+    /// Builds the routes of one server. API calls run on `api_runtime`, or on the server's own runtime if that is
+    /// `None`.
+    pub(crate) fn routes(
+        &self,
+        port: PortKind,
+        shutting_down: watch::Receiver<bool>,
+        api_runtime: Option<Handle>,
+    ) -> RoutesBuilder {
         let observer = match port {
-            Port::Public => Arc::clone(&self.observer),
-            Port::Peer => Arc::new(NoObserver),
+            PortKind::Public => Arc::clone(&self.observer),
+            PortKind::Peer => Arc::new(NoopRpcObserver),
         };
-        let mut routes = PortRoutes { routes: RoutesBuilder::default(), port, ending, calls, observer };
-        (self.add)(&mut routes);
+        let mut routes = PortRoutes { routes: RoutesBuilder::default(), port, shutting_down, api_runtime, observer };
+        (self.register)(&mut routes);
         routes.routes
     }
 }
 
-/// Who asks.
+/// Which of a node's two gRPC ports a call arrives on.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Port {
-    /// Services: calls are forwarded to the leader.
+pub enum PortKind {
+    /// The port for clients. Calls are forwarded to the leader of the relevant Raft group.
     Public,
-    /// Other nodes: only what this node leads is answered, and counted where the call came in.
+    /// The port for other nodes. Calls are never forwarded again, and only the node that first received a call counts
+    /// it.
     Peer,
 }
 
-impl Port {
-    /// The most bytes of a request, and of a response.
+impl PortKind {
+    /// Returns the size limits in bytes, as `(request, response)`.
     pub fn message_bytes_max(self) -> (usize, usize) {
         match self {
             Self::Public => (REQUEST_BYTES_MAX, RESPONSE_BYTES_MAX),
@@ -67,7 +74,7 @@ impl Port {
     }
 }
 
-/// A server that tonic has generated.
+/// Shorthand for the trait bounds of a server that tonic has generated.
 pub trait GrpcService:
     Service<Request<Body>, Response = Response<Body>, Error = Infallible, Future: Send + 'static>
     + NamedService
@@ -88,45 +95,45 @@ impl<S> GrpcService for S where
 {
 }
 
-/// The routes of one port, while services are added.
+/// A builder for the routes of one port.
 pub struct PortRoutes {
     routes: RoutesBuilder,
-    port: Port,
-    ending: watch::Receiver<bool>,
-    calls: Option<Handle>,
-    observer: Arc<dyn Observer>,
+    port: PortKind,
+    shutting_down: watch::Receiver<bool>,
+    api_runtime: Option<Handle>,
+    observer: Arc<dyn RpcObserver>,
 }
 
 impl PortRoutes {
-    /// Which port it is.
-    pub fn port(&self) -> Port {
+    /// Returns the port that these routes are for.
+    pub fn port(&self) -> PortKind {
         self.port
     }
 
-    /// Becomes true when the server ends.
-    pub fn ending(&self) -> watch::Receiver<bool> {
-        self.ending.clone()
+    /// Returns a flag that becomes true when the server starts to shut down.
+    pub fn shutting_down(&self) -> watch::Receiver<bool> {
+        self.shutting_down.clone()
     }
 
-    /// Counts the answers of this port.
-    pub fn observer(&self) -> Arc<dyn Observer> {
+    /// Returns the observer that records this port's metrics.
+    pub fn observer(&self) -> Arc<dyn RpcObserver> {
         Arc::clone(&self.observer)
     }
 
     /// Adds a service of the API.
     pub fn add(&mut self, service: impl GrpcService) {
-        let service = Timed { service, observer: self.observer(), port: self.port };
-        self.routes.add_service(Aside { service, runtime: self.calls.clone() });
+        let service = TimedService { service, observer: self.observer(), port: self.port };
+        self.routes.add_service(OffloadedService { service, runtime: self.api_runtime.clone() });
     }
 
     /// Adds `baton.v1.EventService`. Its server is instantiated here, because this crate is fully optimised and
     /// `baton-api` is not.
-    pub fn add_events(&mut self, router: Router) {
-        let service = Arc::new(EventService::new(router, self.observer(), self.ending()));
+    pub fn add_events(&mut self, router: EventRouter) {
+        let service = Arc::new(EventService::new(router, self.observer(), self.shutting_down()));
         self.add(EventServer { service, bytes_max: self.port.message_bytes_max() });
     }
 
-    /// Adds a service whose calls are not counted, and run on the threads of the server, which are those of Raft.
+    /// Adds a service without metrics. Its calls run on the server's own threads, which the peer port shares with Raft.
     pub fn add_for_raft(&mut self, service: impl GrpcService) {
         self.routes.add_service(service);
     }

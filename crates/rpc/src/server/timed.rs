@@ -13,22 +13,22 @@ use tonic::codegen::{Service, http};
 use tonic::server::NamedService;
 use tonic::{Code, Status};
 
-use super::routes::Port;
-use crate::observer::Observer;
+use super::routes::PortKind;
+use crate::observer::RpcObserver;
 
-/// The service `S`, whose calls are told of.
+/// Wraps `service`, to trace each call and report it to `observer`.
 #[derive(Clone)]
-pub(super) struct Timed<S> {
+pub(super) struct TimedService<S> {
     pub(super) service: S,
-    pub(super) observer: Arc<dyn Observer>,
-    pub(super) port: Port,
+    pub(super) observer: Arc<dyn RpcObserver>,
+    pub(super) port: PortKind,
 }
 
-impl<S: NamedService> NamedService for Timed<S> {
+impl<S: NamedService> NamedService for TimedService<S> {
     const NAME: &'static str = S::NAME;
 }
 
-impl<S> Service<http::Request<Body>> for Timed<S>
+impl<S> Service<http::Request<Body>> for TimedService<S>
 where
     S: Service<http::Request<Body>, Response = http::Response<Body>, Error = Infallible>,
     S::Future: Send + 'static,
@@ -42,44 +42,44 @@ where
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let observer = Arc::clone(&self.observer);
         let path = request.uri().clone();
-        let mut span = span(&request, self.port);
-        let called = span.trace().scope(self.service.call(request));
+        let mut span = start_span(&request, self.port);
+        let future = span.trace().scope(self.service.call(request));
         Box::pin(async move {
-            let answer = called.await?;
-            // An error stands in the headers; after an answer its code comes behind the message.
-            let code = Status::from_header_map(answer.headers()).map_or(Code::Ok, |status| status.code());
+            let response = future.await?;
+            // A failed call has its status in the headers. A successful one has it in the trailers, after the message.
+            let code = Status::from_header_map(response.headers()).map_or(Code::Ok, |status| status.code());
             if code != Code::Ok {
-                span.fail(name(code));
+                span.fail(code_label(code));
             }
-            // What no service has is asked for under any name.
+            // A client can invent any number of unknown method names, which must not become metric labels.
             if code != Code::Unimplemented {
-                observer.call(method(path.path()), name(code), began.elapsed());
+                observer.record_call(method_label(path.path()), code_label(code), started_at.elapsed());
             }
-            Ok(answer)
+            Ok(response)
         })
     }
 }
 
-fn span(request: &http::Request<Body>, port: Port) -> Span {
+fn start_span(request: &http::Request<Body>, port: PortKind) -> Span {
     // The node that forwards a call has already decided whether it is sampled.
-    if port == Port::Peer && !request.headers().contains_key("traceparent") {
+    if port == PortKind::Peer && !request.headers().contains_key("traceparent") {
         return Span::default();
     }
-    // The name comes from the table, because the path of an unknown method is the caller's text.
+    // Take the name from the table of known methods, because the path is untrusted input.
     Span::server(methods::by_path(request.uri().path()).path.trim_start_matches('/'), request.headers())
 }
 
-/// `/baton.v1.EventService/Ingest` without its package.
-fn method(path: &str) -> &str {
+/// Strips the package from a path: `/baton.v1.EventService/Ingest` becomes `EventService/Ingest`.
+fn method_label(path: &str) -> &str {
     let service = path.rfind('/').map_or(0, |end| path[..end].rfind('.').map_or(0, |dot| dot + 1));
     &path[service..]
 }
 
-/// A code as it stands in a series.
-fn name(code: Code) -> &'static str {
+/// Returns the name of a gRPC code in metrics and spans.
+fn code_label(code: Code) -> &'static str {
     match code {
         Code::Ok => "ok",
         Code::Cancelled => "cancelled",

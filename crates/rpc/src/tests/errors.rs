@@ -1,4 +1,7 @@
-//! Each row of the table of errors, as a client sees it.
+//! Tests the gRPC status that a client receives for each kind of error.
+//!
+//! `Fixture` runs a real server with a fake customer service, in which the customer id selects the error: `ghost` does
+//! not exist, `slow` never responds, and so on.
 
 use std::time::Duration;
 
@@ -10,31 +13,31 @@ use tonic::{Code, Request, Status};
 use tonic_types::StatusExt;
 
 use super::fixture::Fixture;
-use crate::status::Failure;
+use crate::status::RpcError;
 
-/// The code, the reason word and the other details of a status in short.
-fn short(status: &Status) -> (Code, String, String) {
+/// Returns the code, the `ErrorInfo` reason and a summary of the other details.
+fn summarise_status(status: &Status) -> (Code, String, String) {
     let details = status.get_error_details();
     let info = details.error_info().expect("every status has an ErrorInfo");
     assert_eq!(info.domain, "baton");
-    let mut told = Vec::new();
+    let mut summaries = Vec::new();
     if let Some(bad) = details.bad_request() {
-        told.extend(bad.field_violations.iter().map(|violation| format!("field {}", violation.field)));
+        summaries.extend(bad.field_violations.iter().map(|violation| format!("field {}", violation.field)));
     }
     if let Some(delay) = details.retry_info().and_then(|retry| retry.retry_delay) {
-        told.push(format!("retry {}ms", delay.as_millis()));
+        summaries.push(format!("retry {}ms", delay.as_millis()));
     }
     if let Some(resource) = details.resource_info() {
-        told.push(format!("resource {} {}", resource.resource_type, resource.resource_name));
+        summaries.push(format!("resource {} {}", resource.resource_type, resource.resource_name));
     }
     if let Some(failure) = details.precondition_failure() {
-        told.extend(failure.violations.iter().map(|violation| violation.description.clone()));
+        summaries.extend(failure.violations.iter().map(|violation| violation.description.clone()));
     }
-    (status.code(), info.reason.clone(), told.join(", "))
+    (status.code(), info.reason.clone(), summaries.join(", "))
 }
 
 #[tokio::test]
-async fn errors_about_a_customer_and_the_cluster() {
+async fn customer_and_cluster_errors_map_to_codes_and_details() {
     let fixture = Fixture::start().await;
     let mut client = CustomerServiceClient::new(fixture.channel.clone());
     let cases = [
@@ -70,7 +73,7 @@ async fn errors_about_a_customer_and_the_cluster() {
         let request =
             GetCustomerRequest { workspace: 0, customer_id: customer.to_owned(), stale: false, overview: false };
         let status = client.get(request).await.unwrap_err();
-        assert_eq!(short(&status), (code, reason.to_owned(), details.to_owned()), "{customer}");
+        assert_eq!(summarise_status(&status), (code, reason.to_owned(), details.to_owned()), "{customer}");
         assert_eq!(status.message(), message);
     }
 }
@@ -88,11 +91,11 @@ async fn a_call_that_takes_too_long_ends_with_its_deadline() {
     request.set_timeout(Duration::from_millis(500));
     let status = client.get(request).await.unwrap_err();
     let expected = (Code::DeadlineExceeded, "DEADLINE".to_owned(), "retry 1000ms".to_owned());
-    assert_eq!(short(&status), expected, "the answer is the server's, before the client gives up");
+    assert_eq!(summarise_status(&status), expected, "the answer is the server's, before the client gives up");
 }
 
-/// The refusal of documents with a fault in each of these lines.
-fn refusal(lines: std::ops::RangeInclusive<u64>) -> Status {
+/// Returns the status for a document with one validation error on each of `lines`.
+fn invalid_documents_status(lines: std::ops::RangeInclusive<u64>) -> Status {
     let fault = |line| DocumentFault {
         code: baton_model::diagnostic::DiagnosticCode::InvalidValue,
         file: "welcome.yaml".to_owned(),
@@ -101,14 +104,14 @@ fn refusal(lines: std::ops::RangeInclusive<u64>) -> Status {
         path: "steps[2].next".to_owned(),
         message: "`nowhere` is no step: write the id of one".to_owned(),
     };
-    Failure::from(DefinitionsError::Invalid { faults: lines.map(fault).collect() }).into()
+    RpcError::from(DefinitionsError::Invalid { faults: lines.map(fault).collect() }).into()
 }
 
 #[test]
-fn faults_of_documents_are_violations_and_a_list() {
-    let status = refusal(2..=3);
+fn document_errors_appear_as_violations_and_as_a_list() {
+    let status = invalid_documents_status(2..=3);
     let violations = "field welcome.yaml:2:5 steps[2].next, field welcome.yaml:3:5 steps[2].next".to_owned();
-    assert_eq!(short(&status), (Code::InvalidArgument, "INVALID_DOCUMENTS".to_owned(), violations));
+    assert_eq!(summarise_status(&status), (Code::InvalidArgument, "INVALID_DOCUMENTS".to_owned(), violations));
     assert_eq!(status.message(), "nothing was published: the documents have 2 errors");
     let list = document_faults::find(status.details()).unwrap();
     assert_eq!(list.total_count, 2);
@@ -118,15 +121,15 @@ fn faults_of_documents_are_violations_and_a_list() {
 }
 
 #[test]
-fn more_faults_than_headers_hold_are_counted() {
-    let status = refusal(1..=500);
+fn document_errors_that_do_not_fit_the_headers_are_only_counted() {
+    let status = invalid_documents_status(1..=500);
     let list = document_faults::find(status.details()).unwrap();
     assert_eq!(list.total_count, 500);
     assert!((10..500).contains(&list.errors.len()), "{} of 500 fit", list.errors.len());
     assert!(status.details().len() < 6_000, "{} bytes and base64 stay under 8 KiB", status.details().len());
-    let told = list.errors.len();
+    let listed = list.errors.len();
     let expected = format!(
-        "nothing was published: the documents have 500 errors (the details list the first {told}; call Validate for \
+        "nothing was published: the documents have 500 errors (the details list the first {listed}; call Validate for \
          all)"
     );
     assert_eq!(status.message(), expected);

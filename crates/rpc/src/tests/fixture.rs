@@ -1,4 +1,5 @@
-//! Starts a server and connects to it.
+//! The shared test fixture: a real API server on loopback, in front of a `FakeNode` that gives canned results and
+//! records its calls.
 
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -10,101 +11,109 @@ use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 use tonic::transport::{Channel, Endpoint};
 
+use super::fake_access::server_options;
+use super::fake_cluster::{EchoInbox, FakeRouting};
+use super::fake_node::FakeNode;
+use super::fake_services::{FakeCustomerService, FakePeerService};
 use super::peers::{CLUSTER, channels};
-use super::scripted::Scripted;
-use super::scripted_access::entrance;
-use super::scripted_cluster::{Echo, ScriptedRouting};
-use super::scripted_services::{Customers, Peers};
-use crate::events::router::Router;
+use crate::events::router::EventRouter;
 use crate::forward::Forwarder;
 use crate::peer::PeerChannels;
-use crate::server::routes::{Port, PortRoutes, Services};
-use crate::server::{Server, ServerError};
+use crate::server::routes::{PortKind, PortRoutes, RpcServices};
+use crate::server::{ApiServer, RpcServerError};
 
-/// A running server.
+/// A running API server, its fake node, and a client channel connected to it.
 pub(super) struct Fixture {
-    pub(super) scripted: Arc<Scripted>,
+    pub(super) node: Arc<FakeNode>,
     pub(super) channel: Channel,
     pub(super) address: SocketAddr,
     shutdown: oneshot::Sender<()>,
-    server: JoinHandle<Result<(), ServerError>>,
+    server: JoinHandle<Result<(), RpcServerError>>,
 }
 
 impl Fixture {
+    /// Starts a single node that leads every shard.
     pub(super) async fn start() -> Self {
-        Self::forwarding(ScriptedRouting::alone(), channels(CLUSTER)).await
+        Self::with_routing(FakeRouting::single_node(), channels(CLUSTER)).await
     }
 
-    /// A server that asks other nodes as well.
-    pub(super) async fn forwarding(routing: ScriptedRouting, peers: PeerChannels) -> Self {
-        let scripted = Arc::new(Scripted::default());
-        let services = services(&scripted, routing, peers, Arc::default());
-        let server = Server::bind((Ipv4Addr::LOCALHOST, 0).into(), services).unwrap();
+    /// Starts a server that forwards calls to the leaders in `routing`.
+    pub(super) async fn with_routing(routing: FakeRouting, peers: PeerChannels) -> Self {
+        let node = Arc::new(FakeNode::default());
+        let services = fake_services(&node, routing, peers, Arc::default());
+        let server = ApiServer::bind((Ipv4Addr::LOCALHOST, 0).into(), services).unwrap();
         let address = server.local_addr();
-        let (shutdown, ended) = oneshot::channel();
+        let (shutdown, shutdown_signal) = oneshot::channel();
         let server = tokio::spawn(server.run(Box::pin(async move {
-            let _ = ended.await;
+            let _ = shutdown_signal.await;
         })));
         let channel = Endpoint::from_shared(format!("http://{address}")).unwrap().connect().await.unwrap();
-        Self { scripted, channel, address, shutdown, server }
+        Self { node, channel, address, shutdown, server }
     }
 
-    /// Tells the server to end; gives what waits for its end.
-    pub(super) fn shut_down(self) -> JoinHandle<Result<(), ServerError>> {
+    /// Starts a graceful shutdown, and returns the server's task.
+    pub(super) fn shut_down(self) -> JoinHandle<Result<(), RpcServerError>> {
         self.shutdown.send(()).unwrap();
         self.server
     }
 
-    /// The message ids of each batch that the node was asked about.
+    /// Returns the message ids of each event batch that reached the fake node.
     pub(super) fn batches(&self) -> Vec<Vec<String>> {
-        self.scripted.batches.lock().unwrap().clone()
+        self.node.batches.lock().unwrap().clone()
     }
 }
 
-/// Takes every event to that node.
-pub(crate) fn router(scripted: &Arc<Scripted>) -> Arc<Router> {
+/// Returns a router that passes every event to `node`.
+pub(crate) fn local_router(node: &Arc<FakeNode>) -> Arc<EventRouter> {
     let forwarder =
-        Forwarder { routing: Arc::new(ScriptedRouting::alone()), peers: channels(CLUSTER), port: Port::Public };
-    Arc::new(Router { local: scripted.clone(), forwarder })
+        Forwarder { routing: Arc::new(FakeRouting::single_node()), peers: channels(CLUSTER), port: PortKind::Public };
+    Arc::new(EventRouter { local: node.clone(), forwarder })
 }
 
-pub(super) fn services(
-    scripted: &Arc<Scripted>,
-    routing: ScriptedRouting,
+/// Returns the real event service and a fake customer service, plus a fake node-to-node service on the peer port.
+pub(super) fn fake_services(
+    fake_node: &Arc<FakeNode>,
+    routing: FakeRouting,
     peers: PeerChannels,
-    inbox: Arc<Echo>,
-) -> Services {
+    inbox: Arc<EchoInbox>,
+) -> RpcServices {
     let routing = Arc::new(routing);
-    let node = Arc::clone(scripted);
-    let add = move |routes: &mut PortRoutes| {
+    let node = Arc::clone(fake_node);
+    let register = move |routes: &mut PortRoutes| {
         let port = routes.port();
-        let ending = routes.ending();
+        let shutting_down = routes.shutting_down();
         let forwarder = Forwarder { routing: routing.clone(), peers: peers.clone(), port };
         let bytes_max = port.message_bytes_max().0;
-        routes.add_events(Router { local: node.clone(), forwarder: forwarder.clone() });
-        routes.add(CustomerServiceServer::new(Customers { node: node.clone(), forwarder: forwarder.clone() }));
-        if port == Port::Peer {
-            let peers = Peers { node: node.clone(), inbox: inbox.clone(), forwarder, ending };
+        routes.add_events(EventRouter { local: node.clone(), forwarder: forwarder.clone() });
+        routes
+            .add(CustomerServiceServer::new(FakeCustomerService { node: node.clone(), forwarder: forwarder.clone() }));
+        if port == PortKind::Peer {
+            let peers = FakePeerService { node: node.clone(), inbox: inbox.clone(), forwarder, shutting_down };
             let peers = PeerServiceServer::new(peers).max_decoding_message_size(bytes_max);
             routes.add_for_raft(peers.max_encoding_message_size(bytes_max));
         }
     };
-    Services { add: Arc::new(add), entrance: entrance(), readiness: scripted.clone(), observer: scripted.clone() }
+    RpcServices {
+        register: Arc::new(register),
+        options: server_options(),
+        readiness: fake_node.clone(),
+        observer: fake_node.clone(),
+    }
 }
 
-/// An event of `customer` with that message id, whose name says how it is answered.
-pub(crate) fn event(customer: &str, message: &str, name: &str) -> pb::Event {
+/// Builds an event. `name` selects the fake node's result: for example, `buy` is accepted and `busy` must be retried.
+pub(crate) fn event(customer: &str, message_id: &str, name: &str) -> pb::Event {
     pb::Event {
         customer_id: customer.to_owned(),
-        message_id: message.to_owned(),
+        message_id: message_id.to_owned(),
         r#type: pb::EventType::Track.into(),
         name: name.to_owned(),
         ..pb::Event::default()
     }
 }
 
-/// An answer in short, such as `rejected timestamp` or `retry predecessor`.
-pub(crate) fn short(result: &pb::EventResult) -> String {
+/// Summarises an event's result, such as `rejected invalid_event timestamp` or `retry predecessor`.
+pub(crate) fn summarise_result(result: &pb::EventResult) -> String {
     use pb::event_result::Result as Kind;
     match result.result.as_ref().unwrap() {
         Kind::Accepted(accepted) => {

@@ -1,4 +1,5 @@
-//! The peer port over real connections: frames, snapshots, joining, and who may call.
+//! The fixture for tests of the peer port, on which a node serves Raft traffic, join requests and forwarded calls to
+//! other nodes.
 
 mod admission;
 mod joining;
@@ -15,49 +16,49 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-use super::fixture::services;
-use super::scripted::Scripted;
-use super::scripted_cluster::{Echo, ScriptedRouting};
+use super::fake_cluster::{EchoInbox, FakeRouting};
+use super::fake_node::FakeNode;
+use super::fixture::fake_services;
 use crate::peer::server::{PeerServer, PeerServices};
-use crate::peer::{Caller, PeerChannels};
-use crate::server::ServerError;
+use crate::peer::{PeerChannels, PeerIdentity};
+use crate::server::RpcServerError;
 
-/// The cluster of all nodes here.
+/// The cluster id of all test nodes.
 pub(crate) const CLUSTER: ClusterId = ClusterId(0xba70);
 
-/// The peer port of a node.
-pub(super) struct PeerPort {
-    pub(super) scripted: Arc<Scripted>,
-    inbox: Arc<Echo>,
+/// A real peer server on loopback. `node` gives canned API results, and `inbox` echoes Raft messages.
+pub(super) struct PeerFixture {
+    pub(super) node: Arc<FakeNode>,
+    inbox: Arc<EchoInbox>,
     pub(super) address: SocketAddr,
     shutdown: oneshot::Sender<()>,
-    server: JoinHandle<Result<(), ServerError>>,
+    server: JoinHandle<Result<(), RpcServerError>>,
 }
 
-impl PeerPort {
+impl PeerFixture {
     fn start() -> Self {
-        Self::with(ScriptedRouting::alone())
+        Self::with_routing(FakeRouting::single_node())
     }
 
-    pub(super) fn with(routing: ScriptedRouting) -> Self {
-        Self::bound((Ipv4Addr::LOCALHOST, 0).into(), routing)
+    pub(super) fn with_routing(routing: FakeRouting) -> Self {
+        Self::start_at((Ipv4Addr::LOCALHOST, 0).into(), routing)
     }
 
-    fn bound(address: SocketAddr, routing: ScriptedRouting) -> Self {
-        let scripted = Arc::new(Scripted::default());
-        let inbox = Arc::new(Echo::default());
-        let api = services(&scripted, routing, channels(CLUSTER), inbox.clone());
-        let services = PeerServices { cluster: CLUSTER, api, calls: Handle::current() };
+    fn start_at(address: SocketAddr, routing: FakeRouting) -> Self {
+        let node = Arc::new(FakeNode::default());
+        let inbox = Arc::new(EchoInbox::default());
+        let api = fake_services(&node, routing, channels(CLUSTER), inbox.clone());
+        let services = PeerServices { cluster: CLUSTER, api, api_runtime: Handle::current() };
         let server = PeerServer::bind(address, services).unwrap();
         let address = server.local_addr();
-        let (shutdown, ended) = oneshot::channel();
+        let (shutdown, shutdown_signal) = oneshot::channel();
         let server = tokio::spawn(server.run(Box::pin(async move {
-            let _ = ended.await;
+            let _ = shutdown_signal.await;
         })));
-        Self { scripted, inbox, address, shutdown, server }
+        Self { node, inbox, address, shutdown, server }
     }
 
-    /// The node as a member of a group.
+    /// Returns this server as the Raft member on node 2.
     fn member(&self) -> MemberLocation {
         member(&self.address.to_string())
     }
@@ -67,7 +68,7 @@ fn member(address: &str) -> MemberLocation {
     MemberLocation { node: NodeId(2), address: address.to_owned(), zone: String::new() }
 }
 
-/// The connections of node 1 of a cluster.
+/// Returns a connection pool that identifies its caller as node 1 of `cluster`.
 pub(crate) fn channels(cluster: ClusterId) -> PeerChannels {
-    PeerChannels::new(Caller { cluster, node: NodeId(1) }, BTreeMap::new(), None)
+    PeerChannels::new(PeerIdentity { cluster, node: NodeId(1) }, BTreeMap::new(), None)
 }

@@ -1,4 +1,5 @@
-//! The server itself: addresses, health, reflection, shutdown.
+//! Tests the API server's binding, health checks, reflection, shutdown and metrics. `Fixture` runs it over a fake node,
+//! in which the customer `ghost` does not exist and `busy` is overloaded.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -16,17 +17,17 @@ use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
 use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
 use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 
-use super::fixture::{Fixture, services};
+use super::fake_cluster::FakeRouting;
+use super::fixture::{Fixture, fake_services};
 use super::peers::{CLUSTER, channels};
-use super::scripted_cluster::ScriptedRouting;
-use crate::server::Server;
+use crate::server::ApiServer;
 
 #[tokio::test]
-async fn an_address_that_is_taken_is_named() {
+async fn a_bind_error_names_the_address() {
     let fixture = Fixture::start().await;
-    let error = Server::bind(
+    let error = ApiServer::bind(
         fixture.address,
-        services(&Arc::default(), ScriptedRouting::alone(), channels(CLUSTER), Arc::default()),
+        fake_services(&Arc::default(), FakeRouting::single_node(), channels(CLUSTER), Arc::default()),
     )
     .err()
     .unwrap();
@@ -45,23 +46,23 @@ async fn health_follows_readiness() {
         let next =
             tokio::time::timeout(Duration::from_secs(5), watch.next()).await.expect("health follows within a second");
         seen.push(next.unwrap().unwrap().status());
-        fixture.scripted.not_ready.store(true, Ordering::SeqCst);
+        fixture.node.not_ready.store(true, Ordering::SeqCst);
     }
-    let whole = client.check(HealthCheckRequest::default()).await.unwrap().into_inner();
-    assert_eq!(whole.status(), ServingStatus::NotServing);
+    let overall = client.check(HealthCheckRequest::default()).await.unwrap().into_inner();
+    assert_eq!(overall.status(), ServingStatus::NotServing);
     client.check(HealthCheckRequest { service: "baton.admin.v1.BackupService".to_owned() }).await.unwrap();
 }
 
 #[tokio::test]
-async fn reflection_knows_every_service() {
+async fn reflection_lists_every_service() {
     let fixture = Fixture::start().await;
     let mut client = ServerReflectionClient::new(fixture.channel.clone());
-    let ask = ServerReflectionRequest {
+    let request = ServerReflectionRequest {
         host: String::new(),
         message_request: Some(MessageRequest::ListServices(String::new())),
     };
-    let mut answers = client.server_reflection_info(futures::stream::iter([ask])).await.unwrap().into_inner();
-    let Some(MessageResponse::ListServicesResponse(list)) = answers.next().await.unwrap().unwrap().message_response
+    let mut responses = client.server_reflection_info(futures::stream::iter([request])).await.unwrap().into_inner();
+    let Some(MessageResponse::ListServicesResponse(list)) = responses.next().await.unwrap().unwrap().message_response
     else {
         panic!("no list of services");
     };
@@ -98,26 +99,26 @@ async fn reflection_knows_every_service() {
 }
 
 #[tokio::test]
-async fn a_server_without_calls_ends_at_once() {
+async fn an_idle_server_shuts_down_immediately() {
     let fixture = Fixture::start().await;
     let ended = tokio::time::timeout(Duration::from_secs(5), fixture.shut_down()).await;
     ended.expect("nothing keeps it").unwrap().unwrap();
 }
 
 #[tokio::test]
-async fn calls_are_told_with_their_method_and_code() {
+async fn call_metrics_have_the_method_and_code() {
     let fixture = Fixture::start().await;
     let mut customers = CustomerServiceClient::new(fixture.channel.clone());
     for customer in ["ada", "ghost", "busy"] {
-        let asked = pb::GetCustomerRequest { customer_id: customer.to_owned(), ..Default::default() };
-        let _answer = customers.get(asked).await;
+        let request = pb::GetCustomerRequest { customer_id: customer.to_owned(), ..Default::default() };
+        let _response = customers.get(request).await;
     }
-    let mut made_up = tonic::client::Grpc::new(fixture.channel.clone());
-    made_up.ready().await.unwrap();
+    let mut raw_client = tonic::client::Grpc::new(fixture.channel.clone());
+    raw_client.ready().await.unwrap();
     let path = "/baton.v1.CustomerService/Guess".parse().unwrap();
     let codec = tonic_prost::ProstCodec::<pb::GetCustomerRequest, pb::Customer>::default();
-    let refused = made_up.unary(Request::new(pb::GetCustomerRequest::default()), path, codec).await.unwrap_err();
+    let refused = raw_client.unary(Request::new(pb::GetCustomerRequest::default()), path, codec).await.unwrap_err();
     assert_eq!(refused.code(), Code::Unimplemented);
     let expected = ["ok", "not_found", "resource_exhausted"].map(|code| ("CustomerService/Get".to_owned(), code));
-    assert_eq!(*fixture.scripted.calls.lock().unwrap(), expected, "and nothing under a name that a client makes up");
+    assert_eq!(*fixture.node.calls.lock().unwrap(), expected, "and nothing under a name that a client makes up");
 }

@@ -1,4 +1,8 @@
-//! Streams: numbers, credits, cumulative answers, and the order of a customer's events.
+//! Tests `IngestStream`: sequence numbers, credits (the limit on unacknowledged events), cumulative acknowledgements,
+//! and the order of a customer's events.
+//!
+//! `Fixture` runs a real server over a fake node, which acts on the name in `event(customer, message_id, name)`: `buy`
+//! is accepted, `repeat` is a duplicate, `busy` must be retried, and `lost` has an unknown outcome.
 
 use std::time::Duration;
 
@@ -9,17 +13,17 @@ use futures::channel::mpsc;
 use tonic::{Code, Status, Streaming};
 use tonic_types::StatusExt;
 
-use super::fixture::{Fixture, event, short};
+use super::fixture::{Fixture, event, summarise_result};
 
 /// The client's side of a stream.
-struct Client {
+struct StreamClient {
     requests: mpsc::Sender<IngestStreamRequest>,
     responses: Streaming<IngestStreamResponse>,
     next_sequence: u64,
 }
 
-impl Client {
-    /// Opens a stream and takes the first credits.
+impl StreamClient {
+    /// Opens a stream, and reads the first response, which grants the credits.
     async fn open(fixture: &Fixture) -> Self {
         let (requests, outgoing) = mpsc::channel(16);
         let mut client = EventServiceClient::new(fixture.channel.clone());
@@ -33,10 +37,10 @@ impl Client {
     fn send(&mut self, events: Vec<Event>) {
         let first_sequence = self.next_sequence;
         self.next_sequence += events.len() as u64;
-        self.send_as(first_sequence, events);
+        self.send_with_sequence(first_sequence, events);
     }
 
-    fn send_as(&mut self, first_sequence: u64, events: Vec<Event>) {
+    fn send_with_sequence(&mut self, first_sequence: u64, events: Vec<Event>) {
         self.requests.try_send(IngestStreamRequest { workspace: 0, first_sequence, events }).unwrap();
     }
 
@@ -45,8 +49,9 @@ impl Client {
         response.expect("every event is answered within the deadline").expect("the stream goes on")
     }
 
-    /// Sends, waits until all is acknowledged, and gives what was not accepted in short.
-    async fn ask(&mut self, events: Vec<Event>) -> Vec<String> {
+    /// Sends `events` and waits until all are acknowledged. Returns `<sequence number> <result>` for each unaccepted
+    /// event.
+    async fn send_and_wait(&mut self, events: Vec<Event>) -> Vec<String> {
         self.send(events);
         self.until_all_acknowledged().await
     }
@@ -57,7 +62,9 @@ impl Client {
             let response = self.response().await.unwrap();
             assert_eq!(response.credits, 2_000);
             let results = response.not_accepted.iter();
-            not_accepted.extend(results.map(|one| format!("{} {}", one.sequence, short(one.result.as_ref().unwrap()))));
+            not_accepted.extend(
+                results.map(|entry| format!("{} {}", entry.sequence, summarise_result(entry.result.as_ref().unwrap()))),
+            );
             if response.acknowledged_sequence + 1 == self.next_sequence {
                 return not_accepted;
             }
@@ -66,50 +73,57 @@ impl Client {
 }
 
 #[tokio::test]
-async fn answers_are_cumulative_and_name_what_was_not_accepted() {
+async fn acknowledgements_are_cumulative_and_list_unaccepted_events() {
     let fixture = Fixture::start().await;
-    let mut client = Client::open(&fixture).await;
+    let mut client = StreamClient::open(&fixture).await;
     let batch =
         vec![event("a", "m1", "buy"), event("", "m2", "buy"), event("b", "m3", "repeat"), event("c", "m4", "buy")];
-    assert_eq!(client.ask(batch).await, ["2 rejected invalid_event customer_id", "3 duplicate"]);
-    assert_eq!(client.ask(vec![event("a", "m5", "buy")]).await, Vec::<String>::new());
+    assert_eq!(client.send_and_wait(batch).await, ["2 rejected invalid_event customer_id", "3 duplicate"]);
+    assert_eq!(client.send_and_wait(vec![event("a", "m5", "buy")]).await, Vec::<String>::new());
 
     client.requests.close_channel();
     assert!(client.responses.next().await.is_none(), "the stream ends well once the client has ended its side");
 }
 
 #[tokio::test]
-async fn later_events_of_a_customer_wait_until_the_one_that_was_not_taken_comes_again() {
+async fn a_customer_is_blocked_until_the_unaccepted_event_is_resent() {
     let fixture = Fixture::start().await;
-    let mut client = Client::open(&fixture).await;
+    let mut client = StreamClient::open(&fixture).await;
     assert_eq!(
-        client.ask(vec![event("a", "m1", "busy"), event("b", "m2", "lost")]).await,
+        client.send_and_wait(vec![event("a", "m1", "busy"), event("b", "m2", "lost")]).await,
         ["1 retry customer_busy", "2 unknown"]
     );
     let later = vec![event("a", "m3", "buy"), event("b", "m4", "buy"), event("c", "m5", "buy")];
-    assert_eq!(client.ask(later).await, ["3 retry predecessor", "4 retry predecessor"]);
+    assert_eq!(client.send_and_wait(later).await, ["3 retry predecessor", "4 retry predecessor"]);
     assert_eq!(
         client
-            .ask(vec![Event { timestamp: "bad".to_owned(), ..event("c", "m6", "buy") }, event("c", "m7", "buy")])
+            .send_and_wait(vec![
+                Event { timestamp: "bad".to_owned(), ..event("c", "m6", "buy") },
+                event("c", "m7", "buy")
+            ])
             .await,
         ["6 rejected invalid_event timestamp"],
         "an event that is refused at the edge breaks no order"
     );
     let again = vec![event("b", "m2", "busy"), event("a", "m1", "buy"), event("a", "m3", "buy")];
-    assert_eq!(client.ask(again).await, ["8 retry customer_busy"], "a is mended, b is not");
-    assert_eq!(client.ask(vec![event("b", "m4", "buy")]).await, ["11 retry predecessor"]);
-    assert_eq!(client.ask(vec![event("b", "m2", "buy"), event("b", "m4", "buy")]).await, Vec::<String>::new());
+    assert_eq!(client.send_and_wait(again).await, ["8 retry customer_busy"], "a is mended, b is not");
+    assert_eq!(client.send_and_wait(vec![event("b", "m4", "buy")]).await, ["11 retry predecessor"]);
+    assert_eq!(
+        client.send_and_wait(vec![event("b", "m2", "buy"), event("b", "m4", "buy")]).await,
+        Vec::<String>::new()
+    );
 
     let tried: Vec<_> = fixture.batches().concat();
     assert_eq!(tried, ["m1", "m2", "m5", "m7", "m2", "m1", "m3", "m2", "m4"], "what waits is not tried");
 }
 
 #[tokio::test]
-async fn what_arrives_while_a_call_is_in_flight_goes_together_into_the_next() {
+async fn queued_events_are_ingested_in_batches_within_the_limit() {
     let fixture = Fixture::start().await;
-    let mut client = Client::open(&fixture).await;
-    for at in 0..10 {
-        let batch = (0..200).map(|one| event(&format!("c{one}"), &format!("m{at}.{one}"), "buy")).collect();
+    let mut client = StreamClient::open(&fixture).await;
+    for round in 0..10 {
+        let batch =
+            (0..200).map(|customer| event(&format!("c{customer}"), &format!("m{round}.{customer}"), "buy")).collect();
         client.send(batch);
     }
     assert_eq!(client.until_all_acknowledged().await, Vec::<String>::new());
@@ -118,32 +132,36 @@ async fn what_arrives_while_a_call_is_in_flight_goes_together_into_the_next() {
     assert!(batches.iter().all(|batch| batch.len() <= 1_000), "a call holds one batch at most");
 }
 
-/// First numbers and events.
+/// Stream requests, each as `(first sequence number, events)`.
 type Requests = Vec<(u64, Vec<Event>)>;
 
 #[tokio::test]
-async fn a_client_that_breaks_the_rules_is_told_which_and_loses_nothing_it_sent_before() {
-    let one = || vec![event("a", "m", "buy")];
+async fn a_protocol_violation_ends_the_stream_after_earlier_events_are_acknowledged() {
+    let one_event = || vec![event("a", "m", "buy")];
     let cases: [(Requests, &str, &str); 3] = [
-        (vec![(2, one())], "first_sequence", "expected 1, the number of the next event in this stream, but found 2"),
         (
-            vec![(1, one()), (1, one())],
+            vec![(2, one_event())],
+            "first_sequence",
+            "expected 1, the number of the next event in this stream, but found 2",
+        ),
+        (
+            vec![(1, one_event()), (1, one_event())],
             "first_sequence",
             "expected 2, the number of the next event in this stream, but found 1",
         ),
         (
-            vec![(1, (0..1_001).flat_map(|_| one()).collect())],
+            vec![(1, (0..1_001).flat_map(|_| one_event()).collect())],
             "events",
             "too many events (1001): send at most 1000 in one request",
         ),
     ];
     for (requests, field, message) in cases {
         let fixture = Fixture::start().await;
-        let mut client = Client::open(&fixture).await;
+        let mut client = StreamClient::open(&fixture).await;
         let last = requests.len() - 1;
         let good: usize = requests[..last].iter().map(|(_, events)| events.len()).sum();
         for (first_sequence, events) in requests {
-            client.send_as(first_sequence, events);
+            client.send_with_sequence(first_sequence, events);
         }
         let mut acknowledged = 0;
         let status = loop {
@@ -160,10 +178,10 @@ async fn a_client_that_breaks_the_rules_is_told_which_and_loses_nothing_it_sent_
 }
 
 #[tokio::test]
-async fn a_stream_ends_when_the_server_does_and_what_was_received_is_answered() {
+async fn shutdown_ends_open_streams() {
     let fixture = Fixture::start().await;
-    let mut client = Client::open(&fixture).await;
-    assert_eq!(client.ask(vec![event("a", "m1", "buy")]).await, Vec::<String>::new());
+    let mut client = StreamClient::open(&fixture).await;
+    assert_eq!(client.send_and_wait(vec![event("a", "m1", "buy")]).await, Vec::<String>::new());
 
     let server = fixture.shut_down();
 

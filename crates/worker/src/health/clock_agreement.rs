@@ -189,11 +189,11 @@ impl Agreement {
     async fn read(&self, node: &NodeRecord) -> (NodeId, Read, Vec<(ShardId, Epoch)>) {
         let asked = self.clock.machine_now();
         let Some(response) = self.system.poll(node).await else { return (node.node, Read::Nothing, Vec::new()) };
-        let read = reading(asked.0, self.clock.machine_now().0, response.wall);
+        let read = reading(asked.0, self.clock.machine_now().0, response.wall_clock);
         let offset = read.map(|clock| clock.duration_since(self.clock.reading()));
         self.system.peers().answered(node.node, offset, response.cannot_reach_caller);
         let known = |wall| Read::Clock { wall, declines: response.declines_leadership };
-        (node.node, read.map_or(Read::TooSlowly, known), response.led)
+        (node.node, read.map_or(Read::TooSlowly, known), response.led_shards)
     }
 
     /// What is known of the clocks of all peers: of those that did not answer now, what they showed before.

@@ -6,7 +6,7 @@ use baton_control::system::reconcile::{answering, member_of};
 use baton_model::ids::ShardId;
 use baton_placement::operation::{Seen, Sending, Step};
 use baton_ports::errors::ClusterError;
-use baton_rpc::peer::steer::Steered;
+use baton_rpc::peer::membership_step::ShardReplicaReport;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
@@ -15,26 +15,26 @@ use crate::shards::ServedShard;
 use crate::split;
 
 impl Steer for ShardLeadership {
-    fn steer(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<Steered, ClusterError>> {
+    fn steer(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>> {
         let steer = async move {
             let Some(served) = self.shards.get(shard) else {
-                let Some(child) = self.shards.group(shard) else { return Ok(Steered::default()) };
+                let Some(child) = self.shards.group(shard) else { return Ok(ShardReplicaReport::default()) };
                 let progress = split::progress(&child).await.map_err(ClusterError::unavailable)?;
-                return Ok(Steered {
+                return Ok(ShardReplicaReport {
                     is_copied: progress.is_some_and(|progress| progress.is_scanned()),
-                    ..Steered::default()
+                    ..ShardReplicaReport::default()
                 });
             };
             if step != Step::Look {
                 self.step(&served, step).await?;
             }
             let status = served.handle.status();
-            Ok(Steered {
+            Ok(ShardReplicaReport {
                 replica: Some(served.group.replica_id()),
                 definitions_version: served.group.gate().definitions_version,
                 customers_to_read: status.customers_to_read as u64,
                 standby_customers: status.standby_customers as u64,
-                seen: self.seen(&served),
+                group: self.seen(&served),
                 is_copied: false,
                 is_sealed: served.group.gate().is_sealed(),
             })

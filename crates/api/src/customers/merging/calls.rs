@@ -10,8 +10,8 @@ use baton_ports::events::EventAnswer;
 use baton_ports::record_store::Records;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
-use baton_rpc::request::{customer, wrong};
-use baton_rpc::status::Failure;
+use baton_rpc::request::{invalid_field, parse_customer_id};
+use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{self, MergeCall, MergeCursor, MergeReply};
 use baton_storage::records::{identity_of, load_customer_lazily, merged_into};
 use baton_wire::pb::peer::v1 as pb;
@@ -23,18 +23,18 @@ use crate::customers::CustomerService;
 
 impl CustomerService {
     /// Sends a call to the leader of that id's shard.
-    pub(super) async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, Failure> {
+    pub(super) async fn call(&self, id: &CustomerId, call: &MergeCall) -> Result<MergeReply, RpcError> {
         let request = Request::new(pb::MergeCall { customer_id: id.to_string(), call: call.encode() });
         let here = |request, _| self.answer_call(request);
         let there = method!(PeerServiceClient::merge);
-        let reply = self.forwarder.for_new_call().ask_leader_of(id.clone(), request, here, there).await;
-        let reply = reply.map_err(|status| PeerError::Answered(Box::new(status)))?;
+        let reply = self.forwarder.for_new_call().serve_on_customer_leader(id.clone(), request, here, there).await;
+        let reply = reply.map_err(|status| PeerError::Remote(Box::new(status)))?;
         Ok(MergeReply::decode(&reply.get_ref().reply).map_err(AskError::internal)?)
     }
 
-    pub(crate) async fn answer_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, Failure> {
-        let id = customer(&request.customer_id)?;
-        let reply = match MergeCall::decode(&request.call).map_err(|error| wrong("call", error))? {
+    pub(crate) async fn answer_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, RpcError> {
+        let id = parse_customer_id(&request.customer_id)?;
+        let reply = match MergeCall::decode(&request.call).map_err(|error| invalid_field("call", error))? {
             MergeCall::Seal { into, claim: Some(claim), from } => self.seal(id, into, claim, from).await?,
             MergeCall::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
             MergeCall::OptOuts => self.events.opt_outs_here(id).await?,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_customer::{CrossCustomerRequest, CrossCustomerTask, MergeStep};
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{self, MergeCall};
 use baton_storage::records::{CustomerScan, ScanDetail};
 use baton_worker::job_runner::Job;
@@ -30,7 +30,7 @@ impl CustomerService {
         Job::per_shard("rebuild-merges", &self.customers, POLL_EVERY, self, occasion, Self::repair_merges)
     }
 
-    async fn repair_merges(self: Arc<Self>, served: Arc<ServedShard>) -> Result<(), Failure> {
+    async fn repair_merges(self: Arc<Self>, served: Arc<ServedShard>) -> Result<(), RpcError> {
         let mut result = Ok(());
         let mut after = None;
         loop {
@@ -68,7 +68,7 @@ impl CustomerService {
     async fn repair(
         &self,
         CrossCustomerRequest { customer, other, task }: CrossCustomerRequest,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let steps = match task {
             CrossCustomerTask::Resume(claim) => vec![MergeStep::Claim { secondary: other, cause: claim.cause }],
             CrossCustomerTask::Seal(claim) => {

@@ -14,7 +14,7 @@ use baton_model::event::EventWarning;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_ports::errors::{AskError, ClusterError};
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{MergeCall, MergeReply};
 use baton_telemetry::Metrics;
 use futures::{StreamExt, stream};
@@ -56,7 +56,7 @@ impl Merger {
     async fn carry_out(
         &self,
         CrossCustomerRequest { customer, other, task }: &CrossCustomerRequest,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         match task {
             CrossCustomerTask::Merge(claim) => self.merge(customer, claim).await,
             CrossCustomerTask::Resume(claim) => {
@@ -82,7 +82,7 @@ impl Merger {
         }
     }
 
-    async fn merge(&self, primary: &CustomerId, claim: &MergeClaim) -> Result<(), Failure> {
+    async fn merge(&self, primary: &CustomerId, claim: &MergeClaim) -> Result<(), RpcError> {
         let secondary = &claim.secondary;
         let mut from = None;
         loop {

@@ -7,8 +7,8 @@ use baton_model::budget::Budget;
 use baton_model::money::Money;
 use baton_model::reason::ReasonCode;
 use baton_ports::errors::AskError;
-use baton_rpc::deadline::{CALL_MAX, Deadline};
-use baton_rpc::status::Failure;
+use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
+use baton_rpc::status::RpcError;
 use baton_storage::records::budgets::drawn_amount;
 use baton_wire::pb::v1 as pb;
 use futures::FutureExt;
@@ -58,7 +58,7 @@ impl JourneyService {
         &self,
         request: &pb::GetAudienceRequest,
         audience: &mut pb::Audience,
-    ) -> Result<(), Failure> {
+    ) -> Result<(), RpcError> {
         let mut demands: Vec<_> =
             audience.charges.drain(..).filter_map(|it| Some((Demand::parse(&it.name)?, it.count))).collect();
         if demands.is_empty() {
@@ -73,7 +73,8 @@ impl JourneyService {
         let sample = audience.sample.unwrap_or_default();
         let mut customers = sample.customers.max(1);
         if sample.is_partial {
-            let stats = self.stats_of_all(Deadline::after(CALL_MAX), &pb::StatsRequest::default()).boxed().await?;
+            let stats =
+                self.stats_of_all(CallDeadline::after(CALL_TIMEOUT_MAX), &pb::StatsRequest::default()).boxed().await?;
             customers = customers.max(stats.customers);
         }
         let zone = &world.settings.fallback_zone;

@@ -8,7 +8,7 @@ use baton_model::slots::SlotTable;
 use baton_model::text_id::CustomerId;
 
 use baton_rpc::page;
-use baton_rpc::status::Failure;
+use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
 use futures::future::try_join_all;
 use serde_json::json;
@@ -38,7 +38,8 @@ impl JourneyService {
         let list = list_name(&request, slots);
 
         let pages = try_join_all(open.iter().map(|(shard, after)| {
-            let page_token = page::token(&list, &json!([shard, after, for_token(&Totals::default())]).to_string());
+            let page_token =
+                page::encode_token(&list, &json!([shard, after, for_token(&Totals::default())]).to_string());
             let request = pb::GetAudienceRequest { page_token, ..request.clone() };
             self.audience_of_one_shard(slots, Request::from_parts(metadata.clone(), extensions.clone(), request))
         }))
@@ -66,16 +67,17 @@ impl JourneyService {
             open = group(searched_shards, None, shard_count);
         }
         let token = json!([open, searched_shards, for_token(&all)]).to_string();
-        let next_page_token = if searched_shards < shard_count { page::token(&list, &token) } else { String::new() };
+        let next_page_token =
+            if searched_shards < shard_count { page::encode_token(&list, &token) } else { String::new() };
         Ok(Response::new(pb::Audience { next_page_token, searched_shards, shard_count, ..response(all) }))
     }
 }
 
 /// Also reads the token of one shard.
-fn read_token(request: &pb::GetAudienceRequest, slots: &SlotTable) -> Result<Token, Failure> {
+fn read_token(request: &pb::GetAudienceRequest, slots: &SlotTable) -> Result<Token, RpcError> {
     let list = list_name(request, slots);
     let shard_count = slots.count();
-    match serde_json::from_str::<Token>(&page::place(&list, &request.page_token)?.unwrap_or_default()) {
+    match serde_json::from_str::<Token>(&page::decode_token(&list, &request.page_token)?.unwrap_or_default()) {
         Ok(token) if token.0.len() <= SHARDS_AT_ONCE as usize && token.1 < shard_count => Ok(token),
         _ => {
             let (one, found) = parse(request, &list, slots)?;

@@ -12,13 +12,14 @@ fn message(shard: u32, customer: &str, id: u128) -> pb::Message {
 
 /// The page of one node: of its sends, in order, at most `limit` after the place of `token`.
 fn node_page(sends: &[pb::Message], token: &str, limit: usize) -> pb::ListMessagesResponse {
-    let after = page::place("all", token).unwrap().map(|text| places::parse(&text).unwrap());
+    let after = page::decode_token("all", token).unwrap().map(|text| sharded_list::parse_cursor(&text).unwrap());
     let rest = sends.iter().filter(|send| after.as_ref().is_none_or(|after| place_of(send).unwrap() > *after));
     let mut messages: Vec<_> = rest.take(limit + 1).cloned().collect();
     let more = messages.len() > limit;
     messages.truncate(limit);
     let last = messages.last().filter(|_| more).map(|last| place_of(last).unwrap());
-    let next_page_token = last.map(|last| page::token("all", &places::text(&last))).unwrap_or_default();
+    let next_page_token =
+        last.map(|last| page::encode_token("all", &sharded_list::format_cursor(&last))).unwrap_or_default();
     pb::ListMessagesResponse { messages, next_page_token }
 }
 
@@ -51,7 +52,10 @@ fn reading_page_by_page_gives_every_send_once_in_order() {
 fn a_node_that_stops_early_holds_the_page_back() {
     let early = pb::ListMessagesResponse {
         messages: vec![message(0, "a", 1)],
-        next_page_token: page::token("all", &places::text(&place_of(&message(0, "a", 1)).unwrap())),
+        next_page_token: page::encode_token(
+            "all",
+            &sharded_list::format_cursor(&place_of(&message(0, "a", 1)).unwrap()),
+        ),
     };
     let whole = pb::ListMessagesResponse { messages: vec![message(1, "b", 1)], next_page_token: String::new() };
     let merged = pages("all", 10, vec![whole, early.clone()]).unwrap();
@@ -64,8 +68,8 @@ fn messages_with_many_attempts_come_on_more_pages() {
     let messages = (1..=3).map(|id| pb::Message { attempts: attempts.clone(), ..message(0, "a", id) });
     let whole = pb::ListMessagesResponse { messages: messages.collect(), next_page_token: String::new() };
     let merged = pages("all", 10, vec![whole]).unwrap();
-    let end = places::text(&place_of(&merged.messages[1]).unwrap());
-    assert_eq!((merged.messages.len(), merged.next_page_token), (2, page::token("all", &end)));
+    let end = sharded_list::format_cursor(&place_of(&merged.messages[1]).unwrap());
+    assert_eq!((merged.messages.len(), merged.next_page_token), (2, page::encode_token("all", &end)));
 }
 
 #[test]

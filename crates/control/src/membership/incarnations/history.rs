@@ -48,19 +48,19 @@ impl History {
     /// How far it is.
     pub(super) fn newest(&self) -> Option<Incarnation> {
         self.starts.last_key_value().map(|(start, Start { id, beat })| Incarnation {
-            start: *start,
+            start_count: *start,
             id: *id,
-            beat: *beat,
+            tick: *beat,
         })
     }
 
     /// Whether the disk ever came to that, as far as is known.
     pub(super) fn holds(&self, known: Incarnation) -> bool {
         let is_forgotten = self.starts.len() == STARTS_MAX
-            && self.starts.first_key_value().is_some_and(|(oldest, _)| known.start < *oldest);
-        let start = self.starts.get(&known.start);
+            && self.starts.first_key_value().is_some_and(|(oldest, _)| known.start_count < *oldest);
+        let start = self.starts.get(&known.start_count);
         let is_let_go = is_forgotten || self.accepted.contains(&known.id);
-        is_let_go || start.is_some_and(|start| start.id == known.id && known.beat <= start.beat)
+        is_let_go || start.is_some_and(|start| start.id == known.id && known.tick <= start.beat)
     }
 }
 
@@ -83,8 +83,8 @@ mod tests {
         let mut now = disk([7, 8]);
         let mut copy = now.clone();
         let heard = copy.newest().unwrap();
-        assert_eq!(heard, Incarnation { start: 2, id: 8, beat: 1 });
-        assert!(now.holds(heard) && now.holds(Incarnation { start: 1, id: 7, beat: 0 }));
+        assert_eq!(heard, Incarnation { start_count: 2, id: 8, tick: 1 });
+        assert!(now.holds(heard) && now.holds(Incarnation { start_count: 1, id: 7, tick: 0 }));
 
         // The node runs on, and its copy is put back.
         now.beat();
@@ -104,7 +104,7 @@ mod tests {
         let ids = 0..STARTS_MAX as u64 + 10;
         let now = disk(ids);
         assert_eq!(now.starts.len(), STARTS_MAX);
-        assert!(now.holds(Incarnation { start: 3, id: 2, beat: 1 }));
-        assert!(!now.holds(Incarnation { start: 20, id: 2, beat: 1 }));
+        assert!(now.holds(Incarnation { start_count: 3, id: 2, tick: 1 }));
+        assert!(!now.holds(Incarnation { start_count: 20, id: 2, tick: 1 }));
     }
 }

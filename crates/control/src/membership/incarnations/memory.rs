@@ -58,16 +58,16 @@ impl Memory {
     /// What was heard last of a node.
     pub(super) fn known(&self, node: NodeId) -> Option<Incarnation> {
         self.others.get(&node.0).map(|Other { start, id, beat, .. }| Incarnation {
-            start: *start,
+            start_count: *start,
             id: *id,
-            beat: *beat,
+            tick: *beat,
         })
     }
 
     /// Remembers what a node said. Returns whether it was started since it was heard last.
     pub(super) fn hear(&mut self, node: NodeId, address: &str, now: Incarnation) -> bool {
         let is_new = self.known(node).is_none_or(|known| known.id != now.id);
-        let Incarnation { start, id, beat } = now;
+        let Incarnation { start_count: start, id, tick: beat } = now;
         self.others.insert(node.0, Other { address: address.to_owned(), start, id, beat });
         is_new
     }
@@ -83,11 +83,11 @@ mod tests {
         let mut memory = Memory::read(folder.path()).unwrap();
         assert_eq!(memory, Memory::default());
         memory.own.begin(u64::MAX);
-        let heard = Incarnation { start: 4, id: 5, beat: 6 };
+        let heard = Incarnation { start_count: 4, id: 5, tick: 6 };
         assert!(memory.hear(NodeId(2), "node-2:7401", heard));
-        assert!(!memory.hear(NodeId(2), "node-2:7401", Incarnation { beat: 7, ..heard }), "it only ran on");
+        assert!(!memory.hear(NodeId(2), "node-2:7401", Incarnation { tick: 7, ..heard }), "it only ran on");
         memory.write(folder.path()).unwrap();
         assert_eq!(Memory::read(folder.path()).unwrap(), memory);
-        assert_eq!(memory.known(NodeId(2)), Some(Incarnation { beat: 7, ..heard }));
+        assert_eq!(memory.known(NodeId(2)), Some(Incarnation { tick: 7, ..heard }));
     }
 }

@@ -8,7 +8,7 @@ use baton_placement::observed::{QuorumAtRisk, RaftGroup, is_majority};
 use baton_placement::operation::{Operation, State};
 use baton_placement::plan::{REPLICAS, leaders_instead, plan};
 use baton_ports::errors::ClusterError;
-use baton_rpc::peer::clock::Configured;
+use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::{
     NodeRestriction, NodeRestrictionRecord, node_deletion, node_restriction_write, node_write,
 };
@@ -69,7 +69,7 @@ impl Placing {
     }
 
     /// A node was started with other settings than it had.
-    pub(crate) fn configure(&mut self, node: NodeId, now: Configured) -> Result<(), ClusterError> {
+    pub(crate) fn configure(&mut self, node: NodeId, now: AdvertisedConfig) -> Result<(), ClusterError> {
         let record = self.topology.nodes.get_mut(&node);
         let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
         record.grpc_address = now.grpc_address;

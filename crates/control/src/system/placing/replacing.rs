@@ -7,7 +7,7 @@
 use baton_model::ids::NodeId;
 use baton_placement::plan::plan;
 use baton_ports::errors::ClusterError;
-use baton_rpc::actor::Actor;
+use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::NodeRestriction;
 
 use super::Placing;
@@ -26,8 +26,10 @@ impl SystemGroup {
             let new = topology.replacement_of(old).filter(|new| caught_up(self.group(), new.system_replica));
             let Some(new) = new else { continue };
             let step = |placing: &mut Placing| {
-                let call =
-                    Call::new(format!("replace node {} with node {}", old.node, new.node), &Actor::component(NAME));
+                let call = Call::new(
+                    format!("replace node {} with node {}", old.node, new.node),
+                    &AuditActor::component(NAME),
+                );
                 let done = placing.administer(call, |placing| placing.replace(old.node, new.node));
                 // Waiting is not worth an entry in the audit log.
                 if done.is_err() || placing.writes.is_empty() {

@@ -4,8 +4,8 @@ use baton_model::audit::AuditChange;
 use baton_model::ids::ClusterId;
 use baton_placement::balancer::Balancer;
 use baton_placement::observed::RaftGroup;
-use baton_rpc::actor::Actor;
-use baton_rpc::peer::clock::Configured;
+use baton_rpc::audit_actor::AuditActor;
+use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::{ClusterRecord, NodeRecord, ShardRecord};
 use jiff::SignedDuration;
 
@@ -185,9 +185,9 @@ fn nothing_that_operators_ask_for_costs_a_quorum() {
 #[test]
 fn a_node_that_comes_back_elsewhere_is_known_there() {
     let mut placing = cluster();
-    let now = Configured { grpc_address: "node-2:7400".to_owned(), zone: "b".to_owned(), capacity: 2 };
+    let now = AdvertisedConfig { grpc_address: "node-2:7400".to_owned(), zone: "b".to_owned(), capacity: 2 };
     placing
-        .administer(Call::new("configure", &Actor::node(NodeId(2))), |placing| placing.configure(NodeId(2), now))
+        .administer(Call::new("configure", &AuditActor::node(NodeId(2))), |placing| placing.configure(NodeId(2), now))
         .unwrap();
     let change = placing.entry.clone().unwrap().changes.remove(0);
     assert_eq!(change.after, "node-2:7400 in failure zone `b`, capacity 2, peer address node-2:7401");
@@ -225,7 +225,7 @@ fn a_node_that_is_lost_can_be_removed_though_nobody_deletes_its_data() {
 #[test]
 fn what_is_asked_for_is_kept_with_what_it_changed_or_why_not() {
     let mut placing = cluster();
-    let call = || Call::new("transfer", &Actor::component("ada"));
+    let call = || Call::new("transfer", &AuditActor::component("ada"));
     placing.administer(call(), |placing| placing.prefer_leader(SHARD, NodeId(3))).unwrap();
     let entry = placing.entry.clone().unwrap();
     assert_eq!((entry.number, entry.by.as_str(), entry.action.as_str()), (1, "ada", "transfer"));
@@ -306,7 +306,7 @@ fn a_shard_is_led_by_whom_it_is_pinned_to_until_that_ends() {
     let mut placing = cluster();
     // Node 2 leads the other shard, too.
     placing
-        .administer(Call::new("pin", &Actor::component("ada")), |placing| placing.pin(SHARD, Some(NodeId(2))))
+        .administer(Call::new("pin", &AuditActor::component("ada")), |placing| placing.pin(SHARD, Some(NodeId(2))))
         .unwrap();
     let change = placing.entry.clone().unwrap().changes.remove(0);
     assert_eq!(change.after, "on nodes 2 1 3, pinned to node 2");

@@ -7,7 +7,7 @@ use baton_api::events::warnings::EventWarnings;
 use baton_control::source_credentials::SourceCredentials;
 use baton_jobs::archive::{Archiver, Target};
 use baton_jobs::embeddings::Embeddings;
-use baton_rpc::peer::clock::Configured;
+use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_worker::customers::LocalCustomers;
 use baton_worker::health::vitals::Vitals;
 use baton_worker::observer::CallsObserver;
@@ -42,7 +42,7 @@ pub(super) fn of(
     });
     Arc::new(Api {
         config: Arc::new(config.clone()),
-        configured: Configured {
+        configured: AdvertisedConfig {
             grpc_address: here.grpc_address.clone(),
             zone: config.node.zone.clone(),
             capacity: config.node.capacity,

@@ -14,8 +14,8 @@ use baton_ingress::sources::Sources;
 use baton_ingress::surveys::SurveyAnswers;
 use baton_ingress::tracking::LinkTracker;
 use baton_rpc::peer::server::{PeerServer, PeerServices};
-use baton_rpc::server::routes::Services;
-use baton_rpc::server::{OwnApi, Server as RpcServer, ServerError};
+use baton_rpc::server::routes::RpcServices;
+use baton_rpc::server::{ApiServer as RpcServer, InProcessApi, RpcServerError};
 use baton_worker::job_runner::Job;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
@@ -39,9 +39,9 @@ pub(super) fn open(context: &Context, raft: &Raft, api: &Arc<Api>, web: Web) -> 
     let config = &context.config.node;
     let jobs = &context.jobs;
     let all = Arc::clone(api);
-    let services = Services {
-        add: Arc::new(move |routes| all.add_to(routes)),
-        entrance: context.guard.entrance(&context.config),
+    let services = RpcServices {
+        register: Arc::new(move |routes| all.add_to(routes)),
+        options: context.guard.entrance(&context.config),
         readiness: Arc::clone(&api.readiness) as _,
         observer: Arc::clone(&api.observer),
     };
@@ -49,15 +49,15 @@ pub(super) fn open(context: &Context, raft: &Raft, api: &Arc<Api>, web: Web) -> 
     let world = world(context, api, &sources)?;
     let public = world.as_ref().map(HttpServer::address);
     web.console.serve(ConsoleNode {
-        api: OwnApi::new(&services),
+        api: InProcessApi::new(&services),
         system: Arc::clone(&api.system),
         single_sign_on: crate::console::single_sign_on(context.config.oidc.clone()),
-        gatekeeper: Arc::clone(&services.entrance.gatekeeper),
+        gatekeeper: Arc::clone(&services.options.gatekeeper),
         links: api.links.clone(),
         clock: context.clock(),
         jobs: jobs.clone(),
     });
-    let peer = PeerServices { cluster: context.cluster(), api: services.clone(), calls: Handle::current() };
+    let peer = PeerServices { cluster: context.cluster(), api: services.clone(), api_runtime: Handle::current() };
     let peer = PeerServer::bind(config.peer, peer)?;
     let rpc = RpcServer::bind(config.grpc, services)?;
     let grpc = rpc.local_addr();
@@ -112,7 +112,7 @@ fn world(context: &Context, api: &Api, sources: &Arc<Sources>) -> Result<Option<
     Ok(Some(HttpServer::bind_public(address, crate::http_entrance(&context.guard), public)?))
 }
 
-async fn ended(what: &'static str, server: impl Future<Output = Result<(), ServerError>>) {
+async fn ended(what: &'static str, server: impl Future<Output = Result<(), RpcServerError>>) {
     if let Err(error) = server.await {
         tracing::error!(%error, "{what} stopped with an error");
     }

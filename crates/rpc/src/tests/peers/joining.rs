@@ -1,15 +1,16 @@
-//! Joining: any node is a seed, and what is refused for good is told from what may be tried again.
+//! Tests joining a cluster through a seed, which can be any existing node. Each `PeerFixture` is the peer server of a
+//! fake node that records join requests, and accepts those with `JOIN_TOKEN`.
 
 use std::collections::BTreeMap;
 
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
 use baton_ports::routing::Route;
 
-use super::{CLUSTER, PeerPort};
-use crate::peer::join::{JoinError, JoinRequest, JoinToken, Joined, join};
-use crate::peer::{Caller, PeerChannels};
+use super::{CLUSTER, PeerFixture};
+use crate::peer::join::{JoinError, JoinRequest, JoinResponse, JoinToken, join};
+use crate::peer::{PeerChannels, PeerIdentity};
+use crate::tests::fake_cluster::{FakeRouting, JOIN_TOKEN, peer_node};
 use crate::tests::fixture::Fixture;
-use crate::tests::scripted_cluster::{ScriptedRouting, TOKEN, node};
 
 fn request(token: &str) -> JoinRequest {
     JoinRequest {
@@ -24,56 +25,57 @@ fn request(token: &str) -> JoinRequest {
     }
 }
 
-fn joining(cluster: ClusterId) -> PeerChannels {
-    PeerChannels::new(Caller { cluster, node: NodeId(0) }, BTreeMap::new(), None)
+/// Returns a connection pool for a joining node, which has no id yet and calls as node 0.
+fn joining_channels(cluster: ClusterId) -> PeerChannels {
+    PeerChannels::new(PeerIdentity { cluster, node: NodeId(0) }, BTreeMap::new(), None)
 }
 
-async fn ask(seed: &PeerPort, cluster: ClusterId, request: JoinRequest) -> Result<Joined, JoinError> {
-    join(&joining(cluster), &seed.address.to_string(), request).await
+async fn join_via(seed: &PeerFixture, cluster: ClusterId, request: JoinRequest) -> Result<JoinResponse, JoinError> {
+    join(&joining_channels(cluster), &seed.address.to_string(), request).await
 }
 
-const JOINED: Joined =
-    Joined { cluster: None, node: NodeId(9), system_replica: ReplicaId(17), shard_count: 8, is_closed: false };
+const EXPECTED_RESPONSE: JoinResponse =
+    JoinResponse { cluster: None, node: NodeId(9), system_replica: ReplicaId(17), shard_count: 8, is_secured: false };
 
 #[tokio::test]
-async fn a_node_joins_with_all_that_it_says() {
-    let seed = PeerPort::start();
-    assert_eq!(ask(&seed, CLUSTER, request(TOKEN)).await, Ok(JOINED));
-    assert_eq!(*seed.scripted.joins.lock().unwrap(), [request(TOKEN)]);
+async fn every_field_of_a_join_request_reaches_the_seed() {
+    let seed = PeerFixture::start();
+    assert_eq!(join_via(&seed, CLUSTER, request(JOIN_TOKEN)).await, Ok(EXPECTED_RESPONSE));
+    assert_eq!(*seed.node.joins.lock().unwrap(), [request(JOIN_TOKEN)]);
 }
 
 #[tokio::test]
-async fn a_seed_that_does_not_decide_asks_the_node_that_does_and_no_further() {
-    let leader = PeerPort::start();
-    // The seed's route is right, that of the node it asks is behind and points to nowhere.
-    let behind = ScriptedRouting::alone();
-    behind.lead_system(Route::Peer(node(3, "127.0.0.1:1")));
-    let believed = PeerPort::with(behind);
-    for (decider, joins) in [(&leader, 1), (&believed, 1)] {
-        let routing = ScriptedRouting::alone();
-        routing.lead_system(Route::Peer(node(2, &decider.address.to_string())));
-        let seed = PeerPort::with(routing);
-        assert_eq!(ask(&seed, CLUSTER, request(TOKEN)).await, Ok(JOINED));
-        assert_eq!(decider.scripted.joins.lock().unwrap().len(), joins);
-        assert!(seed.scripted.joins.lock().unwrap().is_empty());
+async fn a_seed_forwards_a_join_to_the_leader_at_most_once() {
+    let leader = PeerFixture::start();
+    // This leader's own route is stale and points to an unreachable node. It must not forward the request again.
+    let stale_routing = FakeRouting::single_node();
+    stale_routing.set_system_leader(Route::Peer(peer_node(3, "127.0.0.1:1")));
+    let stale_leader = PeerFixture::with_routing(stale_routing);
+    for (decider, joins) in [(&leader, 1), (&stale_leader, 1)] {
+        let routing = FakeRouting::single_node();
+        routing.set_system_leader(Route::Peer(peer_node(2, &decider.address.to_string())));
+        let seed = PeerFixture::with_routing(routing);
+        assert_eq!(join_via(&seed, CLUSTER, request(JOIN_TOKEN)).await, Ok(EXPECTED_RESPONSE));
+        assert_eq!(decider.node.joins.lock().unwrap().len(), joins);
+        assert!(seed.node.joins.lock().unwrap().is_empty());
     }
 }
 
 #[tokio::test]
-async fn refusals_for_good_are_told_from_those_that_pass() {
-    let seed = PeerPort::start();
-    let token = ask(&seed, CLUSTER, request("guess")).await.unwrap_err();
+async fn permanent_refusals_are_distinguished_from_temporary_failures() {
+    let seed = PeerFixture::start();
+    let token = join_via(&seed, CLUSTER, request("guess")).await.unwrap_err();
     assert!(matches!(&token, JoinError::Refused { .. }), "{token}");
     assert!(token.to_string().contains("cluster.join_token does not match this cluster"), "{token}");
-    let cluster = ask(&seed, ClusterId(5), request(TOKEN)).await.unwrap_err();
+    let cluster = join_via(&seed, ClusterId(5), request(JOIN_TOKEN)).await.unwrap_err();
     assert!(matches!(&cluster, JoinError::Refused { .. }), "{cluster}");
     assert!(cluster.to_string().contains("cluster.id"), "{cluster}");
 
     let fixture = Fixture::start().await;
     let public = fixture.address.to_string();
-    let error = join(&joining(CLUSTER), &public, request(TOKEN)).await.unwrap_err();
+    let error = join(&joining_channels(CLUSTER), &public, request(JOIN_TOKEN)).await.unwrap_err();
     assert_eq!(error.to_string(), format!("{public} refused the join request: it is not the peer port of a node"));
-    let error = join(&joining(CLUSTER), "not an address", request(TOKEN)).await.unwrap_err();
+    let error = join(&joining_channels(CLUSTER), "not an address", request(JOIN_TOKEN)).await.unwrap_err();
     let expected = "not an address refused the join request: cluster.seeds: `not an address` is not a valid address: \
                     expected `host:port`";
     assert_eq!(error.to_string(), expected);
@@ -81,7 +83,7 @@ async fn refusals_for_good_are_told_from_those_that_pass() {
     let address = seed.address.to_string();
     seed.shutdown.send(()).unwrap();
     seed.server.await.unwrap().unwrap();
-    let gone = join(&joining(CLUSTER), &address, request(TOKEN)).await.unwrap_err();
+    let gone = join(&joining_channels(CLUSTER), &address, request(JOIN_TOKEN)).await.unwrap_err();
     assert!(matches!(&gone, JoinError::Unavailable { .. }), "{gone}");
     assert!(gone.to_string().contains("Connection refused"), "{gone}");
 }

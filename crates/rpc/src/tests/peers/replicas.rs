@@ -1,18 +1,24 @@
-//! What nodes tell each other of their disks and rows.
+//! Tests the clients of two calls between nodes: `Checksum`, which hashes a replica's rows at a log index, and
+//! `Recall`, which detects a disk restored from an old copy.
+//!
+//! The fake service behind `PeerFixture` returns a fixed checksum (none for index 0) and an empty `Recall` response.
 
 use baton_model::ids::{NodeId, ShardId};
 
-use super::{CLUSTER, PeerPort, channels};
-use crate::peer::checksum::checksum;
-use crate::peer::recall::{RecallRequest, Recalled, recall};
+use super::{CLUSTER, PeerFixture, channels};
+use crate::peer::checksum::fetch_checksum;
+use crate::peer::recall::{RecallRequest, RecallResponse, recall};
 
 #[tokio::test]
-async fn a_node_tells_what_its_rows_come_to_and_what_it_remembers() {
-    let port = PeerPort::start();
+async fn checksum_and_recall_responses_reach_the_caller() {
+    let fixture = PeerFixture::start();
     let peers = channels(CLUSTER);
-    let address = port.address.to_string();
-    assert_eq!(checksum(&peers, &address, ShardId(2), 5).await, Ok(Some([7; 32])));
-    assert_eq!(checksum(&peers, &address, ShardId(2), 0).await, Ok(None), "its rows have gone on");
-    let asked = RecallRequest { from: NodeId(1), to: NodeId(2), known: None };
-    assert_eq!(recall(&peers, &address, asked, std::time::Duration::from_secs(5)).await, Some(Recalled::default()));
+    let address = fixture.address.to_string();
+    assert_eq!(fetch_checksum(&peers, &address, ShardId(2), 5).await, Ok(Some([7; 32])));
+    assert_eq!(fetch_checksum(&peers, &address, ShardId(2), 0).await, Ok(None), "its rows have gone on");
+    let request = RecallRequest { from: NodeId(1), to: NodeId(2), known: None };
+    assert_eq!(
+        recall(&peers, &address, request, std::time::Duration::from_secs(5)).await,
+        Some(RecallResponse::default())
+    );
 }

@@ -1,6 +1,7 @@
-//! Who makes a change, as records name them: the name that the caller gives, and the credential that they have proved.
+//! Identifies who makes a change: the name that the caller gives, plus the credential that they authenticated with.
 //!
-//! The audit log and the other records take an [`Actor`], which cannot be made from a request's text alone.
+//! The audit log and other records take an [`AuditActor`], which cannot be built from a request's fields alone, so a
+//! caller cannot forge the credential.
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,85 +13,91 @@ use baton_wire::pb::peer::v1 as peer;
 use baton_wire::pb::v1 as pb;
 use tonic::Request;
 
-use crate::request::{RequestError, wrong};
-use crate::server::pass::Pass;
+use crate::request::{RequestError, invalid_field};
+use crate::server::admitted_call::AdmittedCall;
 
-/// The most characters of a name.
 const NAME_CHARS_MAX: usize = 200;
 
-/// An authenticated caller such as `ada (key deploy)`, or a part of Baton.
+/// The author of a change: an authenticated caller such as `ada (key deploy)`, or a component of Baton.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Actor(String);
+pub struct AuditActor(String);
 
-/// A request that names who makes it.
-pub trait Attributed {
+/// A request with a `by` field, in which the caller gives their name.
+pub trait AttributedRequest {
     /// Whether a caller without a credential must give a name.
     const REQUIRES_NAME: bool;
 
-    /// The field with the name.
+    /// Returns the request's `by` field.
     fn by(&mut self) -> Result<&mut String, RequestError>;
 }
 
-impl Actor {
-    /// The caller of a request. It replaces the name in the request, from which the next node takes it if the call is forwarded.
-    pub fn of<Q: Attributed>(request: &mut Request<Q>) -> Result<Self, RequestError> {
-        let pass = request.extensions().get::<Arc<Pass>>().cloned();
-        Self::from_field(request.get_mut().by()?, pass.as_deref(), Q::REQUIRES_NAME)
+impl AuditActor {
+    /// Identifies the caller of a request. Also writes the name and credential back to the `by` field, so that the next
+    /// node sees both if the call is forwarded.
+    pub fn from_request<Q: AttributedRequest>(request: &mut Request<Q>) -> Result<Self, RequestError> {
+        let admitted = request.extensions().get::<Arc<AdmittedCall>>().cloned();
+        Self::from_field(request.get_mut().by()?, admitted.as_deref(), Q::REQUIRES_NAME)
     }
 
-    /// The caller of a request that has no name. `None` if a node made or forwarded the call.
-    pub fn unnamed<Q>(request: &Request<Q>) -> Option<Self> {
-        Self::from_field(&mut String::new(), Some(request.extensions().get::<Arc<Pass>>()?), false).ok()
+    /// Identifies the caller of a request that has no `by` field. Returns `None` if a node made or forwarded the call.
+    pub fn from_credential<Q>(request: &Request<Q>) -> Option<Self> {
+        Self::from_field(&mut String::new(), Some(request.extensions().get::<Arc<AdmittedCall>>()?), false).ok()
     }
 
-    /// A part of Baton that acts by itself.
+    /// Names a component of Baton that acts without a request.
     pub fn component(name: &'static str) -> Self {
         Self(name.to_owned())
     }
 
-    /// A node that acts by itself.
+    /// Names a node that acts without a request.
     pub fn node(node: NodeId) -> Self {
         Self(format!("node {node}"))
     }
 
-    /// As it is recorded.
+    /// Returns the name as it is recorded.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// As a customer's records have it, which allow fewer characters.
+    /// Converts the name to the type stored in a customer's records, which has a lower length limit.
     pub fn owner(&self) -> Result<Owner, RequestError> {
-        Owner::new(&self.0).map_err(|error| wrong("by", error))
+        Owner::new(&self.0).map_err(|error| invalid_field("by", error))
     }
 
-    /// A call without a pass comes from a node, which has authenticated the name already.
-    fn from_field(by: &mut String, pass: Option<&Pass>, is_required: bool) -> Result<Self, RequestError> {
-        if let Some(pass) = pass {
-            *by = with_credential(by, pass.principal.credential());
+    /// Appends the caller's credential to `by`, and validates the length. `admitted` is `None` for a call from another
+    /// node, which has already appended the credential.
+    fn from_field(by: &mut String, admitted: Option<&AdmittedCall>, is_required: bool) -> Result<Self, RequestError> {
+        if let Some(admitted) = admitted {
+            *by = with_credential(by, admitted.principal.credential());
         }
         match by.chars().count() {
-            0 if is_required => Err(wrong("by", "is required: specify the person or service that makes this request")),
+            0 if is_required => {
+                Err(invalid_field("by", "is required: specify the person or service that makes this request"))
+            }
             0 => Ok(Self::default()),
             1..=NAME_CHARS_MAX => Ok(Self(by.clone())),
-            _ => Err(wrong("by", format!("is too long: expected a name of at most {NAME_CHARS_MAX} characters"))),
+            _ => {
+                Err(invalid_field("by", format!("is too long: expected a name of at most {NAME_CHARS_MAX} characters")))
+            }
         }
     }
 }
 
 /// A caller with neither a name nor a credential.
-impl Default for Actor {
+impl Default for AuditActor {
     fn default() -> Self {
         Self::component("somebody")
     }
 }
 
-impl fmt::Display for Actor {
+impl fmt::Display for AuditActor {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }
 }
 
-/// A name that imitates a credential gets square brackets. A long name loses its end, and never the credential.
+/// Returns `name (credential)`. If the name imitates a credential, its parentheses become square brackets. A long name
+/// is truncated so that the credential always fits.
 fn with_credential(name: &str, credential: Option<String>) -> String {
     let is_imitation = ["(key", "(user", "(socket"].iter().any(|start| name.contains(start));
     let name = if is_imitation { name.replace('(', "[").replace(')', "]") } else { name.to_owned() };
@@ -101,7 +108,7 @@ fn with_credential(name: &str, credential: Option<String>) -> String {
 
 macro_rules! attributed {
     (requires_name: $requires_name:literal; $($request:ty,)*) => {
-        $(impl Attributed for $request {
+        $(impl AttributedRequest for $request {
             const REQUIRES_NAME: bool = $requires_name;
 
             fn by(&mut self) -> Result<&mut String, RequestError> {
@@ -144,12 +151,12 @@ attributed! {
     pb::ListConversationsRequest,
 }
 
-impl Attributed for pb::SetOptOutRequest {
+impl AttributedRequest for pb::SetOptOutRequest {
     const REQUIRES_NAME: bool = true;
 
     fn by(&mut self) -> Result<&mut String, RequestError> {
         let opt_out = self.opt_out.as_mut();
-        Ok(&mut opt_out.ok_or_else(|| wrong("opt_out", "is required: specify `stopped` and `by`"))?.by)
+        Ok(&mut opt_out.ok_or_else(|| invalid_field("opt_out", "is required: specify `stopped` and `by`"))?.by)
     }
 }
 
@@ -158,7 +165,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_credential_looks_like_one() {
+    fn a_name_cannot_imitate_or_displace_the_credential() {
         let with_key = |name: &str| with_credential(name, Some("key ci".to_owned()));
         assert_eq!(with_key("ada (support)"), "ada (support) (key ci)");
         assert_eq!(with_key(""), "(key ci)");

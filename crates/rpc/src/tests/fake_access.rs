@@ -1,4 +1,4 @@
-//! A cluster that is open and has no keys. Keys are tested on real nodes.
+//! Access control for the test servers: an unsecured cluster without API keys. Keys are tested on real nodes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,25 +7,26 @@ use baton_model::access::{AccessError, Principal};
 use baton_model::ids::NodeId;
 use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
 
-use crate::server::Entrance;
+use crate::server::ServerOptions;
 
-pub(super) struct Open;
+/// Admits every call as anonymous, without a rate limit.
+pub(super) struct AllowAll;
 
-pub(super) fn entrance() -> Entrance {
-    let gatekeeper = Arc::new(Open);
-    let request_max = Duration::from_mins(1);
-    Entrance {
+pub(super) fn server_options() -> ServerOptions {
+    let gatekeeper = Arc::new(AllowAll);
+    let request_timeout = Duration::from_mins(1);
+    ServerOptions {
         gatekeeper,
         links: baton_model::redaction::SignedLinks::default(),
         certificates: None,
         socket: None,
         connections_max: 100,
         streams_max: 100,
-        request_max,
+        request_timeout,
     }
 }
 
-impl Gatekeeper for Open {
+impl Gatekeeper for AllowAll {
     fn admit(&self, _: &Visit) -> Result<Principal, AccessError> {
         Ok(Principal::Anonymous)
     }

@@ -1,4 +1,5 @@
-//! Services that are routed as the real ones are, and answer from a script: the customer `ghost` does not exist.
+//! Fake gRPC services that use the real forwarding code, but give canned responses. For example, the customer `ghost`
+//! does not exist.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -14,15 +15,15 @@ use futures::stream::BoxStream;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status, Streaming};
 
-use super::scripted::Scripted;
-use super::scripted_cluster::{Echo, REMOVED, SHARDS, TOKEN};
-use crate::deadline::CALL_MAX;
+use super::fake_cluster::{EchoInbox, JOIN_TOKEN, REMOVED_NODE, SHARD_COUNT};
+use super::fake_node::FakeNode;
+use crate::deadline::CALL_TIMEOUT_MAX;
 use crate::forward::Forwarder;
 use crate::method;
-use crate::peer::admission::caller;
-use crate::peer::join::{self, JoinRequest, JoinToken, Joined};
+use crate::peer::admission::claimed_node_id;
+use crate::peer::join::{self, JoinRequest, JoinResponse, JoinToken};
 use crate::peer::transport;
-use crate::status::{Failure, answer};
+use crate::status::{RpcError, grpc_response};
 
 /// Implements a service with the given methods; the others are unimplemented.
 macro_rules! service {
@@ -37,24 +38,25 @@ macro_rules! service {
     };
 }
 
-/// `Get` is answered by the customer's owner, `ListSegments` by all leaders, and `Resume` by the leader of the system group.
-pub(super) struct Customers {
-    pub(super) node: Arc<Scripted>,
+/// Exercises each kind of routing: `Get` runs on the leader of the customer's shard, `ListSegments` on all shard
+/// leaders, and `Resume` on the leader of the system group (the Raft group for cluster-wide state).
+pub(super) struct FakeCustomerService {
+    pub(super) node: Arc<FakeNode>,
     pub(super) forwarder: Forwarder,
 }
 
 service! {
-    impl pb::customer_service_server::CustomerService, Customers {
+    impl pb::customer_service_server::CustomerService, FakeCustomerService {
         async fn get(&self, request: Request<pb::GetCustomerRequest>) -> Result<Response<pb::Customer>, Status> {
             let here = |_, customer| self.customer(customer);
-            self.forwarder.ask_owner(request, here, method!(CustomerServiceClient::get)).await
+            self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::get)).await
         }
 
         async fn list_segments(
             &self,
             request: Request<pb::ListSegmentsRequest>,
         ) -> Result<Response<pb::ListSegmentsResponse>, Status> {
-            answer(self.segments(request)).await
+            grpc_response(self.segments(request)).await
         }
 
         async fn resume(
@@ -65,7 +67,7 @@ service! {
                 self.customer(request.customer_id.parse().unwrap()).await?;
                 Ok(pb::ResumeCustomerResponse {})
             };
-            self.forwarder.decide(request, here, method!(CustomerServiceClient::resume)).await
+            self.forwarder.serve_on_system_leader(request, here, method!(CustomerServiceClient::resume)).await
         }
     }
     timeline(pb::TimelineRequest) -> pb::TimelineResponse;
@@ -84,22 +86,22 @@ service! {
     list_erasures(pb::ListErasuresRequest) -> pb::ListErasuresResponse;
 }
 
-impl Customers {
-    async fn customer(&self, customer: CustomerId) -> Result<pb::Customer, Failure> {
-        self.node.got.fetch_add(1, Ordering::SeqCst);
+impl FakeCustomerService {
+    async fn customer(&self, customer: CustomerId) -> Result<pb::Customer, RpcError> {
+        self.node.customer_calls.fetch_add(1, Ordering::SeqCst);
         match customer.as_str() {
             "slow" => std::future::pending().await,
             "refused" => return Err(ClusterError::refused("customer time is not stepped here").into()),
             "later" => return Err(ClusterError::unavailable("no quorum").into()),
-            _ => ask(&customer)?,
+            _ => canned_result(&customer)?,
         }
         Ok(pb::Customer { customer_id: customer.to_string(), ..Default::default() })
     }
 
-    /// One segment for each node that answered, named after it.
-    async fn segments(&self, request: Request<pb::ListSegmentsRequest>) -> Result<pb::ListSegmentsResponse, Failure> {
-        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_MAX)?;
-        let here = async {
+    /// Returns one segment for each node that responded, named after the node's id.
+    async fn segments(&self, request: Request<pb::ListSegmentsRequest>) -> Result<pb::ListSegmentsResponse, RpcError> {
+        let deadline = self.forwarder.deadline_as_leader(request.metadata(), CALL_TIMEOUT_MAX)?;
+        let local = async {
             if self.node.not_ready.load(Ordering::SeqCst) {
                 return Err(ClusterError::unavailable("not ready").into());
             }
@@ -109,13 +111,13 @@ impl Customers {
         let merge = |parts: Vec<pb::ListSegmentsResponse>| {
             Ok(pb::ListSegmentsResponse { segments: parts.into_iter().flat_map(|part| part.segments).collect() })
         };
-        let there = method!(CustomerServiceClient::list_segments);
-        self.forwarder.ask_leaders(deadline, request.get_ref(), here, there, merge).await
+        let remote = method!(CustomerServiceClient::list_segments);
+        self.forwarder.query_all_leaders(deadline, request.get_ref(), local, remote, merge).await
     }
 }
 
-/// What a customer's name means.
-fn ask(customer: &CustomerId) -> Result<(), AskError> {
+/// Returns the error that a special customer id selects.
+fn canned_result(customer: &CustomerId) -> Result<(), AskError> {
     match customer.as_str() {
         "ghost" => Err(AskError::NotFound { what: "customer", id: customer.to_string() }),
         "wrong" => Err(AskError::Invalid { field: "until", message: "has passed: write a later instant".to_owned() }),
@@ -131,31 +133,32 @@ fn ask(customer: &CustomerId) -> Result<(), AskError> {
     }
 }
 
-pub(super) struct Peers {
-    pub(super) node: Arc<Scripted>,
-    pub(super) inbox: Arc<Echo>,
+/// The node-to-node service. It passes Raft traffic to `inbox`, and records join requests in `node`.
+pub(super) struct FakePeerService {
+    pub(super) node: Arc<FakeNode>,
+    pub(super) inbox: Arc<EchoInbox>,
     pub(super) forwarder: Forwarder,
-    pub(super) ending: watch::Receiver<bool>,
+    pub(super) shutting_down: watch::Receiver<bool>,
 }
 
 service! {
-    impl peer::peer_service_server::PeerService, Peers {
+    impl peer::peer_service_server::PeerService, FakePeerService {
         type RaftStream = BoxStream<'static, Result<peer::RaftFrame, Status>>;
 
         async fn raft(&self, request: Request<Streaming<peer::RaftFrame>>) -> Result<Response<Self::RaftStream>, Status> {
-            Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.ending.clone())))
+            Ok(Response::new(transport::accept(&*self.inbox, request.into_inner(), self.shutting_down.clone())))
         }
 
         async fn put_snapshot(&self, request: Request<peer::SnapshotPart>) -> Result<Response<peer::SnapshotAnswer>, Status> {
-            answer(transport::receive_snapshot(&*self.inbox, request)).await
+            grpc_response(transport::receive_snapshot(&*self.inbox, request)).await
         }
 
         async fn join(&self, request: Request<peer::JoinRequest>) -> Result<Response<peer::JoinResponse>, Status> {
-            answer(join::accept(&self.forwarder, request, |request| std::future::ready(self.admit(request)))).await
+            grpc_response(join::handle_join(&self.forwarder, request, |request| std::future::ready(self.admit(request)))).await
         }
 
         async fn read_clock(&self, request: Request<peer::ReadClockRequest>) -> Result<Response<peer::ReadClockResponse>, Status> {
-            let (removed, node) = (caller(request.metadata()) == Some(REMOVED), self.forwarder.routing.here().node.0);
+            let (removed, node) = (claimed_node_id(request.metadata()) == Some(REMOVED_NODE), self.forwarder.routing.here().node.0);
             Ok(Response::new(peer::ReadClockResponse { unix_ms: 1_234, removed, node, ..Default::default() }))
         }
 
@@ -188,11 +191,17 @@ service! {
     send_test(peer::TestMessage) -> pb::SendTestResponse;
 }
 
-impl Peers {
-    fn admit(&self, request: JoinRequest) -> Result<Joined, MembershipError> {
-        let joined = if request.token == JoinToken(TOKEN.to_owned()) {
-            let shard_count = request.shard_count.unwrap_or(SHARDS);
-            Ok(Joined { cluster: None, node: NodeId(9), system_replica: ReplicaId(17), shard_count, is_closed: false })
+impl FakePeerService {
+    fn admit(&self, request: JoinRequest) -> Result<JoinResponse, MembershipError> {
+        let joined = if request.token == JoinToken(JOIN_TOKEN.to_owned()) {
+            let shard_count = request.shard_count.unwrap_or(SHARD_COUNT);
+            Ok(JoinResponse {
+                cluster: None,
+                node: NodeId(9),
+                system_replica: ReplicaId(17),
+                shard_count,
+                is_secured: false,
+            })
         } else {
             Err(MembershipError::WrongToken)
         };

@@ -1,4 +1,5 @@
-//! Calls of the API that other nodes forward run aside from Raft: the peer port shares its threads, and must not make it late.
+//! Moves forwarded API calls to a separate runtime. The server that receives them shares its threads with Raft, which
+//! they must not delay.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
@@ -11,18 +12,19 @@ use tonic::body::Body;
 use tonic::codegen::{Service, http};
 use tonic::server::NamedService;
 
-/// The service `S`, each of whose calls runs on another runtime, if there is one. A call whose caller is gone ends.
+/// Runs each call to `service` on `runtime`, or in place if that is `None`. A call is aborted when its caller goes
+/// away.
 #[derive(Clone)]
-pub(crate) struct Aside<S> {
+pub(crate) struct OffloadedService<S> {
     pub(crate) service: S,
     pub(crate) runtime: Option<Handle>,
 }
 
-impl<S: NamedService> NamedService for Aside<S> {
+impl<S: NamedService> NamedService for OffloadedService<S> {
     const NAME: &'static str = S::NAME;
 }
 
-impl<S> Service<http::Request<Body>> for Aside<S>
+impl<S> Service<http::Request<Body>> for OffloadedService<S>
 where
     S: Service<http::Request<Body>, Response = http::Response<Body>, Error = Infallible>,
     S::Future: Send + 'static,
@@ -36,14 +38,14 @@ where
     }
 
     fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        let called = self.service.call(request);
-        let Some(runtime) = &self.runtime else { return Box::pin(called) };
+        let future = self.service.call(request);
+        let Some(runtime) = &self.runtime else { return Box::pin(future) };
         let mut call = JoinSet::new();
-        call.spawn_on(called, runtime);
+        call.spawn_on(future, runtime);
         Box::pin(async move {
             match call.join_next().await {
-                Some(Ok(answer)) => answer,
-                // A panic was told where it happened.
+                Some(Ok(response)) => response,
+                // A panic has already been reported where it occurred.
                 Some(Err(_)) | None => Ok(Status::internal("the call was aborted before it completed").into_http()),
             }
         })

@@ -1,4 +1,5 @@
-//! A node without a cluster founds one and refuses everything else.
+//! Tests the `BootstrapServer`, which runs on a node without a cluster: it serves `Init`, which creates one, and
+//! refuses other calls.
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
@@ -14,32 +15,36 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 use tonic_types::StatusExt;
 
-use super::scripted_cluster::TOKEN;
+use super::fake_cluster::JOIN_TOKEN;
 use crate::peer::join::JoinToken;
-use crate::server::founding::{FoundRequest, Founded, FoundingServer};
+use crate::server::bootstrap::{BootstrapRequest, BootstrapResponse, BootstrapServer};
 
-const ID: &str = "000000000000000000000000000000ff";
+const CLUSTER_ID: &str = "000000000000000000000000000000ff";
 
+/// Calls `Init`, and returns the cluster id and the join token.
 async fn init(channel: &Channel, nodes: u32, cluster_id: &str) -> Result<(String, String), Status> {
     let request = InitRequest { nodes, cluster_id: cluster_id.to_owned(), by: "ada".to_owned() };
-    let founded = ClusterServiceClient::new(channel.clone()).init(request).await?.into_inner();
-    Ok((founded.cluster_id, founded.join_token))
+    let response = ClusterServiceClient::new(channel.clone()).init(request).await?.into_inner();
+    Ok((response.cluster_id, response.join_token))
 }
 
 #[tokio::test]
-async fn a_node_without_a_cluster_founds_one_and_refuses_everything_else() {
-    let found = |request: FoundRequest| {
-        Ok(Founded {
+async fn a_node_without_a_cluster_serves_only_init() {
+    let init_cluster = |request: BootstrapRequest| {
+        Ok(BootstrapResponse {
             cluster: request.cluster.unwrap(),
-            token: JoinToken(TOKEN.to_owned()),
+            token: JoinToken(JOIN_TOKEN.to_owned()),
             seed: "node-1:7401".to_owned(),
         })
     };
-    let server =
-        FoundingServer::bind((Ipv4Addr::LOCALHOST, 0).into(), Arc::new(found), super::scripted_access::entrance())
-            .unwrap();
+    let server = BootstrapServer::bind(
+        (Ipv4Addr::LOCALHOST, 0).into(),
+        Arc::new(init_cluster),
+        super::fake_access::server_options(),
+    )
+    .unwrap();
     let address = server.local_addr();
-    let (founded, ended) = oneshot::channel::<()>();
+    let (shutdown, ended) = oneshot::channel::<()>();
     let server = tokio::spawn(server.run(Box::pin(async move {
         let _ = ended.await;
     })));
@@ -57,9 +62,9 @@ async fn a_node_without_a_cluster_founds_one_and_refuses_everything_else() {
         assert!(status.message().starts_with(expected), "{status}");
         assert_eq!(status.get_details_error_info().unwrap().reason, "CLUSTER_STATE");
     }
-    assert_eq!(init(&channel, 3, ID).await.unwrap(), (ID.to_owned(), TOKEN.to_owned()));
+    assert_eq!(init(&channel, 3, CLUSTER_ID).await.unwrap(), (CLUSTER_ID.to_owned(), JOIN_TOKEN.to_owned()));
 
-    founded.send(()).unwrap();
+    shutdown.send(()).unwrap();
     let ended = tokio::time::timeout(Duration::from_secs(5), server).await;
     ended.expect("it makes place for the server of the cluster").unwrap().unwrap();
 }

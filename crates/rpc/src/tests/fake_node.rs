@@ -1,5 +1,5 @@
-//! A node whose answers are written in the questions: an event called `busy` is answered `retry: customer_busy`. What it was asked is
-//! recorded.
+//! A fake node for the server to call. An event's name selects its result: for example, `busy` gives
+//! `retry: customer_busy`.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
@@ -12,27 +12,27 @@ use baton_ports::readiness::{Obstacle, Readiness};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
-use crate::observer::Observer;
+use crate::observer::RpcObserver;
 use crate::peer::join::JoinRequest;
 
-/// The node and what it saw.
+/// Fakes a node's event ingestion, readiness and metrics, and records the calls that it receives.
 #[derive(Default)]
-pub(crate) struct Scripted {
-    /// The message ids of each batch.
+pub(crate) struct FakeNode {
+    /// The message ids of each ingested batch.
     pub(super) batches: Mutex<Vec<Vec<String>>>,
-    /// What the observer was told.
-    pub(super) counted: Mutex<Vec<(&'static str, u64)>>,
-    /// The calls that it was told of, with their codes.
+    /// The event metrics that were reported, as `(result, count)`.
+    pub(super) event_counts: Mutex<Vec<(&'static str, u64)>>,
+    /// The call metrics that were reported, as `(method, gRPC code)`.
     pub(super) calls: Mutex<Vec<(String, &'static str)>>,
-    /// The nodes that asked to join.
+    /// The requests to join the cluster that this node handled.
     pub(super) joins: Mutex<Vec<JoinRequest>>,
-    /// How often a call about customers was answered here.
-    pub(super) got: AtomicUsize,
-    /// Something stands in the way of serving, and of answering for its shards.
+    /// How many calls about a customer this node handled itself.
+    pub(super) customer_calls: AtomicUsize,
+    /// When set, the node reports that it is not ready, and fails queries over its shards.
     pub(super) not_ready: AtomicBool,
 }
 
-fn answer(event: &IngestEvent) -> EventAnswer {
+fn result_for(event: &IngestEvent) -> EventAnswer {
     let retry = |reason| EventAnswer::Retry { reason, after: Duration::from_millis(250) };
     match event.event.name.as_str() {
         "repeat" => EventAnswer::Duplicate,
@@ -43,7 +43,7 @@ fn answer(event: &IngestEvent) -> EventAnswer {
     }
 }
 
-impl Events for Scripted {
+impl Events for FakeNode {
     fn ingest(&self, events: Vec<IngestEvent>, _: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>> {
         let ids = events.iter().map(|event| event.event.message_id.to_string()).collect();
         self.batches.lock().unwrap().push(ids);
@@ -51,25 +51,25 @@ impl Events for Scripted {
             if events.iter().any(|event| event.event.name.as_str() == "hang") {
                 std::future::pending::<()>().await;
             }
-            events.iter().map(answer).collect()
+            events.iter().map(result_for).collect()
         }
         .boxed()
     }
 }
 
-impl Readiness for Scripted {
+impl Readiness for FakeNode {
     fn obstacles(&self) -> Vec<Obstacle> {
         let obstacle = Obstacle { reason: "shards_without_leader", detail: "shard 3".to_owned() };
         if self.not_ready.load(Ordering::SeqCst) { vec![obstacle] } else { Vec::new() }
     }
 }
 
-impl Observer for Scripted {
-    fn events(&self, result: &'static str, count: u64) {
-        self.counted.lock().unwrap().push((result, count));
+impl RpcObserver for FakeNode {
+    fn record_events(&self, result: &'static str, count: u64) {
+        self.event_counts.lock().unwrap().push((result, count));
     }
 
-    fn call(&self, method: &str, code: &'static str, _took: Duration) {
+    fn record_call(&self, method: &str, code: &'static str, _took: Duration) {
         self.calls.lock().unwrap().push((method.to_owned(), code));
     }
 }

@@ -1,4 +1,5 @@
-//! The other nodes of a scripted node: which of them leads what, and an inbox that answers what it is sent.
+//! Fakes for the cluster around a test node: a routing table that tests can edit, and a Raft inbox that echoes
+//! messages.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -14,54 +15,52 @@ use futures::future::{BoxFuture, ready};
 use futures::stream::BoxStream;
 use futures::{FutureExt, StreamExt};
 
-/// Shards of the scripted cluster.
-pub(crate) const SHARDS: u32 = 4;
+pub(crate) const SHARD_COUNT: u32 = 4;
 
-/// Routes as they were last written. The shard of a customer is the digit that its name ends with, else 0.
-pub(crate) struct ScriptedRouting {
+/// An editable routing table for the node `here`. A customer's shard is the last digit of their id, or 0 if that is not
+/// a shard number.
+pub(crate) struct FakeRouting {
     here: PeerNode,
     peers: Vec<PeerNode>,
     shards: Mutex<BTreeMap<ShardId, Route>>,
-    /// Where that is not this node.
+    /// The nodes with a replica of each shard. A shard without an entry is only on this node.
     holders: Mutex<BTreeMap<ShardId, Vec<PeerNode>>>,
     system: Mutex<Route>,
 }
 
-impl ScriptedRouting {
-    /// One node that leads everything.
-    pub(crate) fn alone() -> Self {
-        Self::new(node(1, "peer-1:7401"), Vec::new())
+impl FakeRouting {
+    /// Creates the routes of node 1, which has no peers and leads every group.
+    pub(crate) fn single_node() -> Self {
+        Self::new(peer_node(1, "peer-1:7401"), Vec::new())
     }
 
-    /// A node that leads everything, among others.
+    /// Creates the routes of a node that has `peers`, and initially leads every group.
     pub(crate) fn new(here: PeerNode, peers: Vec<PeerNode>) -> Self {
-        let shards = (0..SHARDS).map(|shard| (ShardId(shard), Route::Here)).collect();
+        let shards = (0..SHARD_COUNT).map(|shard| (ShardId(shard), Route::Here)).collect();
         Self { here, peers, shards: Mutex::new(shards), holders: Mutex::default(), system: Mutex::new(Route::Here) }
     }
 
-    /// From now on another node leads a shard.
-    pub(crate) fn lead(&self, shard: u32, route: Route) {
+    pub(crate) fn set_leader(&self, shard: u32, route: Route) {
         self.shards.lock().unwrap().insert(ShardId(shard), route);
     }
 
-    /// From now on a shard is on those nodes.
-    pub(crate) fn hold(&self, shard: u32, holders: Vec<PeerNode>) {
+    pub(crate) fn set_replicas(&self, shard: u32, holders: Vec<PeerNode>) {
         self.holders.lock().unwrap().insert(ShardId(shard), holders);
     }
 
-    /// The leader of a shard.
+    /// Returns the route to the leader of a shard.
     pub(crate) fn route_of(&self, shard: u32) -> Route {
         self.shard(ShardId(shard))
     }
 
-    /// From now on another node leads the system group.
-    pub(crate) fn lead_system(&self, route: Route) {
+    /// Sets the route to the leader of the system group, the Raft group for cluster-wide state.
+    pub(crate) fn set_system_leader(&self, route: Route) {
         *self.system.lock().unwrap() = route;
     }
 }
 
-/// A node with that peer address.
-pub(crate) fn node(number: u64, peer_address: &str) -> PeerNode {
+/// Builds a node with this id and peer address.
+pub(crate) fn peer_node(number: u64, peer_address: &str) -> PeerNode {
     PeerNode {
         node: NodeId(number),
         peer_address: peer_address.to_owned(),
@@ -69,19 +68,19 @@ pub(crate) fn node(number: u64, peer_address: &str) -> PeerNode {
     }
 }
 
-/// There is no leader.
+/// Returns the route of a group that is electing a leader.
 pub(crate) fn no_leader() -> Route {
     Route::NoLeader { reason: "an election is in progress".to_owned(), after: Duration::from_millis(200) }
 }
 
-impl Routing for ScriptedRouting {
+impl Routing for FakeRouting {
     fn shard_of(&self, customer: &CustomerId) -> ShardId {
-        let digit = customer.as_str().chars().next_back().and_then(|last| last.to_digit(SHARDS));
+        let digit = customer.as_str().chars().next_back().and_then(|last| last.to_digit(SHARD_COUNT));
         ShardId(digit.unwrap_or(0))
     }
 
     fn shards(&self) -> Vec<ShardId> {
-        (0..SHARDS).map(ShardId).collect()
+        (0..SHARD_COUNT).map(ShardId).collect()
     }
 
     fn shard(&self, shard: ShardId) -> Route {
@@ -114,20 +113,20 @@ impl Routing for ScriptedRouting {
     }
 }
 
-/// A node that the scripted cluster has removed.
-pub(crate) const REMOVED: NodeId = NodeId(5);
+/// A node that the fake cluster reports as removed.
+pub(crate) const REMOVED_NODE: NodeId = NodeId(5);
 
-/// The token of the scripted cluster.
-pub(crate) const TOKEN: &str = "open sesame";
+/// The only token that lets a node join the fake cluster.
+pub(crate) const JOIN_TOKEN: &str = "open sesame";
 
-/// Answers every message of a frame with the numbers of sender and receiver exchanged, one frame for each.
+/// A Raft inbox that returns each frame, with the sender and receiver of its messages swapped.
 #[derive(Default)]
-pub(crate) struct Echo {
-    /// The parts of snapshots that came.
+pub(crate) struct EchoInbox {
+    /// The snapshot parts that were received.
     pub(crate) parts: Mutex<Vec<SnapshotPart>>,
 }
 
-impl RaftInbox for Echo {
+impl RaftInbox for EchoInbox {
     fn accept(&self, incoming: BoxStream<'static, Result<RaftFrame, TransportError>>) -> BoxStream<'static, RaftFrame> {
         let back = |message: RaftMessage| RaftMessage { from: message.to, to: message.from, ..message };
         let frames = incoming.take_while(|frame| ready(frame.is_ok())).filter_map(|frame| ready(frame.ok()));

@@ -1,4 +1,5 @@
-//! Steps towards other members of a shard: asked of the node that leads it, and the messages of them.
+//! The `Steer` call between nodes. It has a shard's leader perform one step of a Raft membership change, such as adding
+//! a learner. Any node responds with the state of its replica.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -11,82 +12,84 @@ use baton_wire::pb::peer::v1::steer_request::Step as PbStep;
 use tokio::time::timeout;
 
 use super::channels::PeerChannels;
-use super::reason;
+use super::describe_status;
 
-/// What a node has of a shard.
+/// A node's report on its replica of a shard.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Steered {
-    /// Its replica, if it has one.
+pub struct ShardReplicaReport {
+    /// The replica's id. `None` if the node has no replica of the shard.
     pub replica: Option<ReplicaId>,
-    /// The documents under which its newest entry was decided.
+    /// The version of the published documents under which the replica's newest log entry was decided.
     pub definitions_version: DefinitionsVersion,
-    /// Active customers whom it is still to read into its warm standby.
+    /// The number of active customers that the replica has yet to load into its warm standby.
     pub customers_to_read: u64,
-    /// Customers in its warm standby: in memory, in case it leads next.
+    /// The number of customers in the warm standby, a cache that the replica keeps in case it becomes the leader.
     pub standby_customers: u64,
-    /// What it sees of the group, if it leads it.
-    pub seen: Option<Seen>,
-    /// The shard is the child of a split, and this replica lacks at most the newest writes of its parent.
+    /// The state of the Raft group, if this replica leads it.
+    pub group: Option<Seen>,
+    /// Whether the shard is the child of a split, and this replica has all but the newest writes of the parent shard.
     pub is_copied: bool,
-    /// The shard was sealed by a split.
+    /// Whether the shard is the parent of a split, and has stopped accepting writes.
     pub is_sealed: bool,
 }
 
-/// A node did not make a step, or it is not known whether it did. It may be asked again.
+/// A step failed, or its outcome is unknown. Steps are safe to retry.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{address}: {reason}")]
-pub struct SteerError {
+pub struct MembershipStepError {
     address: String,
     reason: String,
 }
 
-/// Asks the peer that advertises `address` for a step, within `max`, with the connection that it may need.
-pub async fn steer(
+/// Requests `step` from the node at `address`. `time_limit` includes connecting.
+pub async fn request_step(
     peers: &PeerChannels,
     address: &str,
     shard: ShardId,
     step: Step,
-    max: Duration,
-) -> Result<Steered, SteerError> {
-    let failed = |reason: String| SteerError { address: address.to_owned(), reason };
-    let channel = peers.to(address).map_err(|error| failed(error.to_string()))?;
+    time_limit: Duration,
+) -> Result<ShardReplicaReport, MembershipStepError> {
+    let failed = |reason: String| MembershipStepError { address: address.to_owned(), reason };
+    let channel = peers.channel(address).map_err(|error| failed(error.to_string()))?;
     let mut request = peers.request(to_pb(shard, step));
-    request.set_timeout(max);
-    let asked = timeout(max, async { PeerServiceClient::new(channel).steer(request).await }).await;
-    let answer = asked.map_err(|_| failed(format!("no response within {max:?}")))?;
-    Ok(steered_from_pb(answer.map_err(|status| failed(reason(&status)))?.into_inner()))
+    request.set_timeout(time_limit);
+    let result = timeout(time_limit, async { PeerServiceClient::new(channel).steer(request).await }).await;
+    let response = result.map_err(|_| failed(format!("no response within {time_limit:?}")))?;
+    Ok(report_from_pb(response.map_err(|status| failed(describe_status(&status)))?.into_inner()))
 }
 
 fn to_pb(shard: ShardId, step: Step) -> pb::SteerRequest {
     let step = match step {
         Step::Look => None,
-        Step::Add(seat) => Some(PbStep::Add(pb::Seat { replica: seat.replica.0, node: seat.node.0 })),
-        Step::Vote(voters) => Some(PbStep::Vote(pb::Voters { replicas: numbers(voters) })),
+        Step::Add(location) => Some(PbStep::Add(pb::Seat { replica: location.replica.0, node: location.node.0 })),
+        Step::Vote(voters) => Some(PbStep::Vote(pb::Voters { replicas: replica_ids_to_pb(voters) })),
         Step::TransferLeadership => Some(PbStep::HandOver(pb::HandOver {})),
         Step::Remove(replica) => Some(PbStep::Remove(replica.0)),
     };
     pb::SteerRequest { shard: shard.0, step }
 }
 
-/// The request of another node.
+/// Converts a request from protobuf.
 pub fn from_pb(request: pb::SteerRequest) -> (ShardId, Step) {
     let step = match request.step {
         None => Step::Look,
-        Some(PbStep::Add(seat)) => Step::Add(Seat { replica: ReplicaId(seat.replica), node: NodeId(seat.node) }),
-        Some(PbStep::Vote(voters)) => Step::Vote(replicas(voters.replicas)),
+        Some(PbStep::Add(location)) => {
+            Step::Add(Seat { replica: ReplicaId(location.replica), node: NodeId(location.node) })
+        }
+        Some(PbStep::Vote(voters)) => Step::Vote(replica_ids_from_pb(voters.replicas)),
         Some(PbStep::HandOver(pb::HandOver {})) => Step::TransferLeadership,
         Some(PbStep::Remove(replica)) => Step::Remove(ReplicaId(replica)),
     };
     (ShardId(request.shard), step)
 }
 
-/// The answer to another node.
-pub fn steered_to_pb(steered: Steered) -> pb::SteerResponse {
-    let group = steered.seen.map(|seen| {
-        let Seen { leader, term, members, voters, joint, last_index, matched, sending } = seen;
+/// Converts a report to its protobuf response.
+pub fn report_to_pb(report: ShardReplicaReport) -> pb::SteerResponse {
+    let group = report.group.map(|view| {
+        let Seen { leader, term, members, voters, joint, last_index, matched, sending } = view;
         let matched = matched.into_iter().map(|(replica, index)| (replica.0, index)).collect();
-        let members = numbers(members);
-        let voters = numbers(voters);
+        let members = replica_ids_to_pb(members);
+        let voters = replica_ids_to_pb(voters);
         let sending =
             sending.into_iter().map(|(replica, Sending { sent, total })| (replica.0, pb::Sending { sent, total }));
         pb::GroupView {
@@ -100,8 +103,9 @@ pub fn steered_to_pb(steered: Steered) -> pb::SteerResponse {
             sending: sending.collect(),
         }
     });
-    let replica = steered.replica.map_or(0, |replica| replica.0);
-    let Steered { definitions_version, customers_to_read, standby_customers, is_copied, is_sealed, .. } = steered;
+    let replica = report.replica.map_or(0, |replica| replica.0);
+    let ShardReplicaReport { definitions_version, customers_to_read, standby_customers, is_copied, is_sealed, .. } =
+        report;
     let definitions_version = definitions_version.0;
     let customers_at_hand = standby_customers;
     pb::SteerResponse {
@@ -115,12 +119,12 @@ pub fn steered_to_pb(steered: Steered) -> pb::SteerResponse {
     }
 }
 
-fn steered_from_pb(response: pb::SteerResponse) -> Steered {
-    let seen = response.group.map(|group| {
+fn report_from_pb(response: pb::SteerResponse) -> ShardReplicaReport {
+    let view = response.group.map(|group| {
         let pb::GroupView { leader, term, members, voters, joint, last_index, matched, sending } = group;
         let matched = matched.into_iter().map(|(replica, index)| (ReplicaId(replica), index)).collect();
-        let members = replicas(members);
-        let voters = replicas(voters);
+        let members = replica_ids_from_pb(members);
+        let voters = replica_ids_from_pb(voters);
         let sending = sending.into_iter();
         let sending =
             sending.map(|(replica, pb::Sending { sent, total })| (ReplicaId(replica), Sending { sent, total }));
@@ -136,14 +140,22 @@ fn steered_from_pb(response: pb::SteerResponse) -> Steered {
         ..
     } = response;
     let definitions_version = DefinitionsVersion(definitions_version);
-    Steered { replica, definitions_version, customers_to_read, standby_customers, seen, is_copied, is_sealed }
+    ShardReplicaReport {
+        replica,
+        definitions_version,
+        customers_to_read,
+        standby_customers,
+        group: view,
+        is_copied,
+        is_sealed,
+    }
 }
 
-fn numbers(replicas: BTreeSet<ReplicaId>) -> Vec<u64> {
+fn replica_ids_to_pb(replicas: BTreeSet<ReplicaId>) -> Vec<u64> {
     replicas.into_iter().map(|replica| replica.0).collect()
 }
 
-fn replicas(numbers: Vec<u64>) -> BTreeSet<ReplicaId> {
+fn replica_ids_from_pb(numbers: Vec<u64>) -> BTreeSet<ReplicaId> {
     numbers.into_iter().map(ReplicaId).collect()
 }
 
@@ -152,12 +164,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_and_what_is_seen_arrive_as_they_were_sent() {
-        let seat = Seat { replica: ReplicaId(9), node: NodeId(4) };
+    fn steps_and_reports_round_trip_through_protobuf() {
+        let location = Seat { replica: ReplicaId(9), node: NodeId(4) };
         let voters = BTreeSet::from([ReplicaId(1), ReplicaId(9)]);
         for step in [
             Step::Look,
-            Step::Add(seat),
+            Step::Add(location),
             Step::Vote(voters.clone()),
             Step::TransferLeadership,
             Step::Remove(ReplicaId(3)),
@@ -167,23 +179,23 @@ mod tests {
         let matched = [(ReplicaId(1), 12), (ReplicaId(9), 0)].into();
         let members = voters.clone();
         let sending = [(ReplicaId(9), Sending { sent: 5, total: 80 })].into();
-        let seen = Seen { leader: NodeId(1), term: 6, members, voters, joint: true, last_index: 12, matched, sending };
+        let view = Seen { leader: NodeId(1), term: 6, members, voters, joint: true, last_index: 12, matched, sending };
         let replica = Some(ReplicaId(1));
         let definitions_version = DefinitionsVersion(3);
         let customers_to_read = 8_000;
         let standby_customers = 12;
-        let seen = Some(seen);
-        let all = Steered {
+        let view = Some(view);
+        let all = ShardReplicaReport {
             replica,
             definitions_version,
             customers_to_read,
             standby_customers,
-            seen,
+            group: view,
             is_copied: true,
             is_sealed: true,
         };
-        for steered in [Steered::default(), all] {
-            assert_eq!(steered_from_pb(steered_to_pb(steered.clone())), steered);
+        for report in [ShardReplicaReport::default(), all] {
+            assert_eq!(report_from_pb(report_to_pb(report.clone())), report);
         }
     }
 }

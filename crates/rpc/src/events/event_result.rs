@@ -1,4 +1,4 @@
-//! Answers to events: [`EventAnswer`] → `baton.v1.EventResult`, and their names in metrics.
+//! Converts the result of ingesting one event to and from protobuf, and counts results in the metrics.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -12,9 +12,8 @@ use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::event_result::Result as Kind;
 use baton_wire::warning;
 
-use crate::observer::Observer;
+use crate::observer::RpcObserver;
 
-/// The answer as a message.
 pub(super) fn to_pb(answer: &EventAnswer) -> pb::EventResult {
     let result = match answer {
         EventAnswer::Accepted(Acceptance { position, warnings }) => Kind::Accepted(pb::Accepted {
@@ -28,14 +27,15 @@ pub(super) fn to_pb(answer: &EventAnswer) -> pb::EventResult {
             message: reason.detail.clone(),
         }),
         EventAnswer::Retry { reason, after } => {
-            Kind::Retry(pb::Retry { reason: reason.as_str().to_owned(), after: Some(duration(*after)) })
+            Kind::Retry(pb::Retry { reason: reason.as_str().to_owned(), after: Some(duration_to_pb(*after)) })
         }
         EventAnswer::Unknown => Kind::Unknown(pb::Unknown {}),
     };
     pb::EventResult { result: Some(result) }
 }
 
-/// The answer as another node gave it. A word that this version does not know keeps what it means for the client.
+/// Decodes a result from another node, which may run another release. A rejection or retry with an unrecognised reason
+/// remains a rejection or retry. Any other unrecognised result becomes `Unknown`.
 pub(super) fn from_pb(result: pb::EventResult) -> EventAnswer {
     match result.result {
         Some(Kind::Accepted(pb::Accepted { position: Some(position), warnings })) => {
@@ -60,24 +60,24 @@ pub(super) fn from_pb(result: pb::EventResult) -> EventAnswer {
     }
 }
 
-/// The answer to a message that is no event.
+/// Returns the result for an event that failed to parse.
 pub(super) fn rejected(error: EventError) -> EventAnswer {
     let reason = Reason::new(ReasonCode::InvalidEvent, error.message);
     EventAnswer::Rejected { reason, field: Some(error.field) }
 }
 
-/// Tells the observer how many answers there are of each kind.
-pub fn count(observer: &dyn Observer, answers: &[EventAnswer]) {
+/// Reports the number of results of each kind to `observer`.
+pub fn record_metrics(observer: &dyn RpcObserver, results: &[EventAnswer]) {
     let mut counts = BTreeMap::<_, u64>::new();
-    for answer in answers {
-        *counts.entry(name(answer)).or_default() += 1;
+    for answer in results {
+        *counts.entry(metric_label(answer)).or_default() += 1;
     }
     for (result, count) in counts {
-        observer.events(result, count);
+        observer.record_events(result, count);
     }
 }
 
-fn name(answer: &EventAnswer) -> &'static str {
+fn metric_label(answer: &EventAnswer) -> &'static str {
     match answer {
         EventAnswer::Accepted(_) => "accepted",
         EventAnswer::Duplicate => "duplicate",
@@ -96,7 +96,7 @@ fn position_from_pb(position: pb::ShardPosition) -> Position {
     Position { shard: ShardId(shard), epoch: Epoch(epoch), seq: Seq(seq) }
 }
 
-fn duration(duration: Duration) -> google::Duration {
+fn duration_to_pb(duration: Duration) -> google::Duration {
     google::Duration {
         seconds: i64::try_from(duration.as_secs()).unwrap_or(i64::MAX),
         nanos: i32::try_from(duration.subsec_nanos()).unwrap_or(0),
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_answer_comes_back_from_another_node_as_it_was_given() {
+    fn every_result_round_trips_through_protobuf() {
         let position = Position { shard: ShardId(3), epoch: Epoch(9), seq: Seq(27) };
         let retries = RetryReason::ALL.map(|reason| EventAnswer::Retry { reason, after: Duration::from_millis(1_250) });
         let rejections = ReasonCode::ALL.iter().flat_map(|&code| {
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn what_another_version_says_is_never_taken_for_more_than_it_is() {
+    fn unrecognised_results_are_decoded_conservatively() {
         let nothing = pb::EventResult { result: None };
         let nowhere = pb::EventResult { result: Some(Kind::Accepted(pb::Accepted::default())) };
         for result in [nothing, nowhere] {
