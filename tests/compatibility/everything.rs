@@ -9,7 +9,7 @@ use baton_customer::{
     OpenGoal, OutboxChange, ParkedState, RetentionMark, RetentionMarks, RunKey, SectionSet, SegmentMemberChange,
     SegmentMemberships, StepDeparture, StepPosition, StoredCustomer, StoredSections, TimerChange, TimerKey, WaitState,
 };
-use baton_governance::{Cooldown, Ledger};
+use baton_governance::{Cooldown, SendLedger};
 use baton_model::address::AddressHash;
 use baton_model::audit::{AuditChange, AuditRecord};
 use baton_model::decision::{
@@ -194,7 +194,7 @@ fn enrolments() -> Enrolments {
     }
 }
 
-fn ledger(format: DataFormat) -> Ledger {
+fn ledger(format: DataFormat) -> SendLedger {
     let epoch = Epoch(70_000);
     let hold = Some(AttemptDeferral { reason: reason(), wake: Some(at(23)) });
     let states = [
@@ -246,8 +246,8 @@ fn ledger(format: DataFormat) -> Ledger {
             went_to: (format >= DataFormat::SEND_ADDRESSES).then_some(AddressHash(0x0123_4567)),
         });
     let cooldowns =
-        [(id("ticket"), Cooldown::Holding { next_flip: Some(at(43)) }), (id("vip"), Cooldown::Since(at(44)))];
-    Ledger::restore(sends.collect(), cooldowns)
+        [(id("ticket"), Cooldown::RuleTrue { next_flip: Some(at(43)) }), (id("vip"), Cooldown::RuleFalseSince(at(44)))];
+    SendLedger::restore(sends.collect(), cooldowns)
 }
 
 fn timers() -> SmallMap<TimerKey, Timestamp> {
@@ -301,10 +301,10 @@ fn inputs() -> Vec<HistoryRow> {
         AttemptOutcome::Accepted,
         AttemptOutcome::Refused(reason()),
         AttemptOutcome::Failed(reason()),
-        AttemptOutcome::InDoubt(reason()),
-        AttemptOutcome::Exhausted { reason: reason(), in_doubt: true },
+        AttemptOutcome::Unknown(reason()),
+        AttemptOutcome::Exhausted { reason: reason(), maybe_delivered: true },
         AttemptOutcome::RenderError(reason()),
-        AttemptOutcome::Answered(fields().into()),
+        AttemptOutcome::Responded(fields().into()),
     ];
     inputs.extend(outcomes.map(|outcome| HistoryInput::Outcome { send, outcome }));
     let statuses = [

@@ -24,10 +24,10 @@ mod sources;
 mod suppression_list;
 
 use baton_customer::{
-    Asked, AttemptOutcome, Customer, Decision, DedupEntry, Enrolments, HistoryInput, HistoryRow, SectionSet,
+    AttemptOutcome, Customer, Decision, DedupEntry, Enrolments, HistoryInput, HistoryRow, ProviderReply, SectionSet,
     StoredCustomer, StoredSections, TimerKey,
 };
-use baton_governance::Resend;
+use baton_governance::DetachedSend;
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId};
@@ -63,7 +63,7 @@ fn rows(format: DataFormat) -> Vec<RowWrite> {
 /// The input of an attempt for which nobody was asked. It joined the format after `records-1.txt` was written.
 fn not_asked() -> HistoryRow {
     let reason = Reason::new(ReasonCode::Provider, "busy");
-    let input = HistoryInput::Outcome { send: everything::RELEASED, outcome: AttemptOutcome::NotAsked(reason) };
+    let input = HistoryInput::Outcome { send: everything::RELEASED, outcome: AttemptOutcome::NotAttempted(reason) };
     HistoryRow { number: InputNumber(2_000), at: Timestamp::UNIX_EPOCH, version: DefinitionsVersion(1), input }
 }
 
@@ -244,7 +244,8 @@ fn an_outcome_that_only_its_message_took_is_written_and_read_as_ever() {
 #[test]
 fn who_was_asked_and_what_they_said_is_written_and_read_as_ever() {
     let customer = everything(DataFormat::NEWEST).0;
-    let asked = Asked { provider: "relay".to_owned(), answer: "250 2.0.0 queued as 4F1".to_owned(), extra_parts: 0 };
+    let asked =
+        ProviderReply { provider: "relay".to_owned(), response: "250 2.0.0 queued as 4F1".to_owned(), extra_parts: 0 };
     let input = |outcome, only_noted| {
         let asked = asked.clone();
         HistoryInput::Attempted { send: everything::RELEASED, outcome, asked, only_noted }
@@ -272,8 +273,8 @@ fn what_support_does_is_written_and_read_as_ever() {
     let send = SendId(4);
     let again = SendId(300);
     let resends = [(SendId(1), Some(carried.clone())), (again, None)];
-    let resends = resends.map(|(id, carried)| (id, Resend { of: send, carried })).into();
-    let ledger = sections.ledger.clone().with_resends(resends);
+    let resends = resends.map(|(id, carried)| (id, DetachedSend { origin: send, enrolment_data: carried })).into();
+    let ledger = sections.ledger.clone().with_detached(resends);
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     let by: Owner = "ops".parse().unwrap();

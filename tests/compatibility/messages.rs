@@ -1,7 +1,7 @@
 //! What the order of inboxes and the counted names added to format 8.
 
 use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::event_names::EventNames;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -19,9 +19,9 @@ use crate::{
 fn inbox_places_and_names_are_written_and_read_as_ever() {
     let at: Timestamp = "2026-01-01T00:00:00Z".parse().unwrap();
     let (known, mut decision) = everything(DataFormat::NEWEST);
-    let mut ledger = Ledger::default();
-    ledger.reserve_inbox_place(SendId(2), at, None);
-    ledger.reserve_inbox_place(SendId(1), at, Some(at));
+    let mut ledger = SendLedger::default();
+    ledger.reserve_inbox_position(SendId(2), at, None);
+    ledger.reserve_inbox_position(SendId(1), at, Some(at));
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });
     decision.sections = SectionSet::LEDGER;

@@ -1,7 +1,7 @@
 //! The rows of format 7: numbers that said stop, the ids that providers gave, items of catalogs, and what ledgers of earlier formats lack.
 
 use baton_customer::{Customer, SectionSet, StoredCustomer, StoredSections};
-use baton_governance::{AttemptOutcome, Contents};
+use baton_governance::{AttemptOutcome, SendContents};
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::inbox::InboxMessage;
@@ -56,7 +56,7 @@ fn items_and_the_outcomes_with_contents_are_written_and_read_as_ever() {
     assert_eq!((listed, records::item_count(rows.as_ref(), &catalog).unwrap()), (vec![(id, fields)], 1));
 
     let message = InboxMessage { title: "a".to_owned(), text: "b".to_owned(), data: EncodedFields::default() };
-    let outcomes = [AttemptOutcome::Filed(message), AttemptOutcome::Prepared(EncodedFields::default())];
+    let outcomes = [AttemptOutcome::StoredInInbox(message), AttemptOutcome::ItemsFetched(EncodedFields::default())];
     for (outcome, bytes) in outcomes.into_iter().zip([&b"\x01\x09\x01a\x01b\x00"[..], b"\x01\x0a\x00"]) {
         assert_eq!((&*records::encode_outcome(&outcome), records::decode_outcome(bytes).unwrap()), (bytes, outcome));
     }
@@ -75,10 +75,10 @@ fn the_newer_reports_are_written_and_read_as_ever() {
     }
     let fields: EncodedFields = [("price".to_owned(), Value::from(9.5))].into_iter().collect();
     let message = InboxMessage { title: "Tea".to_owned(), text: "Tea is ready".to_owned(), data: fields.clone() };
-    let ledger = ledger.with_contents(Contents {
+    let ledger = ledger.with_contents(SendContents {
         items: [(SendId(1), fields)].into(),
         inbox: [(SendId(2), message)].into(),
-        ..Contents::default()
+        ..SendContents::default()
     });
     let sections = StoredSections { ledger: ledger.clone(), ..StoredSections::default() };
     let customer = Customer::restore(known.id().clone(), StoredCustomer { sections, ..StoredCustomer::default() });

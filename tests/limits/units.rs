@@ -1,6 +1,6 @@
 //! The rows, bytes and allocations of each unit of work, from its command to its rows. Lower a limit when you lower a cost.
 
-use baton_customer::{Asked, Customer, CustomerCommand};
+use baton_customer::{Customer, CustomerCommand, ProviderReply};
 use baton_governance::AttemptOutcome;
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
@@ -70,7 +70,7 @@ fn decide(shop: &Shop, customer: &mut Customer, command: CustomerCommand, sizes:
             decide(
                 shop,
                 customer,
-                CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() },
+                CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() },
                 sizes,
             );
         }

@@ -255,13 +255,14 @@ impl SuppressionList {
 
     /// Where a message to that address goes, for a customer with those traits.
     pub fn destination(&self, kind: ChannelKind, written: &str, traits: &Fields) -> Option<DestinationAddress> {
-        destination::of(kind, written, traits, self.default_country.as_deref())
+        destination::from_address(kind, written, traits, self.default_country.as_deref())
     }
 
     /// An address on a type of channel, with the other addresses that its holder has had.
     pub fn addresses(&self, kind: ChannelKind, own: Option<DestinationAddress>, holder: Option<&Profile>) -> Addresses {
-        let mut former =
-            holder.map_or_else(Vec::new, |profile| destination::former(kind, profile, self.default_country.as_deref()));
+        let mut former = holder.map_or_else(Vec::new, |profile| {
+            destination::from_former_addresses(kind, profile, self.default_country.as_deref())
+        });
         former.retain(|(former, _)| own.as_ref().is_none_or(|own| own.address != former.address));
         Addresses { own, former }
     }
@@ -273,7 +274,7 @@ impl SuppressionList {
 
     /// Where a channel reaches a customer.
     pub fn destination_of(&self, channel: &Channel, profile: &Profile) -> Option<DestinationAddress> {
-        destination::of_profile(channel, profile, self.default_country.as_deref())
+        destination::from_profile(channel, profile, self.default_country.as_deref())
     }
 
     /// What this node's copy has about each recipient.

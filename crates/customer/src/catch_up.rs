@@ -137,7 +137,8 @@ fn next_due_command(
     let overdue = |send: &OutboundMessage| {
         let drop = can_be_dropped(send, &environment.library.current().taxonomy)
             && finish.drop_before.is_some_and(|before| at < before);
-        let is_open = is_in_outbox(send) && !ledger.is_requested(send.id) && (drop || !ledger.is_overdue(send.id));
+        let is_open =
+            is_in_outbox(send) && !ledger.is_resend_or_retry(send.id) && (drop || !ledger.is_overdue(send.id));
         (is_open && at <= finish.at).then_some((CustomerCommand::Overdue { send: send.id, drop }, at))
     };
     let timer =

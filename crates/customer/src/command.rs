@@ -3,7 +3,7 @@
 //! A *send* is one message on one channel. A customer is *parked* when repeated failures have suspended their
 //! decisions. A *catch-up* decides stored events and overdue timers after a restore.
 
-use baton_governance::{Asked, Attempt, AttemptOutcome, Carried};
+use baton_governance::{AttemptId, AttemptOutcome, EnrolmentData, ProviderReply};
 use baton_model::erasure::Tombstone;
 use baton_model::event::Event;
 use baton_model::ids::{EnrolmentId, Epoch, SendId};
@@ -40,11 +40,11 @@ pub enum CustomerCommand {
         /// The send.
         send: SendId,
         /// Which attempt; `None`: the last one that was permitted.
-        attempt: Option<Attempt>,
+        attempt: Option<AttemptId>,
         /// How the attempt ended.
         outcome: AttemptOutcome,
         /// The provider that was called, and its response.
-        asked: Asked,
+        asked: ProviderReply,
     },
     /// Records an outcome on the send alone, so that the message is not sent again. It replaces `Settle` if the
     /// customer is parked, or that decision failed.
@@ -52,11 +52,11 @@ pub enum CustomerCommand {
         /// The send.
         send: SendId,
         /// Which attempt; `None`: the last one that was permitted.
-        attempt: Option<Attempt>,
+        attempt: Option<AttemptId>,
         /// How the attempt ended.
         outcome: AttemptOutcome,
         /// The provider that was called, and its response.
-        asked: Asked,
+        asked: ProviderReply,
     },
     /// Records a delivery report, such as a bounce or a click. It is refused for a message that was never attempted.
     Report {
@@ -78,7 +78,7 @@ pub enum CustomerCommand {
         /// The id of the new message, which is [`SendId::retry`] for a retry. If it already exists, nothing happens.
         again: SendId,
         /// The entry event and context to render from, or `None` if they are no longer stored.
-        carried: Option<Carried>,
+        carried: Option<EnrolmentData>,
         /// The operator.
         by: Owner,
         /// The operator's reason.

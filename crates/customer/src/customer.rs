@@ -155,9 +155,10 @@ impl Customer {
 
     /// Whether an enrolment or a resent message holds a sensitive value.
     pub fn has_sensitive_values(&self) -> bool {
-        let resent = self.state.ledger.resends().values().filter_map(|resend| Some(&resend.carried.as_ref()?.event));
+        let resent =
+            self.state.ledger.detached().values().filter_map(|resend| Some(&resend.enrolment_data.as_ref()?.event));
         let mut events = self.state.enrolments.live.values().map(|enrolment| &enrolment.event).chain(resent);
-        events.any(|event| !Provenance::of(event).sensitive.0.is_empty())
+        events.any(|event| !Provenance::from_event(event).sensitive.0.is_empty())
     }
 
     /// Returns the state that this customer would hand over if they were merged into another at `at`.

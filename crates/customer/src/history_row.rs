@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Asked, AttemptOutcome, Carried};
+use baton_governance::{AttemptOutcome, EnrolmentData, ProviderReply};
 use baton_model::erasure::RetainedState;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Epoch, SendId};
@@ -83,7 +83,7 @@ pub enum HistoryInput {
         /// How the attempt ended.
         outcome: AttemptOutcome,
         /// The provider that was called, and its response.
-        asked: Asked,
+        asked: ProviderReply,
         /// Whether the outcome was recorded without running journeys.
         only_noted: bool,
     },
@@ -114,7 +114,7 @@ pub enum HistoryInput {
         /// The id of the new message.
         again: SendId,
         /// The entry event and context to render from.
-        carried: Carried,
+        carried: EnrolmentData,
         /// The operator.
         by: Owner,
         /// The operator's reason.

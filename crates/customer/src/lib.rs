@@ -41,7 +41,7 @@ mod turn;
 mod unsigned;
 mod warnings;
 
-pub use baton_governance::{Asked, Attempt, AttemptOutcome, Carried, OutboxChange, was_attempted};
+pub use baton_governance::{AttemptId, AttemptOutcome, EnrolmentData, OutboxChange, ProviderReply, was_attempted};
 pub use baton_rules::{EventFields, Match, StoredRules, Track};
 pub use command::{CustomerCommand, ModelChoice};
 pub use customer::Customer;

@@ -4,7 +4,7 @@
 //! A *visitor* is an anonymous browser id. A *guest* is another person in a browser that was merged into the customer.
 //! An *unsigned* value came from a browser event that anyone could have sent.
 
-use baton_governance::{Provenance, Trust, destination};
+use baton_governance::{EventTrust, Provenance, destination};
 use baton_model::event::{Event, EventKind};
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::identity::{is_from_visitor, merged_from};
@@ -53,7 +53,7 @@ pub(crate) fn for_incoming_event(turn: &Turn<'_>, event: &Event) -> Provenance {
     } else {
         return for_guest(turn, visitor, &event.traits);
     }
-    Provenance { trust: Trust::Browser, ..provenance }
+    Provenance { trust: EventTrust::Browser, ..provenance }
 }
 
 /// Remembers a guest for the events that follow their `identify`, until the customer is back in that browser.
@@ -64,8 +64,8 @@ pub(crate) fn track_guest(turn: &mut Turn<'_>, event: &Event, provenance: &Prove
         is_back || guest.until <= turn.at
     };
     let guest = match &provenance.trust {
-        Trust::Guest(_) if event.kind != EventKind::Identify || is_unsigned(event) => return,
-        Trust::Guest(visitor) => Some(Box::new(Guest {
+        EventTrust::Guest(_) if event.kind != EventKind::Identify || is_unsigned(event) => return,
+        EventTrust::Guest(visitor) => Some(Box::new(Guest {
             visitor: visitor.clone(),
             traits: provenance.traits.clone(),
             until: saturating_add(turn.at, GUEST_SESSION),
@@ -88,12 +88,12 @@ pub(crate) fn is_same_person(turn: &Turn<'_>, other: &Profile) -> bool {
 /// Returns the provenance of a guest with the traits `all`.
 pub(crate) fn for_guest(turn: &Turn<'_>, visitor: CustomerId, all: &Fields) -> Provenance {
     let traits = if weight(all) <= GUEST_TRAITS_WEIGHT_MAX { all.clone() } else { addresses(turn, all) };
-    Provenance { traits, trust: Trust::Guest(visitor), ..Provenance::default() }
+    Provenance { traits, trust: EventTrust::Guest(visitor), ..Provenance::default() }
 }
 
 /// Returns the provenance of a segment change. It counts as an act of the recipient only if their event caused it.
 pub(crate) fn for_segment_change(turn: &Turn<'_>) -> Provenance {
-    let is_trusted = turn.provenances.iter().all(|(_, provenance)| provenance.trust == Trust::Customer);
+    let is_trusted = turn.provenances.iter().all(|(_, provenance)| provenance.trust == EventTrust::Customer);
     let cause = turn.output.rows.iter().rev().find_map(|row| match &row.input {
         HistoryInput::Event { event, .. } if !event.historical => {
             turn.provenance_of(event).acted_at.or(Some(event.occurred_at))
@@ -101,7 +101,7 @@ pub(crate) fn for_segment_change(turn: &Turn<'_>) -> Provenance {
         _ => None,
     });
     Provenance {
-        trust: if is_trusted { Trust::Customer } else { Trust::Browser },
+        trust: if is_trusted { EventTrust::Customer } else { EventTrust::Browser },
         acted_at: Some(cause.unwrap_or(Provenance::NEVER)).filter(|at| *at < turn.due),
         ..Provenance::default()
     }
@@ -110,7 +110,7 @@ pub(crate) fn for_segment_change(turn: &Turn<'_>) -> Provenance {
 /// Whether a channel reaches both profiles at one address, however it is written.
 pub(crate) fn is_same_address(turn: &Turn<'_>, channel: &Channel, one: &Profile, other: &Profile) -> bool {
     let country = turn.environment.settings.default_country.as_deref();
-    let both = destination::of_profile(channel, one, country).zip(destination::of_profile(channel, other, country));
+    let both = destination::from_profile(channel, one, country).zip(destination::from_profile(channel, other, country));
     both.is_some_and(|(one, other)| destination::is_same(&one.address, &other.address))
 }
 
@@ -131,7 +131,7 @@ pub(crate) fn addresses(turn: &Turn<'_>, traits: &Fields) -> Fields {
 
 impl Enrolment {
     pub(crate) fn provenance(&self) -> Provenance {
-        Provenance::of(&self.event)
+        Provenance::from_event(&self.event)
     }
 
     /// When the recipient last acted, as far as this enrolment knows.
@@ -153,7 +153,9 @@ impl Turn<'_> {
     pub fn provenance_of(&self, event: &StoredEvent) -> Provenance {
         match self.provenances.iter().find(|(number, _)| *number == event.number) {
             Some((_, provenance)) => provenance.clone(),
-            None if is_from_visitor(&event.context) => Provenance { trust: Trust::Browser, ..Provenance::default() },
+            None if is_from_visitor(&event.context) => {
+                Provenance { trust: EventTrust::Browser, ..Provenance::default() }
+            }
             None => Provenance::default(),
         }
     }
@@ -190,11 +192,11 @@ impl Turn<'_> {
     ) -> bool {
         let Some(enrolment) = view.enrolment.and_then(|id| self.enrolment(id)) else { return false };
         let Provenance { trust, unsigned, .. } = enrolment.provenance();
-        if trust == Trust::Customer && unsigned.is_empty() && self.state.profile.unsigned.is_empty() {
+        if trust == EventTrust::Customer && unsigned.is_empty() && self.state.profile.unsigned.is_empty() {
             return false;
         }
         let mut context = enrolment.context().to_fields();
-        context.retain(|name, _| trust == Trust::Customer && !unsigned.contains(name));
+        context.retain(|name, _| trust == EventTrust::Customer && !unsigned.contains(name));
         let context = EncodedFields::from(context);
         let profile = self.state.profile.trusted();
         value(self, view)

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Attempt, Carried, Provenance};
+use baton_governance::{AttemptId, EnrolmentData, Provenance};
 use baton_journey::binding::Binding;
 use baton_journey::library::Library;
 use baton_journey::step::message::Message;
@@ -82,18 +82,18 @@ impl RenderInputs {
         let channel_kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
         let carried = permitted.carried.as_ref().filter(|_| permitted.call.is_none());
         let mut captured = Fields::new();
-        if let Some(Carried { event, context: Some(_) }) = carried {
+        if let Some(EnrolmentData { event, context: Some(_) }) = carried {
             captured.clone_from(&permitted.context);
             captured.retain(|name, value| event.properties.get(name).as_ref() != Some(value));
         }
-        let event = carried.map(|Carried { event, .. }| {
+        let event = carried.map(|EnrolmentData { event, .. }| {
             let step = library.message_step(permitted.version, &permitted.journey, &permitted.step);
             let (properties, context) = event_reads(step, reads);
             let select = |selection: &FieldSelection, field: &str| match permitted.event.get(field) {
                 Some(Value::Map(fields)) => EncodedFields::from(selection.apply(fields)),
                 _ => EncodedFields::default(),
             };
-            Provenance::of(event).without_sensitive().attach(&Arc::new(StoredEvent {
+            Provenance::from_event(event).without_sensitive().attach(&Arc::new(StoredEvent {
                 client_timestamp: None,
                 properties: select(&properties, "properties"),
                 context: select(&context, "context"),
@@ -148,15 +148,15 @@ impl RenderInputs {
 
     /// Rebuilds the enrolment's event and context. `whole` is [its event](Self::matches_event) with all fields, if that
     /// is still stored.
-    pub fn carried(&self, whole: Option<Arc<StoredEvent>>) -> Option<Carried> {
+    pub fn carried(&self, whole: Option<Arc<StoredEvent>>) -> Option<EnrolmentData> {
         let stored = self.event.as_ref()?;
-        let event = whole.map_or_else(|| Arc::clone(stored), |whole| Provenance::of(stored).attach(&whole));
+        let event = whole.map_or_else(|| Arc::clone(stored), |whole| Provenance::from_event(stored).attach(&whole));
         let context = (!self.captured.is_empty()).then(|| {
             let mut context = event.properties.to_fields();
             context.extend(self.captured.clone());
             context.into()
         });
-        Some(Carried { event, context })
+        Some(EnrolmentData { event, context })
     }
 
     /// A permit that renders the same message. It is only for showing: it lacks what delivery needs.
@@ -165,7 +165,7 @@ impl RenderInputs {
         let carried = self.carried(None);
         DeliveryPermit {
             send: send.id,
-            attempt: Attempt { epoch: Epoch(0), number: 1, failed: 0 },
+            attempt: AttemptId { epoch: Epoch(0), number: 1, failed: 0 },
             record_first: false,
             journey: kind.journey.clone(),
             step: kind.step.clone(),

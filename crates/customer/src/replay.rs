@@ -10,7 +10,7 @@ mod permit;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_governance::{Asked, AttemptOutcome, OutboxChange};
+use baton_governance::{AttemptOutcome, OutboxChange, ProviderReply};
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
 use baton_model::decision::DecisionRecord;
@@ -211,8 +211,12 @@ impl HistoryReplayer {
                 self.epoch = epoch;
                 CustomerCommand::Permit { send, epoch }
             }
-            HistoryInput::Outcome { send, outcome } => self.outcome_command(send, outcome, Asked::default(), false),
-            HistoryInput::OutcomeNoted { send, outcome } => self.outcome_command(send, outcome, Asked::default(), true),
+            HistoryInput::Outcome { send, outcome } => {
+                self.outcome_command(send, outcome, ProviderReply::default(), false)
+            }
+            HistoryInput::OutcomeNoted { send, outcome } => {
+                self.outcome_command(send, outcome, ProviderReply::default(), true)
+            }
             HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted } => {
                 self.outcome_command(send, outcome, provider_reply, only_noted)
             }
@@ -311,7 +315,7 @@ impl HistoryReplayer {
         &self,
         send: SendId,
         outcome: AttemptOutcome,
-        provider_reply: Asked,
+        provider_reply: ProviderReply,
         only_noted: bool,
     ) -> CustomerCommand {
         if only_noted && self.original_versions.is_some() {
@@ -345,7 +349,7 @@ impl HistoryReplayer {
             let response = self.decide(CustomerCommand::Permit { send, epoch: self.epoch })?;
             if matches!(response, CommandResponse::Permit(PermitResponse::Given(_))) {
                 let outcome = AttemptOutcome::Accepted;
-                let provider_reply = Asked::default();
+                let provider_reply = ProviderReply::default();
                 self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: provider_reply })?;
             }
         }

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use baton_governance::{Attempt, Carried};
+use baton_governance::{AttemptId, EnrolmentData};
 use baton_model::erasure::Tombstone;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, SendId, Visit};
@@ -115,7 +115,7 @@ pub struct DeliveryPermit {
     /// The send; the provider's idempotency key.
     pub send: SendId,
     /// Which attempt this is.
-    pub attempt: Attempt,
+    pub attempt: AttemptId,
     /// Whether the attempt must wait until this decision is durable, because the channel delivers at most once.
     pub record_first: bool,
     /// The journey that sends.
@@ -155,7 +155,7 @@ pub struct DeliveryPermit {
     /// The enrolment's context: the entry event's properties, and the values that steps have captured.
     pub context: Fields,
     /// The enrolment data from which `event` and `context` were derived.
-    pub carried: Option<Carried>,
+    pub carried: Option<EnrolmentData>,
     /// The `vars` of the step.
     pub vars: Fields,
     /// Whether the catalog items that `vars` name, or the attachments, are still to be fetched.

@@ -21,7 +21,7 @@ pub(crate) mod weight;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::profile::Profile;
 use baton_model::text_id::JourneyId;
 use baton_rules::StoredRules;
@@ -45,7 +45,7 @@ pub struct CustomerSections<'a> {
     /// Live enrolments and run counters.
     pub enrolments: &'a Enrolments,
     /// Sends.
-    pub ledger: &'a Ledger,
+    pub ledger: &'a SendLedger,
     /// Row numbers by time, for retention.
     pub marks: &'a RetentionMarks,
     /// The armed timers.
@@ -110,7 +110,7 @@ pub struct StoredSections {
     /// Live enrolments and run counters.
     pub enrolments: Enrolments,
     /// Sends.
-    pub ledger: Ledger,
+    pub ledger: SendLedger,
     /// Row numbers by time, for retention.
     pub marks: RetentionMarks,
     /// The armed timers.
@@ -128,7 +128,7 @@ pub(crate) struct CustomerState {
     pub profile: Arc<Profile>,
     pub segments: Arc<SegmentMemberships>,
     pub enrolments: Arc<Enrolments>,
-    pub ledger: Arc<Ledger>,
+    pub ledger: Arc<SendLedger>,
     pub marks: Arc<RetentionMarks>,
     pub timers: Arc<ArmedTimers>,
     pub failures: Arc<DecisionFailures>,

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use baton_governance::{Devices, Message, Messages, OnRefusal, Strategy};
+use baton_governance::{ChannelStrategy, Devices, MessageLookup, MessageSpec, RefusalAction};
 use baton_journey::journey::Journey;
 use baton_journey::library::Library;
 use baton_journey::step::StepKind;
@@ -25,12 +25,12 @@ static REPLY_WAIT_MAX: LazyLock<CalendarSpan> = LazyLock::new(|| "24h".parse().e
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct StepMessages<'a>(pub &'a Library);
 
-impl Messages for StepMessages<'_> {
+impl MessageLookup for StepMessages<'_> {
     fn budget(&self, send: &SendAttributes) -> Option<Budget> {
         self.0.budget(send)
     }
 
-    fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<Message<'_>> {
+    fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<MessageSpec<'_>> {
         if journey.as_str() == AGENT_REPLY_ID {
             return Some(unconditional(&REPLY_TEMPLATE, &REPLY_WAIT_MAX));
         }
@@ -41,7 +41,7 @@ impl Messages for StepMessages<'_> {
             StepKind::Call(call) => return Some(for_call(journey, call)),
             _ => return None,
         };
-        Some(Message {
+        Some(MessageSpec {
             channels: &message.channels,
             strategy: message.strategy,
             devices: message.devices,
@@ -66,8 +66,8 @@ impl Messages for StepMessages<'_> {
 }
 
 /// Returns the settings of a `call` step. Customers do not notice calls, so no policy applies to them.
-fn for_call<'a>(journey: &'a Journey, call: &'a Call) -> Message<'a> {
-    Message {
+fn for_call<'a>(journey: &'a Journey, call: &'a Call) -> MessageSpec<'a> {
+    MessageSpec {
         channels: &call.channels,
         priority: journey.priority,
         ..unconditional(&call.template, &journey.max_defer)
@@ -75,10 +75,10 @@ fn for_call<'a>(journey: &'a Journey, call: &'a Call) -> Message<'a> {
 }
 
 /// A transactional message without policies, a guard or a choice of channels.
-fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a CalendarSpan) -> Message<'a> {
-    Message {
+fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a CalendarSpan) -> MessageSpec<'a> {
+    MessageSpec {
         channels: &[],
-        strategy: Strategy::FirstReachable,
+        strategy: ChannelStrategy::FirstReachable,
         devices: Devices::Latest,
         providers: &[],
         template,
@@ -92,19 +92,19 @@ fn unconditional<'a>(template: &'a TemplateId, max_defer: &'a CalendarSpan) -> M
         fallback_zone: None,
         max_defer,
         send_within: None,
-        on_capped: OnRefusal::Defer,
-        on_suppressed: OnRefusal::Defer,
-        on_unreachable: OnRefusal::Drop,
-        on_failed: OnRefusal::Drop,
+        on_capped: RefusalAction::Defer,
+        on_suppressed: RefusalAction::Defer,
+        on_unreachable: RefusalAction::Drop,
+        on_failed: RefusalAction::Drop,
     }
 }
 
 /// Maps a step's handling of a refusal to its effect on the send. The step itself decides where the enrolment goes
 /// after a drop.
-fn refusal(refusal: StepRefusal) -> OnRefusal {
+fn refusal(refusal: StepRefusal) -> RefusalAction {
     match refusal {
-        StepRefusal::Defer => OnRefusal::Defer,
-        StepRefusal::Alternate => OnRefusal::Alternate,
-        StepRefusal::Drop | StepRefusal::Exit | StepRefusal::Goto(_) => OnRefusal::Drop,
+        StepRefusal::Defer => RefusalAction::Defer,
+        StepRefusal::Alternate => RefusalAction::Alternate,
+        StepRefusal::Drop | StepRefusal::Exit | StepRefusal::Goto(_) => RefusalAction::Drop,
     }
 }

@@ -10,7 +10,7 @@ pub(crate) mod record;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use baton_governance::{Intent, OutboxChange, Provenance};
+use baton_governance::{OutboxChange, Provenance, SendIntent};
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
 use baton_model::decision::DecisionCause;
@@ -73,7 +73,7 @@ pub(crate) struct Turn<'a> {
     /// Steps that each enrolment took in this decision.
     pub steps_taken: BTreeMap<EnrolmentId, u32>,
     /// The messages that steps have requested, and that are not yet decided.
-    pub intents: Vec<Intent>,
+    pub intents: Vec<SendIntent>,
     /// Why message steps in this decision created no send.
     pub no_send_reasons: BTreeMap<EnrolmentId, Reason>,
     /// The rows to write.

@@ -1,7 +1,7 @@
-//! Which zones a country has, and which country a customer is in.
+//! Finds a customer's country, and the time zones of a country.
 //!
-//! The table is `zone1970.tab` of the time zone database (2025b, public domain), shipped unchanged beside this crate: the
-//! compiled-in database of `jiff` has the zones' rules but not their countries.
+//! The table is `zone1970.tab` of the time zone database (2025b, public domain), shipped unchanged with this crate,
+//! because the database compiled into `jiff` has the zones' rules but not their countries.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -10,17 +10,17 @@ use baton_model::profile::Profile;
 use baton_model::value::Value;
 use jiff::tz::TimeZone;
 
-/// The zones by country, each once.
+/// The time zones of each country, by country code.
 static ZONES: LazyLock<BTreeMap<&'static str, Vec<TimeZone>>> =
     LazyLock::new(|| parse(include_str!("../data/zone1970.tab")));
 
-/// The zones of a country (ISO 3166-1 alpha-2, upper case); none if it is not known.
+/// Returns the time zones of a country (ISO 3166-1 alpha-2, upper case), or none if the code is unknown.
 pub(crate) fn zones(country: &str) -> &'static [TimeZone] {
     ZONES.get(country).map_or(&[], Vec::as_slice)
 }
 
-/// The code of a country by its English name. `iso3166.tab` is from the same database.
-pub(crate) fn code_of(name: &str) -> Option<&'static str> {
+/// Looks up a country's code by its English name, in `iso3166.tab` of the time zone database.
+pub(crate) fn code_from_name(name: &str) -> Option<&'static str> {
     const OTHER_NAMES: [(&str, &str); 12] = [
         ("US", "USA"),
         ("US", "U.S."),
@@ -43,16 +43,17 @@ pub(crate) fn code_of(name: &str) -> Option<&'static str> {
     CODES.get(&name.replace('&', "and").to_lowercase()).copied()
 }
 
-/// Whether there is such a country.
+/// Returns whether the table has this country code, ignoring case.
 pub(crate) fn is_known(country: &str) -> bool {
     ZONES.contains_key(country.to_ascii_uppercase().as_str())
 }
 
-/// The customer's country: the trait `address.country`, else the region of the stated locale, else of the last seen one.
-/// Upper case; `None` if none of them names a country that there is.
+/// Returns the customer's country code in upper case. It is the first known country in the trait `address.country`, the
+/// trait `locale`, and the locale last seen in an event.
 ///
-/// The country is part of a national phone number, so values from unsigned events do not count for a customer who has one.
-pub fn of(profile: &Profile) -> Option<String> {
+/// The country determines where a national phone number leads. For a customer who has such a number, values from
+/// unsigned (unauthenticated) events are therefore ignored.
+pub fn from_profile(profile: &Profile) -> Option<String> {
     let trusted = (!profile.unsigned.is_empty() && profile.has_national_phone()).then(|| profile.trusted());
     let profile = trusted.as_ref().unwrap_or(profile);
     let address = profile.traits.get("address").and_then(|address| address.at(["country"])).and_then(Value::as_str);
@@ -62,13 +63,13 @@ pub fn of(profile: &Profile) -> Option<String> {
     [address.map(str::trim), stated, seen].into_iter().flatten().find_map(known)
 }
 
-/// The region of a BCP 47 locale: the first part of two letters after the language, as in `zh-Hant-TW` or `en_US`.
+/// Returns the region of a BCP 47 locale: the first two-letter part after the language, as in `zh-Hant-TW` or `en_US`.
 fn region(locale: &str) -> Option<&str> {
     let mut parts = locale.split(['-', '_']).skip(1).take_while(|part| part.len() > 1);
     parts.find(|part| part.len() == 2 && part.bytes().all(|byte| byte.is_ascii_alphabetic()))
 }
 
-/// Reads the table: countries, coordinates, zone, comments, apart by tabs.
+/// Parses `zone1970.tab`, whose tab-separated columns are countries, coordinates, zone and comments.
 fn parse(table: &'static str) -> BTreeMap<&'static str, Vec<TimeZone>> {
     let mut zones: BTreeMap<&str, Vec<TimeZone>> = BTreeMap::new();
     for line in table.lines().filter(|line| !line.starts_with('#')) {

@@ -1,7 +1,8 @@
-//! Which devices a push message goes to.
+//! Chooses the devices that a push message goes to.
 //!
-//! A message to the latest device picks it anew for each attempt. A message to all devices becomes one send for each device when it is
-//! released, so that each has its own provider, attempts and idempotency key. Caps and gaps count those sends as one message.
+//! A message with `devices: latest` picks the most recently seen device again for each attempt. A message with
+//! `devices: all` becomes one *send* (unit of delivery) for each device when it is released to the outbox, so that each
+//! has its own provider, attempts and idempotency key. Frequency caps and gaps count those sends as one message.
 
 use std::cmp::Reverse;
 
@@ -10,43 +11,58 @@ use baton_model::profile::Device;
 use baton_model::send::{OutboundMessage, SendState};
 use baton_model::taxonomy::ChannelKind;
 
-use crate::ledger::Ledger;
+use crate::context::PolicyContext;
+use crate::ledger::SendLedger;
 use crate::message::Devices;
-use crate::world::World;
 
-/// The token and the device that the next attempt of a send goes to. `None` unless it is a push message that has one.
+/// Returns the token and device for the send's next attempt, or `None` if it is not a push message or has no device.
 ///
-/// If a send's own device was removed and no other device can get the message, it goes to the latest device.
-pub fn device_of<'w>(send: &OutboundMessage, ledger: &Ledger, world: &World<'w>) -> Option<(&'w str, &'w Device)> {
-    let latest = || reachable(send, world).first().copied();
-    let Some(bound) = send.went_to.filter(|_| goes_to_all(send, ledger, world)) else { return latest() };
-    let own = registered(send, world).into_iter().find(|(token, _)| AddressHash::new(token) == bound);
-    own.or_else(|| latest().filter(|_| !ledger.to_other_devices(send).any(|other| other.may_arrive())))
+/// If the send's own device was removed and no other device can get the message, it goes to the latest device.
+pub fn target_device<'w>(
+    send: &OutboundMessage,
+    ledger: &SendLedger,
+    context: &PolicyContext<'w>,
+) -> Option<(&'w str, &'w Device)> {
+    let latest = || reachable_devices(send, context).first().copied();
+    let Some(bound) = send.went_to.filter(|_| targets_all_devices(send, ledger, context)) else { return latest() };
+    let own = registered_devices(send, context).into_iter().find(|(token, _)| AddressHash::new(token) == bound);
+    own.or_else(|| latest().filter(|_| !ledger.sibling_sends(send).any(|other| other.may_arrive())))
 }
 
-/// Whether a send is for a device that was removed, while the message still goes to others.
-pub(crate) fn has_lost_device(send: &OutboundMessage, ledger: &Ledger, world: &World<'_>) -> bool {
-    send.went_to.is_some() && goes_to_all(send, ledger, world) && device_of(send, ledger, world).is_none()
+/// Returns whether the send is bound to a device that was removed, and cannot fall back to another.
+pub(crate) fn has_lost_device(send: &OutboundMessage, ledger: &SendLedger, context: &PolicyContext<'_>) -> bool {
+    send.went_to.is_some()
+        && targets_all_devices(send, ledger, context)
+        && target_device(send, ledger, context).is_none()
 }
 
-/// What a send notes as the destination of its next attempt. A message to the customer's current address notes none.
-pub(crate) fn destination(send: &OutboundMessage, ledger: &Ledger, world: &World<'_>) -> Option<AddressHash> {
-    let channel = world.taxonomy.channels.get(&send.kind.channel)?;
-    let provenance = world.provenance_of(send, ledger);
-    if provenance.goes_elsewhere(channel, world.profile) {
-        return provenance.own_address(channel).as_deref().map(AddressHash::new);
+/// Returns the address hash that the send records for its next attempt, or `None` if it simply goes to the customer's
+/// current address.
+pub(crate) fn destination_hash(
+    send: &OutboundMessage,
+    ledger: &SendLedger,
+    context: &PolicyContext<'_>,
+) -> Option<AddressHash> {
+    let channel = context.taxonomy.channels.get(&send.kind.channel)?;
+    let provenance = context.provenance_for(send, ledger);
+    if provenance.overrides_address(channel, context.profile) {
+        return provenance.event_address(channel).as_deref().map(AddressHash::new);
     }
-    let (token, _) = device_of(send, ledger, world)?;
-    let is_older = world.profile.newest_device().is_some_and(|(latest, _)| latest != token);
-    (is_older || goes_to_all(send, ledger, world)).then(|| AddressHash::new(token))
+    let (token, _) = target_device(send, ledger, context)?;
+    let is_older = context.profile.newest_device().is_some_and(|(latest, _)| latest != token);
+    (is_older || targets_all_devices(send, ledger, context)).then(|| AddressHash::new(token))
 }
 
-/// Binds a message to all devices to the latest one, and returns a send for each of the others.
-pub(crate) fn fan_out(send: &mut OutboundMessage, ledger: &Ledger, world: &World<'_>) -> Vec<OutboundMessage> {
-    if send.went_to.is_some() || !goes_to_all(send, ledger, world) {
+/// For a message with `devices: all`, binds `send` to the latest device and returns a new send for each other device.
+pub(crate) fn fan_out(
+    send: &mut OutboundMessage,
+    ledger: &SendLedger,
+    context: &PolicyContext<'_>,
+) -> Vec<OutboundMessage> {
+    if send.went_to.is_some() || !targets_all_devices(send, ledger, context) {
         return Vec::new();
     }
-    let mut tokens = reachable(send, world).into_iter().map(|(token, _)| token);
+    let mut tokens = reachable_devices(send, context).into_iter().map(|(token, _)| token);
     send.went_to = tokens.next().map(AddressHash::new);
     tokens
         .map(|token| OutboundMessage {
@@ -57,29 +73,30 @@ pub(crate) fn fan_out(send: &mut OutboundMessage, ledger: &Ledger, world: &World
         .collect()
 }
 
-/// Retries and resends go to the latest device.
-fn goes_to_all(send: &OutboundMessage, ledger: &Ledger, world: &World<'_>) -> bool {
-    is_push(send, world)
-        && !ledger.is_requested(send.id)
-        && world.message(send).is_some_and(|message| message.devices == Devices::All)
+/// Returns whether the send is part of a push message to all devices. An operator's retries and resends go only to the
+/// latest device.
+fn targets_all_devices(send: &OutboundMessage, ledger: &SendLedger, context: &PolicyContext<'_>) -> bool {
+    is_push(send, context)
+        && !ledger.is_resend_or_retry(send.id)
+        && context.message(send).is_some_and(|message| message.devices == Devices::All)
 }
 
-fn is_push(send: &OutboundMessage, world: &World<'_>) -> bool {
-    !world.profile.devices.is_empty()
-        && world.taxonomy.channels.get(&send.kind.channel).is_some_and(|channel| channel.kind == ChannelKind::Push)
+fn is_push(send: &OutboundMessage, context: &PolicyContext<'_>) -> bool {
+    !context.profile.devices.is_empty()
+        && context.taxonomy.channels.get(&send.kind.channel).is_some_and(|channel| channel.kind == ChannelKind::Push)
 }
 
-/// The devices that a provider of the message reaches, latest first. If there is none, it is the latest device alone, so that the message
-/// fails with an error that names the missing platform.
-fn reachable<'w>(send: &OutboundMessage, world: &World<'w>) -> Vec<(&'w str, &'w Device)> {
-    let mut devices = registered(send, world);
-    let Some(channel) = world.taxonomy.channels.get(&send.kind.channel).filter(|_| devices.len() > 1) else {
+/// Returns the devices that one of the message's providers can reach, latest first. If there are none, returns the
+/// latest device alone, so that the message fails with an error that names the missing platform.
+fn reachable_devices<'w>(send: &OutboundMessage, context: &PolicyContext<'w>) -> Vec<(&'w str, &'w Device)> {
+    let mut devices = registered_devices(send, context);
+    let Some(channel) = context.taxonomy.channels.get(&send.kind.channel).filter(|_| devices.len() > 1) else {
         return devices;
     };
-    let of_step = world.message(send).map(|message| message.providers).unwrap_or_default();
-    let providers = world.capabilities.providers_of(of_step, channel);
+    let step_providers = context.message(send).map(|message| message.providers).unwrap_or_default();
+    let providers = context.capabilities.providers_of(step_providers, channel);
     let is_reached = |(_, device): &(&str, &Device)| {
-        providers.is_empty() || providers.iter().any(|name| world.capabilities.reaches(name, &device.kind))
+        providers.is_empty() || providers.iter().any(|name| context.capabilities.reaches(name, &device.kind))
     };
     if devices.iter().any(is_reached) {
         devices.retain(is_reached);
@@ -89,44 +106,44 @@ fn reachable<'w>(send: &OutboundMessage, world: &World<'w>) -> Vec<(&'w str, &'w
     devices
 }
 
-/// The customer's devices, latest first, except those from which somebody has complained about the channel.
-fn registered<'w>(send: &OutboundMessage, world: &World<'w>) -> Vec<(&'w str, &'w Device)> {
-    if !is_push(send, world) {
+/// Returns the customer's tokens and devices, latest first, except those blocked on this channel, for example by a
+/// complaint.
+fn registered_devices<'w>(send: &OutboundMessage, context: &PolicyContext<'w>) -> Vec<(&'w str, &'w Device)> {
+    if !is_push(send, context) {
         return Vec::new();
     }
     let is_barred = |token: &str| {
-        let mut on_channel = world.profile.barred.iter().filter(|barred| barred.channel == send.kind.channel);
+        let mut on_channel = context.profile.barred.iter().filter(|barred| barred.channel == send.kind.channel);
         on_channel.any(|barred| barred.address == AddressHash::new(token))
     };
-    let devices = world.profile.devices.iter().map(|(token, device)| (token.as_str(), device));
+    let devices = context.profile.devices.iter().map(|(token, device)| (token.as_str(), device));
     let mut devices: Vec<_> = devices.filter(|(token, _)| !is_barred(token)).collect();
     devices.sort_by_key(|(token, device)| Reverse((device.seen_at, *token)));
     devices
 }
 
-impl Ledger {
-    /// The sends of the same message to other devices.
-    pub(crate) fn to_other_devices<'l>(
-        &'l self,
-        send: &'l OutboundMessage,
-    ) -> impl Iterator<Item = OutboundMessage> + 'l {
-        let is_bound = send.went_to.is_some() && !self.is_requested(send.id);
-        let of_visit = is_bound.then(|| self.visit(send.enrolment, &send.kind.step, send.visit));
-        of_visit.into_iter().flatten().filter(|other| other.id != send.id && other.kind.channel == send.kind.channel)
+impl SendLedger {
+    /// Returns the sends of the same message to the customer's other devices.
+    pub(crate) fn sibling_sends<'l>(&'l self, send: &'l OutboundMessage) -> impl Iterator<Item = OutboundMessage> + 'l {
+        let is_bound = send.went_to.is_some() && !self.is_resend_or_retry(send.id);
+        let visit_sends = is_bound.then(|| self.visit_sends(send.enrolment, &send.kind.step, send.visit));
+        visit_sends.into_iter().flatten().filter(|other| other.id != send.id && other.kind.channel == send.kind.channel)
     }
 
-    /// Whether caps, gaps and the send time do not apply to a send: it is a resend, or the message has passed them for another device.
+    /// Returns whether the send skips caps, gaps and send-time optimisation, because it is a resend or the message has
+    /// already passed them for another device.
     pub(crate) fn is_exempt(&self, send: &OutboundMessage) -> bool {
         self.is_resend(send.id)
-            || self.to_other_devices(send).any(|other| other.has_cap_reservation() || other.counted_at().is_some())
+            || self.sibling_sends(send).any(|other| other.has_cap_reservation() || other.counted_at().is_some())
     }
 
-    /// Whether a send can take a place under a cap. Of the sends to several devices, that is the one that has come furthest.
+    /// Returns whether frequency caps may count the send. They ignore resends, and count a message to several devices
+    /// by the send that has progressed furthest.
     pub(crate) fn counts_for_caps(&self, send: &OutboundMessage) -> bool {
         let progress = |send: &OutboundMessage| {
             let is_attempting = matches!(send.state, SendState::Attempting { .. });
             (send.counted_at(), is_attempting, send.has_cap_reservation(), !send.is_final(), send.id)
         };
-        !self.is_resend(send.id) && self.to_other_devices(send).all(|other| progress(&other) < progress(send))
+        !self.is_resend(send.id) && self.sibling_sends(send).all(|other| progress(&other) < progress(send))
     }
 }

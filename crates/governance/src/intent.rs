@@ -1,27 +1,28 @@
-//! What a message step asks for when an enrolment comes to it.
+//! The input of governance: a journey's request to send a message.
 
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Visit};
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::{JourneyId, StepId};
 
-/// One visit to a message step. What the message is, [`Messages`](crate::Messages) knows.
+/// A request to send a message, made each time that an enrolment reaches a message step.
+/// [`MessageLookup`](crate::MessageLookup) provides the step's settings.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Intent {
-    /// The run that asks.
+pub struct SendIntent {
+    /// The enrolment (the customer's run through the journey) that reached the step.
     pub enrolment: EnrolmentId,
-    /// Its journey.
+    /// The enrolment's journey.
     pub journey: JourneyId,
-    /// The version under which it runs.
+    /// The version of the published documents that the enrolment runs on.
     pub version: DefinitionsVersion,
     /// The message step.
     pub step: StepId,
-    /// Which visit to it.
+    /// Which visit to the step this is. A journey with a loop can reach a step several times.
     pub visit: Visit,
 }
 
-impl Intent {
-    /// The intent that a send came from.
-    pub(crate) fn of(send: &OutboundMessage) -> Self {
+impl SendIntent {
+    /// Reconstructs the intent that created `send`.
+    pub(crate) fn from_send(send: &OutboundMessage) -> Self {
         Self {
             enrolment: send.enrolment,
             journey: send.kind.journey.clone(),

@@ -1,4 +1,8 @@
-//! What governance knows of one customer: the sends, and where suppression policies with a cool-down stand.
+//! The state that governance stores for one customer.
+//!
+//! A *send* is one message to one customer on one channel. It is *pending* until it reaches a *final* state, such as
+//! accepted or dropped. An operator can *resend* an accepted message or *retry* a failed one, and either creates a new
+//! send.
 
 mod contents;
 
@@ -11,71 +15,75 @@ use baton_model::sends::CustomerSends;
 use baton_model::text_id::{ChannelId, PolicyId, StepId};
 use jiff::Timestamp;
 
-use crate::carried::Carried;
-pub use contents::Contents;
+use crate::enrolment_data::EnrolmentData;
+pub use contents::SendContents;
 
-/// The sends, and where policies stand.
+/// One customer's sends, and the cool-downs of their `suppress_while` policies.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Ledger {
+pub struct SendLedger {
     sends: CustomerSends,
-    /// Suppression policies with a cool-down: until when they hold although their rule does not.
+    /// The state of each policy that keeps blocking messages for a while after its rule turns false.
     cooldowns: BTreeMap<PolicyId, Cooldown>,
-    /// The resends, retries and overdue sends. No step waits for one, so each keeps what it is written from.
-    resends: BTreeMap<SendId, Resend>,
-    /// The sends that the statistics count as unknown, and for which instant. The state alone does not tell: earlier formats counted
-    /// such a send as sent, and a dead letter may still have been delivered after an operator has dropped it.
+    /// The resends, retries and overdue sends (see [`Self::is_overdue`]).
+    detached: BTreeMap<SendId, DetachedSend>,
+    /// The sends that the statistics count as having an unknown outcome, and the time under which each is counted. This
+    /// cannot be derived from a send's state: earlier data formats counted such a send as sent, and a dead letter that
+    /// an operator has dropped may still have been delivered.
     unknown: BTreeMap<SendId, Timestamp>,
-    contents: Contents,
+    contents: SendContents,
 }
 
-/// A send that somebody asked for.
+/// Extra data of a send that no journey step waits for, and that therefore keeps its own values for rendering.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Resend {
-    /// The message that a resend repeats, or that a retry replaces. For an overdue send, the send itself.
-    pub of: SendId,
-    /// What it is written from; `None` once it is final.
-    pub carried: Option<Carried>,
+pub struct DetachedSend {
+    /// The message that a resend repeats, or that a retry replaces. For any other detached send, its own id.
+    pub origin: SendId,
+    /// The event and context that the send is rendered from. `None` once the send is final.
+    pub enrolment_data: Option<EnrolmentData>,
 }
 
-/// Where a suppression policy with a cool-down stands.
+/// The state of a `suppress_while` policy that has a cool-down (`resume`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Cooldown {
-    /// Its rule held at the last decision, and can change by itself at that instant.
-    Holding {
-        /// The rule's next flip.
+    /// The policy's rule was true at the last decision.
+    RuleTrue {
+        /// When the rule's value can next change through the passage of time alone.
         next_flip: Option<Timestamp>,
     },
-    /// Its rule was found false then; it still holds for its cool-down.
-    Since(Timestamp),
+    /// The rule was found false at this time. The policy blocks messages until the cool-down has passed.
+    RuleFalseSince(Timestamp),
 }
 
-impl Ledger {
-    /// The most pending sends of one customer that a new intent finds in its category and in those that may wait less; else it is refused
-    /// `pending_sends`, recorded. So no number of offers that wait for the morning keeps a receipt back.
+impl SendLedger {
+    /// The maximum number of pending sends of one customer. A message above it is refused with the reason
+    /// `pending_sends`.
+    ///
+    /// Only sends of the new message's category and of more urgent ones count, so deferred marketing messages never
+    /// block a transactional one.
     pub const PENDING_MAX: usize = 100;
 
-    /// The most ended sends of one customer, so that what a decision writes stays small. [`forget_surplus`](crate::forget_surplus) says
-    /// which leave.
+    /// The maximum number of final sends kept for one customer, which bounds how much a decision writes.
+    /// [`evict_surplus_sends`](crate::evict_surplus_sends) enforces it.
     pub const ENDED_MAX: usize = 1_000;
 
-    /// The ledger that was stored.
+    /// Rebuilds a ledger from its stored sends and cool-downs.
     pub fn restore(sends: CustomerSends, cooldowns: impl IntoIterator<Item = (PolicyId, Cooldown)>) -> Self {
         Self { sends, cooldowns: cooldowns.into_iter().collect(), ..Self::default() }
     }
 
-    /// The same with what is known of sends that somebody asked for.
+    /// Sets the stored data of detached sends.
     #[must_use]
-    pub fn with_resends(self, resends: BTreeMap<SendId, Resend>) -> Self {
-        Self { resends, ..self }
+    pub fn with_detached(self, detached: BTreeMap<SendId, DetachedSend>) -> Self {
+        Self { detached, ..self }
     }
 
-    /// The same with the sends that the statistics count as unknown.
+    /// Sets the sends that the statistics count as unknown.
     #[must_use]
     pub fn with_unknown(self, unknown: BTreeMap<SendId, Timestamp>) -> Self {
         Self { unknown, ..self }
     }
 
-    /// The sends that the statistics count as unknown, and for which instant.
+    /// Returns the sends that the statistics count as unknown, and the time under which each is counted.
     pub fn unknown(&self) -> &BTreeMap<SendId, Timestamp> {
         &self.unknown
     }
@@ -89,88 +97,95 @@ impl Ledger {
         }
     }
 
-    /// Every send.
+    /// Returns all sends, pending and final.
     pub fn sends(&self) -> &CustomerSends {
         &self.sends
     }
 
-    /// The send of that id.
+    /// Returns the send with this id.
     pub fn get(&self, id: SendId) -> Option<OutboundMessage> {
         self.sends.get(id)
     }
 
-    /// The sends that are not final.
+    /// Returns the sends that are not final.
     pub fn pending(&self) -> impl ExactSizeIterator<Item = &OutboundMessage> {
         self.sends.pending()
     }
 
-    /// The sends that one visit to a message step made.
-    pub fn visit(&self, enrolment: EnrolmentId, step: &StepId, visit: Visit) -> impl Iterator<Item = OutboundMessage> {
-        self.visit_and_resends(enrolment, step, visit).filter(move |send| !self.is_requested(send.id))
-    }
-
-    /// The same, and those that somebody asked for.
-    pub fn visit_and_resends(
+    /// Returns the sends that one visit of an enrolment to a message step created, without resends and retries.
+    pub fn visit_sends(
         &self,
         enrolment: EnrolmentId,
         step: &StepId,
         visit: Visit,
     ) -> impl Iterator<Item = OutboundMessage> {
-        let of_enrolment = self.sends.for_enrolment(enrolment);
-        of_enrolment.filter(move |send| send.visit == visit && send.kind.step == *step)
+        self.visit_sends_and_resends(enrolment, step, visit).filter(move |send| !self.is_resend_or_retry(send.id))
     }
 
-    /// Whether an enrolment has made sends that are not final.
-    pub fn is_awaited(&self, enrolment: EnrolmentId) -> bool {
-        self.pending().any(|send| send.enrolment == enrolment && !self.is_requested(send.id))
+    /// Like [`Self::visit_sends`], but includes resends and retries.
+    pub fn visit_sends_and_resends(
+        &self,
+        enrolment: EnrolmentId,
+        step: &StepId,
+        visit: Visit,
+    ) -> impl Iterator<Item = OutboundMessage> {
+        let enrolment_sends = self.sends.for_enrolment(enrolment);
+        enrolment_sends.filter(move |send| send.visit == visit && send.kind.step == *step)
     }
 
-    /// What is known of sends that somebody asked for.
-    pub fn resends(&self) -> &BTreeMap<SendId, Resend> {
-        &self.resends
+    /// Returns whether the enrolment has pending sends other than resends and retries.
+    pub fn has_pending_sends(&self, enrolment: EnrolmentId) -> bool {
+        self.pending().any(|send| send.enrolment == enrolment && !self.is_resend_or_retry(send.id))
     }
 
-    /// Whether the send is a resend or a retry, and so does not belong to its enrolment.
-    pub fn is_requested(&self, send: SendId) -> bool {
-        self.resends.get(&send).is_some_and(|resend| resend.of != send)
+    /// Returns the data of the detached sends, by send id.
+    pub fn detached(&self) -> &BTreeMap<SendId, DetachedSend> {
+        &self.detached
     }
 
-    /// Whether the send was due during a catch-up, and its enrolment has continued as if it had been sent then.
+    /// Returns whether the send is a resend or a retry, and so does not belong to its enrolment.
+    pub fn is_resend_or_retry(&self, send: SendId) -> bool {
+        self.detached.get(&send).is_some_and(|entry| entry.origin != send)
+    }
+
+    /// Returns whether the send is detached without being a resend or a retry. Typically it was due during the catch-up
+    /// after a restore, and its enrolment has continued as if it had been sent then.
     pub fn is_overdue(&self, send: SendId) -> bool {
-        self.resends.get(&send).is_some_and(|resend| resend.of == send)
+        self.detached.get(&send).is_some_and(|entry| entry.origin == send)
     }
 
-    /// Whether the send repeats a message that was accepted. Unlike a retry, it is exempt from caps and gaps.
+    /// Returns whether the send repeats an accepted message. Unlike a retry, a resend is exempt from frequency caps and
+    /// gaps.
     pub fn is_resend(&self, send: SendId) -> bool {
-        self.resends.get(&send).is_some_and(|resend| resend.of != send && resend.of.retry() != send)
+        self.detached.get(&send).is_some_and(|entry| entry.origin != send && entry.origin.retry() != send)
     }
 
-    /// The message that a resend repeats; any other send is its own original.
+    /// Returns the message that a resend repeats. Any other send is its own original.
     pub fn original(&self, send: SendId) -> SendId {
-        self.resends.get(&send).filter(|_| self.is_resend(send)).map_or(send, |resend| resend.of)
+        self.detached.get(&send).filter(|_| self.is_resend(send)).map_or(send, |entry| entry.origin)
     }
 
-    /// The newest retry of a send, if it has any. Each retry replaces the one before it.
+    /// Returns the newest retry of a send, if any. Each retry replaces the one before it.
     pub fn last_retry(&self, send: SendId) -> Option<OutboundMessage> {
-        let next = |id: &SendId| Some(id.retry()).filter(|retry| self.is_requested(*retry));
+        let next = |id: &SendId| Some(id.retry()).filter(|retry| self.is_resend_or_retry(*retry));
         self.get(std::iter::successors(next(&send), next).last()?)
     }
 
-    /// Where suppression policies with a cool-down stand.
+    /// Returns the state of each policy's cool-down.
     pub fn cooldowns(&self) -> &BTreeMap<PolicyId, Cooldown> {
         &self.cooldowns
     }
 
-    /// Adds a send or replaces the one of its id.
+    /// Inserts a send, or replaces the send with the same id.
     pub fn put(&mut self, send: OutboundMessage) {
         if send.is_final() {
-            // It is not written any more.
+            // A final send is not rendered again, so discard the data for rendering it.
             self.contents.items.remove(&send.id);
             if !self.contents.inbox.contains_key(&send.id) {
-                self.contents.places.remove(&send.id);
+                self.contents.positions.remove(&send.id);
             }
-            if let Some(resend) = self.resends.get_mut(&send.id) {
-                resend.carried = None;
+            if let Some(entry) = self.detached.get_mut(&send.id) {
+                entry.enrolment_data = None;
             }
         }
         if matches!(send.state, SendState::Accepted { .. }) {
@@ -179,64 +194,64 @@ impl Ledger {
         self.sends.insert(send);
     }
 
-    /// Whether a provider has accepted the send, or may have.
-    pub fn may_have_left(&self, send: &OutboundMessage) -> bool {
-        let is_in_doubt = match send.state {
+    /// Returns whether a provider has accepted the send, or may have.
+    pub fn may_have_been_sent(&self, send: &OutboundMessage) -> bool {
+        let is_outcome_unknown = match send.state {
             SendState::Attempting { attempts, refused, .. } => attempts > refused,
             SendState::Dead { maybe_delivered, .. } => maybe_delivered,
             _ => false,
         };
-        is_in_doubt || send.counted_at().is_some() || self.unknown.contains_key(&send.id)
+        is_outcome_unknown || send.counted_at().is_some() || self.unknown.contains_key(&send.id)
     }
 
     /// Adds the sends of a customer who is merged into this one, so that caps count the messages of both.
     pub fn absorb(&mut self, other: &Self) {
         self.sends = self.sends.iter().chain(other.sends.iter()).collect();
-        self.resends.extend(other.resends.clone());
+        self.detached.extend(other.detached.clone());
         self.unknown.extend(&other.unknown);
         self.contents.items.extend(other.contents.items.clone());
-        self.contents.places.extend(&other.contents.places);
+        self.contents.positions.extend(&other.contents.positions);
         for (send, message) in &other.contents.inbox {
-            self.file(*send, message.clone());
+            self.add_to_inbox(*send, message.clone());
         }
         for (policy, theirs) in &other.cooldowns {
             let ours = self.cooldowns.entry(policy.clone()).or_insert(*theirs);
             match (*ours, *theirs) {
-                (Cooldown::Since(older), Cooldown::Since(newer)) if older < newer => *ours = *theirs,
-                (Cooldown::Since(_), Cooldown::Holding { .. }) => *ours = *theirs,
+                (Cooldown::RuleFalseSince(older), Cooldown::RuleFalseSince(newer)) if older < newer => *ours = *theirs,
+                (Cooldown::RuleFalseSince(_), Cooldown::RuleTrue { .. }) => *ours = *theirs,
                 _ => {}
             }
         }
     }
 
-    /// What a resend or a retry is rendered from, until it is final.
-    pub fn carried_mut(&mut self, send: SendId) -> Option<&mut Carried> {
-        self.resends.get_mut(&send)?.carried.as_mut()
+    /// Returns the event and context that a detached send is rendered from, or `None` once it is final.
+    pub fn enrolment_data_mut(&mut self, send: SendId) -> Option<&mut EnrolmentData> {
+        self.detached.get_mut(&send)?.enrolment_data.as_mut()
     }
 
-    /// Adds a send that somebody asked for.
-    pub(crate) fn put_resend(&mut self, send: OutboundMessage, resend: Resend) {
-        self.resends.insert(send.id, resend);
+    /// Inserts a send and marks it as detached.
+    pub(crate) fn put_detached(&mut self, send: OutboundMessage, entry: DetachedSend) {
+        self.detached.insert(send.id, entry);
         self.put(send);
     }
 
-    /// Has the sends on that channel that do not say where they went say that they went there.
-    pub fn note_address(&mut self, channel: &ChannelId, address: AddressHash) {
+    /// Records `address` as the destination of the sends on `channel` that have none recorded.
+    pub fn backfill_address(&mut self, channel: &ChannelId, address: AddressHash) {
         self.sends.backfill_address(channel, address);
     }
 
     /// Removes final sends.
-    pub(crate) fn remove(&mut self, leaving: &BTreeSet<SendId>) {
-        self.sends.retain_ended(|send| !leaving.contains(&send.id));
+    pub(crate) fn remove(&mut self, ids: &BTreeSet<SendId>) {
+        self.sends.retain_ended(|send| !ids.contains(&send.id));
 
-        let Self { sends, resends, unknown, contents, .. } = self;
+        let Self { sends, detached, unknown, contents, .. } = self;
         unknown.retain(|id, _| sends.get(*id).is_some());
-        resends.retain(|id, _| sends.get(*id).is_some());
-        contents.places.retain(|id, _| sends.get(*id).is_some());
+        detached.retain(|id, _| sends.get(*id).is_some());
+        contents.positions.retain(|id, _| sends.get(*id).is_some());
         contents.inbox.retain(|id, _| sends.get(*id).is_some());
     }
 
-    /// Notes where a suppression policy stands; `None` forgets it.
+    /// Sets the state of a policy's cool-down. `None` removes it.
     pub(crate) fn set_cooldown(&mut self, policy: &PolicyId, cooldown: Option<Cooldown>) {
         match cooldown {
             Some(cooldown) => self.cooldowns.insert(policy.clone(), cooldown),
@@ -245,7 +260,7 @@ impl Ledger {
     }
 }
 
-/// The last instant at which a send matters by itself.
-pub(crate) fn newest(send: &OutboundMessage) -> Timestamp {
+/// Returns the time from which retention measures a send's age: when it was sent, or else when it was created.
+pub(crate) fn last_activity_at(send: &OutboundMessage) -> Timestamp {
     send.counted_at().unwrap_or(send.decided_at).max(send.decided_at)
 }

@@ -1,6 +1,7 @@
-//! What governance needs to know of a message step, and where it looks that up.
+//! The settings of a journey's message step that governance needs, and the trait through which it looks them up.
 //!
-//! A send keeps what caps and rules ask of it; how its step wants a "no" handled stays with the documents of its version.
+//! A send (one message to one customer on one channel) stores only the fields that frequency caps and rules read. Other
+//! settings, such as how to handle a refusal, are looked up in the version of the documents that created it.
 
 use baton_model::budget::Budget;
 use baton_model::ids::DefinitionsVersion;
@@ -10,74 +11,75 @@ use baton_model::text_id::{ChannelId, JourneyId, PolicyId, PurposeId, StepId, Te
 use baton_rules::Rule;
 use jiff::tz::TimeZone;
 
-/// The documents of the versions in use.
-pub trait Messages {
-    /// The message step of that version; `None` if there is none, and then nothing is sent for it.
-    fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<Message<'_>>;
+/// Looks up message steps in the versions of the documents that are in use.
+pub trait MessageLookup {
+    /// Returns the settings of a message step. If this is `None`, the step does not exist and nothing is sent.
+    fn message(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<MessageSpec<'_>>;
 
-    /// The budget that a send is charged to, as it is now.
+    /// Returns the current spending budget that a send is charged to, if any.
     fn budget(&self, _send: &SendAttributes) -> Option<Budget> {
         None
     }
 }
 
-/// A message step with what its journey says about it.
+/// The settings of a message step, including those that it inherits from its journey.
 #[derive(Debug, Clone, Copy)]
-pub struct Message<'a> {
+pub struct MessageSpec<'a> {
     /// The channels, in the order of preference.
     pub channels: &'a [ChannelId],
-    /// Which of the channels.
-    pub strategy: Strategy,
-    /// Which devices get it on a push channel.
+    /// How to choose among `channels`.
+    pub strategy: ChannelStrategy,
+    /// Which devices get the message on a push channel.
     pub devices: Devices,
-    /// The providers that its step names; none means the channel's.
+    /// The providers that the step names. If empty, the channel's providers are used.
     pub providers: &'a [String],
-    /// What it is rendered from.
+    /// The template that the message is rendered from.
     pub template: &'a TemplateId,
-    /// Which checks apply.
+    /// Transactional, service or marketing, which determines the checks that apply.
     pub category: Category,
-    /// 0–100; higher wins.
+    /// From 0 to 100. The higher priority wins when a frequency cap is full.
     pub priority: u8,
-    /// The topic it belongs to.
+    /// The topic that the customer must be subscribed to.
     pub topic: Option<&'a TopicId>,
-    /// The purpose it serves.
+    /// The purpose that the customer must have consented to.
     pub purpose: Option<&'a PurposeId>,
-    /// Its role, such as `urgent`.
+    /// A label such as `urgent`, which channels can require and policies can exempt.
     pub role: Option<&'a str>,
-    /// The policies its journey names. Those that apply to all are added.
+    /// The policies that the journey lists. Policies with `applies_to: all` apply as well.
     pub policies: &'a [PolicyId],
-    /// Tested before each attempt; false → it is not sent.
+    /// A rule that is evaluated before each attempt. If it is false, the message is not sent.
     pub guard: Option<&'a Rule>,
-    /// The zone of a customer whose own is not known.
+    /// The time zone to assume if the customer's is unknown.
     pub fallback_zone: Option<&'a TimeZone>,
-    /// How long it may wait.
+    /// How long the message may wait before it expires.
     pub max_defer: &'a CalendarSpan,
-    /// It goes out at the hour, within this time, at which the customer reacts most often.
+    /// If set, the message waits up to this long for the hour at which the customer is most likely to interact.
     pub send_within: Option<&'a CalendarSpan>,
-    /// When a cap is full or a message of higher priority takes the slot.
-    pub on_capped: OnRefusal,
-    /// When a suppression policy that does not say itself refuses.
-    pub on_suppressed: OnRefusal,
-    /// When no channel reaches the customer.
-    pub on_unreachable: OnRefusal,
-    /// When it failed, could not be rendered, or expired; [`OnRefusal::Defer`] means the same as a drop.
-    pub on_failed: OnRefusal,
+    /// The action when a frequency cap is full, or a higher priority displaces the message.
+    pub on_capped: RefusalAction,
+    /// The action when a suppression rule without its own `action` blocks the message.
+    pub on_suppressed: RefusalAction,
+    /// The action when no channel reaches the customer.
+    pub on_unreachable: RefusalAction,
+    /// The action when the message fails, cannot be rendered or expires. [`RefusalAction::Defer`] acts as a drop here.
+    pub on_failed: RefusalAction,
 }
 
 /// Which channels of a message are used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Strategy {
-    /// The first that reaches the customer.
+pub enum ChannelStrategy {
+    /// The first channel that reaches the customer.
     FirstReachable,
-    /// The one that the customer prefers, as the trait `preferred_channel` says, else the first that reaches them.
+    /// The channel in the customer's trait `preferred_channel`, or else the first that reaches them.
     Preferred,
-    /// The one on which the customer reacts most often, of those that reach them.
+    /// The reachable channel on which the customer is most likely to interact.
     Affinity,
-    /// Each of them, as a send of its own.
+    /// Every channel, each as a separate send.
     All,
 }
 
-/// Which of a customer's devices get a push message. Only devices that one of the message's providers can reach are considered.
+/// Which of a customer's devices get a push message. Only devices that one of the message's providers can reach are
+/// considered.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "PushDevices")]
@@ -93,7 +95,7 @@ pub enum Devices {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "SuppressionAction")]
-pub enum OnRefusal {
+pub enum RefusalAction {
     /// The message waits until it is allowed, for at most its journey's `max_defer`.
     Defer,
     /// The next reachable channel of the message step is tried. After the last one, the message is dropped.

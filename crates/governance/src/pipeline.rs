@@ -1,20 +1,20 @@
-//! The rows that refuse, in their one order. Each row is a file; each pushes the checks it made.
+//! The checks that a send (one message to one customer on one channel) must pass, as stages in a fixed order. Each
+//! stage is a module, and appends the checks that it ran to the decision record.
 //!
-//! | row | file | refuses |
+//! | Stage | Module | Refuses because of |
 //! |---|---|---|
-//! | 1 | `holds` | a kill switch, a pause, a merge, a budget, a segment without a membership |
-//! | 2 | `ended` | a send that has ended |
-//! | 3 | `reachability` | no address, a channel that does not carry the role or topic, `channel_role` |
-//! | 4 | `permission` | erased, suppression list, consent, subscription |
+//! | 1 | `pauses` | a kill switch, a pause, a merge, a spent budget, a segment that is not computed yet |
+//! | 2 | `ended` | a send that has already ended |
+//! | 3 | `reachability` | no address, a channel that does not allow the role or topic, `channel_role` |
+//! | 4 | `permission` | erasure, the suppression list, consent, subscription |
 //! | 5 | `suppression` | `suppress_while`, `require_before` |
 //! | 6 | `spacing` | `min_gap`, `spacing` |
-//! | 7 | `send_time` | an hour at which the customer seldom reacts |
+//! | 7 | `send_time` | a later hour at which the customer is more likely to interact |
 //! | 8 | `quiet_hours` | `quiet_hours` |
 //! | 9, 10 | `caps`, `arbitration` | `frequency_cap`, `charter`, priorities |
 //!
-//! A check is named after the policy's word for it, and after the policy. What it saw says how many, of how many, in which time.
-//!
-//! 11 is the release that [`decide`](crate::decide) makes, 12 the [`permit`](crate::permit), which asks rows 1, 3–5 and 8 again.
+//! In stage 11, [`decide`](crate::decide) releases the send to the outbox. Stage 12 is the [`permit`](crate::permit)
+//! before each delivery attempt, which repeats stages 1, 3–5 and 8.
 
 pub(crate) mod affinity;
 mod arbitration;
@@ -22,7 +22,7 @@ pub(crate) mod budget;
 pub(crate) mod caps;
 pub(crate) mod conflicts;
 mod ended;
-pub(crate) mod holds;
+pub(crate) mod pauses;
 pub(crate) mod permission;
 mod quiet_hours;
 pub(crate) mod reachability;
@@ -40,14 +40,14 @@ use baton_model::text_id::PolicyId;
 use baton_rules::DecisionBudget;
 use jiff::Timestamp;
 
-use crate::ledger::Ledger;
-use crate::message::{Message, OnRefusal};
-use crate::world::World;
+use crate::context::PolicyContext;
+use crate::ledger::SendLedger;
+use crate::message::{MessageSpec, RefusalAction};
 
-/// A row that can refuse before caps are looked at.
+/// One of stages 1 to 8, which run before the frequency caps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Row {
-    Holds,
+pub(crate) enum PipelineStage {
+    Pauses,
     Ended,
     Reachability,
     Permission,
@@ -57,8 +57,8 @@ pub(crate) enum Row {
     QuietHours,
 }
 
-impl Row {
-    /// The whole pipeline but for caps.
+impl PipelineStage {
+    /// Stages 2 to 8. The caller runs stage 1 separately, because a pause affects expiry.
     pub const BEFORE_CAPS: &'static [Self] = &[
         Self::Ended,
         Self::Reachability,
@@ -68,112 +68,115 @@ impl Row {
         Self::SendTime,
         Self::QuietHours,
     ];
-    /// What every input checks again for a send that is released or attempting.
-    pub const RECHECK: &'static [Self] = &[Self::Holds, Self::Reachability, Self::Permission, Self::Suppression];
-    /// What is checked before each attempt.
+    /// The stages that are repeated after every input for a send in the outbox.
+    pub const RECHECK: &'static [Self] = &[Self::Pauses, Self::Reachability, Self::Permission, Self::Suppression];
+    /// The stages that are repeated before each delivery attempt.
     pub const PERMIT: &'static [Self] =
-        &[Self::Holds, Self::Reachability, Self::Permission, Self::Suppression, Self::QuietHours];
+        &[Self::Pauses, Self::Reachability, Self::Permission, Self::Suppression, Self::QuietHours];
 
-    /// Whether it only looks at other messages, or at the hour that suits best: it does not keep back what somebody asked for.
-    fn is_about_others(self) -> bool {
+    /// Returns whether a resend, or a message that has already passed for another device, skips this stage.
+    fn is_skipped_if_exempt(self) -> bool {
         matches!(self, Self::Spacing | Self::SendTime)
     }
 
-    /// The table of categories: transactional 1–4 (of 4 only the list), service 1–4 and 8, marketing all.
+    /// Returns whether the stage applies to messages of this category.
     fn applies_to(self, category: Category) -> bool {
         match self {
-            Self::Holds | Self::Ended | Self::Reachability | Self::Permission => true,
+            Self::Pauses | Self::Ended | Self::Reachability | Self::Permission => true,
             Self::QuietHours => category != Category::Transactional,
             Self::Suppression | Self::Spacing | Self::SendTime => category == Category::Marketing,
         }
     }
 }
 
-/// The message at hand, in its world.
+/// The send that is being checked, with everything that the stages read.
 #[derive(Clone, Copy)]
-pub(crate) struct Subject<'s> {
+pub(crate) struct SendCandidate<'s> {
     pub send: &'s OutboundMessage,
-    pub message: &'s Message<'s>,
-    pub ledger: &'s Ledger,
-    pub world: &'s World<'s>,
+    pub message: &'s MessageSpec<'s>,
+    pub ledger: &'s SendLedger,
+    pub context: &'s PolicyContext<'s>,
 }
 
-/// A row's "no".
+/// Why a stage blocks a send, and what happens next.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Refusal {
+pub(crate) struct StageRefusal {
     pub reason: Reason,
-    /// What is to become of the message.
-    pub action: OnRefusal,
-    /// The earliest instant at which the row can pass without new input.
+    /// Whether to defer the send, drop it or try the next channel.
+    pub action: RefusalAction,
+    /// The earliest instant at which the stage can pass without new input. `None` if only an input can unblock it.
     pub wake: Option<Timestamp>,
 }
 
-impl Refusal {
-    /// Nobody paused the message: its time to wait runs on.
+impl StageRefusal {
+    /// Returns whether a pause caused the refusal. A paused send does not expire.
     pub fn is_pause(&self) -> bool {
         self.reason.code == ReasonCode::Paused
     }
 
-    /// Two refusals of one row taken together: the stricter action with its reason, and the later instant, since the row
-    /// passes when both do.
-    pub fn and(self, other: Self) -> Self {
+    /// Combines two refusals of one stage. Keeps the stricter action with its reason, and the later wake time, because
+    /// the stage passes only when both checks do.
+    pub fn combine(self, other: Self) -> Self {
         let wake = self.wake.zip(other.wake).map(|(one, other)| one.max(other));
         let reason = if other.action > self.action { other.reason } else { self.reason };
         Self { reason, action: self.action.max(other.action), wake }
     }
 
-    /// A further refusal of the same row.
-    pub fn join(earlier: &mut Option<Self>, further: Self) {
+    /// Combines `additional` with the stage's earlier refusal, if there is one.
+    pub fn accumulate(earlier: &mut Option<Self>, additional: Self) {
         *earlier = Some(match earlier.take() {
-            Some(earlier) => earlier.and(further),
-            None => further,
+            Some(earlier) => earlier.combine(additional),
+            None => additional,
         });
     }
 }
 
-/// The first of `rows` that refuses; pushes every check that was made.
+/// Runs the applicable `stages` in order until one refuses, and appends every check to `checks`.
 pub(crate) fn first_refusal(
-    rows: &[Row],
-    subject: &Subject<'_>,
+    stages: &[PipelineStage],
+    candidate: &SendCandidate<'_>,
     budget: &mut DecisionBudget,
     checks: &mut Vec<CheckRecord>,
-) -> Option<(Row, Refusal)> {
-    let Subject { send, ledger, .. } = subject;
-    let applies = |row: &&Row| row.applies_to(send.kind.category) && !(row.is_about_others() && ledger.is_exempt(send));
-    for row in rows.iter().filter(applies) {
-        let refusal = match row {
-            Row::Holds => holds::check(subject, checks),
-            Row::Ended => ended::check(subject, checks),
-            Row::Reachability => reachability::check(subject, checks),
-            Row::Permission => permission::check(subject, checks),
-            Row::Suppression => suppression::check(subject, budget, checks),
-            Row::Spacing => spacing::check(subject, checks),
-            Row::SendTime => send_time::check(subject, checks),
-            Row::QuietHours => quiet_hours::check(subject, checks),
+) -> Option<(PipelineStage, StageRefusal)> {
+    let SendCandidate { send, ledger, .. } = candidate;
+    let applies = |stage: &&PipelineStage| {
+        stage.applies_to(send.kind.category) && !(stage.is_skipped_if_exempt() && ledger.is_exempt(send))
+    };
+    for stage in stages.iter().filter(applies) {
+        let refusal = match stage {
+            PipelineStage::Pauses => pauses::check(candidate, checks),
+            PipelineStage::Ended => ended::check(candidate, checks),
+            PipelineStage::Reachability => reachability::check(candidate, checks),
+            PipelineStage::Permission => permission::check(candidate, checks),
+            PipelineStage::Suppression => suppression::check(candidate, budget, checks),
+            PipelineStage::Spacing => spacing::check(candidate, checks),
+            PipelineStage::SendTime => send_time::check(candidate, checks),
+            PipelineStage::QuietHours => quiet_hours::check(candidate, checks),
         };
         if let Some(refusal) = refusal {
-            return Some((*row, refusal));
+            return Some((*stage, refusal));
         }
     }
     None
 }
 
-/// A check that let the message pass.
+/// Builds the record of a check that passed.
 pub(crate) fn passed(name: impl Into<String>, detail: impl Into<String>) -> CheckRecord {
     CheckRecord { name: name.into(), passed: true, detail: detail.into(), explain: None }
 }
 
-/// A check that refused.
+/// Builds the record of a check that failed.
 fn refused(name: impl Into<String>, detail: impl Into<String>) -> CheckRecord {
     CheckRecord { name: name.into(), passed: false, detail: detail.into(), explain: None }
 }
 
-/// The name of a policy's check, such as `frequency_cap three-a-week`. Each message has several: `format!` would allocate twice for one.
-pub(crate) fn named(check: &str, policy: &PolicyId) -> String {
+/// Returns the name of a policy's check, such as `frequency_cap three-a-week`. This runs several times for each
+/// message, so it avoids `format!`, which would allocate twice.
+pub(crate) fn policy_check_name(check: &str, policy: &PolicyId) -> String {
     [check, " ", policy.as_str()].concat()
 }
 
-/// A check with the rule behind it.
-fn ruled(name: String, passed: bool, detail: String, explain: RuleExplanation) -> CheckRecord {
+/// Builds the record of a check, with the explanation of the rule that it evaluated.
+fn rule_check(name: String, passed: bool, detail: String, explain: RuleExplanation) -> CheckRecord {
     CheckRecord { name, passed, detail, explain: Some(explain) }
 }

@@ -1,4 +1,4 @@
-//! Policies: what a team lays down for all messages of a customer, apart from any one journey.
+//! Compiled policies, which limit a customer's messages across journeys.
 //!
 //! ```yaml
 //! kind: Policy
@@ -10,7 +10,7 @@
 //!   - quiet_hours: {from: "21:00", to: "08:00"}
 //! ```
 //!
-//! A document holds any number of checks; each check stands in the row of the pipeline that its kind belongs to.
+//! A policy can have any number of checks. They run in a fixed order by type, whatever their order in the document.
 
 pub(crate) mod channel_role;
 mod charter;
@@ -47,38 +47,38 @@ pub(crate) use spacing::Spacing;
 pub(crate) use suppress_while::SuppressWhile;
 pub use trial::PolicyTrial;
 
-use crate::message::{Message, OnRefusal};
-use crate::world::World;
+use crate::context::PolicyContext;
+use crate::message::{MessageSpec, RefusalAction};
 
-/// The policies of one version, by id.
+/// The policies of one version of the published documents, by id.
 pub type Policies = BTreeMap<PolicyId, Policy>;
 
-/// One policy, compiled.
+/// A compiled policy.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Policy {
-    /// Its id.
+    /// The id of the policy's document.
     pub id: PolicyId,
-    /// Every journey's messages pass it, not only those of journeys that name it.
+    /// Whether the policy applies to every journey, or only to those that list it.
     pub applies_to_all: bool,
-    /// It applies only to the members of this segment.
+    /// If set, the policy applies only to members of this segment.
     pub segment: Option<SegmentId>,
-    /// It is waived for some customers.
+    /// An experiment that waives the policy for some customers.
     pub trial: Option<Box<PolicyTrial>>,
-    /// What it checks.
     pub(crate) checks: Vec<PolicyCheck>,
     references: Arc<[Reference]>,
-    /// The segments that it depends on, and that have no membership yet.
+    /// The segments that the policy depends on, and whose members are not known yet.
     pub awaited: Vec<AwaitedSegment>,
 }
 
-/// A segment whose score has never been fitted.
+/// A segment whose members are not known yet, because its rule reads a score whose model has never been trained.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AwaitedSegment {
-    /// Its id.
+    /// The segment's id.
     pub id: SegmentId,
-    /// Who is a member whatever the score, and who can be one.
+    /// Two rules: the first matches customers who are members whatever their score, and the second those who could be
+    /// members.
     pub bounds: [Rule; 2],
-    /// It decides whom the policy is for.
+    /// Whether the segment selects the customers that the policy applies to.
     pub is_audience: bool,
 }
 
@@ -89,17 +89,22 @@ impl Referrer for Policy {
 }
 
 impl Policy {
-    /// The rules of its checks and of its trial.
+    /// Returns the rules of the policy's checks and of its trial.
     pub fn rules(&self) -> impl Iterator<Item = &Rule> {
-        let of_checks = self.checks.iter().filter_map(|check| match check {
+        let check_rules = self.checks.iter().filter_map(|check| match check {
             PolicyCheck::SuppressWhile(check) => Some(&check.when),
             _ => None,
         });
-        of_checks.chain(self.trial.iter().flat_map(|trial| &trial.filter))
+        check_rules.chain(self.trial.iter().flat_map(|trial| &trial.filter))
     }
 
-    /// Whether it is for a customer who is in these segments. If its segment is undecided, it applies.
-    pub(crate) fn is_for(&self, segments: &BTreeMap<SegmentId, Timestamp>, undecided: &[SegmentId]) -> bool {
+    /// Returns whether the policy applies to a customer who is in `segments`. It also applies if its segment is
+    /// `undecided`, which means that the segment's rule could not be evaluated.
+    pub(crate) fn applies_to_customer(
+        &self,
+        segments: &BTreeMap<SegmentId, Timestamp>,
+        undecided: &[SegmentId],
+    ) -> bool {
         self.segment.as_ref().is_none_or(|segment| segments.contains_key(segment) || undecided.contains(segment))
     }
 }
@@ -107,43 +112,55 @@ impl Policy {
 /// One check of a policy.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum PolicyCheck {
-    /// Row 3.
+    /// Reserves a channel for messages with certain roles.
     ChannelRole(ChannelRole),
-    /// Row 5.
+    /// Blocks messages depending on a rule (`suppress_while`, `require_before`).
     SuppressWhile(Box<SuppressWhile>),
-    /// Row 6.
+    /// Keeps a minimum time between messages (`min_gap`, `spacing`).
     Spacing(Spacing),
-    /// Row 8.
+    /// Blocks messages during part of the customer's day.
     QuietHours(QuietHours),
-    /// Row 9.
+    /// Limits the number of messages in a window (`frequency_cap`, `charter`).
     FrequencyCap(FrequencyCap),
-    /// At entry.
+    /// Allows a customer in only one of several journeys. Checked at journey entry.
     ExclusiveGroup(ExclusiveGroup),
-    /// At entry.
+    /// Limits the number of journeys that a customer is in. Checked at journey entry.
     JourneyConcurrency(JourneyConcurrency),
 }
 
-/// The policies that a message passes, in the order of their ids. One that it names and that is no longer published was
-/// taken away on purpose.
-pub(crate) fn applicable<'a>(world: &World<'a>, message: &Message<'a>) -> impl Iterator<Item = &'a Policy> + use<'a> {
-    let customer = world.customer;
-    concerning(world, message).filter(move |policy| policy.trial.as_ref().is_none_or(|trial| !trial.waives(customer)))
+/// Returns the policies that a message must pass, ordered by id. A policy that the journey lists but that is no longer
+/// published is skipped, because it was deleted on purpose.
+pub(crate) fn applicable_policies<'a>(
+    context: &PolicyContext<'a>,
+    message: &MessageSpec<'a>,
+) -> impl Iterator<Item = &'a Policy> + use<'a> {
+    let customer = context.customer;
+    policies_including_waived(context, message)
+        .filter(move |policy| policy.trial.as_ref().is_none_or(|trial| !trial.waives(customer)))
 }
 
-/// The same, with those that a trial waives for the customer.
-pub(crate) fn concerning<'a>(world: &World<'a>, message: &Message<'a>) -> impl Iterator<Item = &'a Policy> + use<'a> {
+/// Like [`applicable_policies`], but includes those that a trial waives for the customer.
+pub(crate) fn policies_including_waived<'a>(
+    context: &PolicyContext<'a>,
+    message: &MessageSpec<'a>,
+) -> impl Iterator<Item = &'a Policy> + use<'a> {
     let named = message.policies;
-    let segments = world.segments;
-    let undecided = world.undecided;
+    let segments = context.segments;
+    let undecided = context.undecided;
     let is_named = move |policy: &Policy| policy.applies_to_all || named.contains(&policy.id);
-    world.policies.values().filter(move |policy| is_named(policy) && policy.is_for(segments, undecided))
+    context.policies.values().filter(move |policy| is_named(policy) && policy.applies_to_customer(segments, undecided))
 }
 
-/// Whether a cap, a gap or a spacing still has to count a send that was counted then.
-pub(crate) fn reaches_back_to(policies: &Policies, send: &OutboundMessage, counted: Timestamp, at: Timestamp) -> bool {
+/// Returns whether, at `at`, a frequency cap or a gap may still count a message that was sent at `counted_at`.
+pub(crate) fn is_still_counted(
+    policies: &Policies,
+    send: &OutboundMessage,
+    counted_at: Timestamp,
+    at: Timestamp,
+) -> bool {
     policies.values().flat_map(|policy| &policy.checks).any(|check| match check {
-        PolicyCheck::FrequencyCap(cap) => cap.window.reach(at) < counted && cap.counts(send),
-        PolicyCheck::Spacing(spacing) => spacing.gap.reach(at) < counted && spacing.counts(send),
+        PolicyCheck::FrequencyCap(cap) => cap.window.lookback_start(at) < counted_at && cap.can_count(send),
+        PolicyCheck::Spacing(spacing) => spacing.gap.lookback_start(at) < counted_at && spacing.can_count(send),
         _ => false,
     })
 }
@@ -159,7 +176,7 @@ pub(crate) enum DeferOrDrop {
     Drop,
 }
 
-impl From<DeferOrDrop> for OnRefusal {
+impl From<DeferOrDrop> for RefusalAction {
     fn from(action: DeferOrDrop) -> Self {
         match action {
             DeferOrDrop::Defer => Self::Defer,

@@ -1,7 +1,8 @@
-//! What an enrolment inherits from its event: the addresses that came with it, how far it is trusted, and when the recipient acted.
+//! What an enrolment (one customer's run through a journey) inherits from the event that started it: addresses, how far
+//! the event is trusted, and when the recipient acted.
 //!
-//! It is stored in one field of the context of the enrolment's own copy of the event, so it goes wherever that goes: through merges,
-//! retries and older nodes. Each entry overwrites the field, so a sender cannot forge it.
+//! This is stored in one context field of the enrolment's own copy of the event, so it survives merges, retries and
+//! older nodes. Every journey entry overwrites the field, so the event's sender cannot forge it.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -16,52 +17,56 @@ use baton_model::time::from_millis;
 use baton_model::value::{Fields, Value};
 use jiff::Timestamp;
 
-/// Where an enrolment comes from.
+/// The origin of an enrolment, which determines where its messages may go.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Provenance {
-    /// The addresses of its messages, with the country of a national phone number. For a guest, all their traits.
+    /// The address traits for the enrolment's messages, with the country of a national phone number. For a
+    /// [guest](EventTrust::Guest), all their traits.
     pub traits: Fields,
-    /// Who may have caused it.
-    pub trust: Trust,
-    /// The fields of its context that were computed from unsigned values.
+    /// Who may have caused the event.
+    pub trust: EventTrust,
+    /// The fields of the enrolment's context that were computed from unsigned (unauthenticated) events.
     pub unsigned: Vec<String>,
-    /// When the recipient last acted, if that was not the time of its event. [`Self::NEVER`] if a schedule started it.
+    /// When the recipient last acted, if that differs from the event's time. [`Self::NEVER`] if a schedule started the
+    /// enrolment.
     pub acted_at: Option<Timestamp>,
-    /// The values that were taken out of its event.
+    /// The sensitive values that were removed from the event.
     pub sensitive: SensitiveValues,
 }
 
 /// Who may have caused an event.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub enum Trust {
+pub enum EventTrust {
     /// The customer, or a service that names them.
     #[default]
     Customer,
     /// Any user of a browser in which the customer has signed in.
     Browser,
-    /// A user of that browser who gave another address than the customer's.
+    /// A user of such a browser who gave a different address from the customer's, with their visitor id.
     Guest(CustomerId),
 }
 
 impl Provenance {
-    /// The field of the event's context.
+    /// The field of the event's context that stores the provenance.
     pub const FIELD: &str = "$provenance";
 
-    /// See [`Self::acted_at`].
+    /// The value of [`Self::acted_at`] if no action of the recipient started the enrolment.
     pub const NEVER: Timestamp = Timestamp::UNIX_EPOCH;
 
-    /// That of an enrolment's event.
-    pub fn of(event: &StoredEvent) -> Self {
+    /// Reads the provenance from an enrolment's copy of its event.
+    pub fn from_event(event: &StoredEvent) -> Self {
         let mut provenance = Self::default();
         if is_from_visitor(&event.context) {
-            provenance.trust = Trust::Browser;
+            provenance.trust = EventTrust::Browser;
         }
         let Some(Value::Map(fields)) = event.context.get(Self::FIELD) else { return provenance };
         for (name, value) in fields {
             match (name.as_str(), value) {
                 ("sensitive", Value::Map(values)) => provenance.sensitive = SensitiveValues(values),
                 ("traits", Value::Map(traits)) => provenance.traits = traits,
-                ("visitor", Value::String(id)) => provenance.trust = id.parse().map_or(Trust::Browser, Trust::Guest),
+                ("visitor", Value::String(id)) => {
+                    provenance.trust = id.parse().map_or(EventTrust::Browser, EventTrust::Guest)
+                }
                 ("unsigned", Value::List(names)) => {
                     provenance.unsigned = names.iter().filter_map(Value::as_str).map(str::to_owned).collect();
                 }
@@ -72,16 +77,16 @@ impl Provenance {
         provenance
     }
 
-    /// The event with this provenance.
+    /// Returns the event with this provenance stored in its context.
     pub fn attach(self, event: &Arc<StoredEvent>) -> Arc<StoredEvent> {
         if self == Self::default() && !event.context.contains(Self::FIELD) {
             return Arc::clone(event);
         }
         let Self { traits, trust, unsigned, acted_at, sensitive } = self;
         let visitor = match trust {
-            Trust::Customer => None,
-            Trust::Browser => Some(Value::from("")),
-            Trust::Guest(id) => Some(Value::from(id.as_str())),
+            EventTrust::Customer => None,
+            EventTrust::Browser => Some(Value::from("")),
+            EventTrust::Guest(id) => Some(Value::from(id.as_str())),
         };
         let fields = [
             ("acted_at", acted_at.map(|at| Value::Int(at.as_millisecond()))),
@@ -100,30 +105,31 @@ impl Provenance {
         })
     }
 
-    /// For a copy that outlives the enrolment.
+    /// Removes the sensitive values, for a copy that outlives the enrolment.
     #[must_use]
     pub fn without_sensitive(self) -> Self {
         Self { sensitive: SensitiveValues::default(), ..self }
     }
 
-    /// Whether its messages are for another person than the customer.
+    /// Returns whether the enrolment's messages are for a person other than the customer.
     pub fn is_guest(&self) -> bool {
-        matches!(self.trust, Trust::Guest(_))
+        matches!(self.trust, EventTrust::Guest(_))
     }
 
-    /// The address that came with the event.
-    pub fn own_address(&self, channel: &Channel) -> Option<Cow<'_, str>> {
+    /// Returns the address for `channel` that came with the event, if any.
+    pub fn event_address(&self, channel: &Channel) -> Option<Cow<'_, str>> {
         text_or_number(self.traits.get(channel.address_trait()?)?)
     }
 
-    /// Where its messages go on a channel. A guest's never reach the customer.
+    /// Returns the address for the enrolment's messages: the event's, or else the profile's. A guest's messages never
+    /// fall back to the profile, except on a webhook channel.
     pub fn address<'a>(&'a self, channel: &Channel, profile: &'a Profile) -> Option<Cow<'a, str>> {
         let may_use_profile = !self.is_guest() || channel.kind == ChannelKind::Webhook;
-        self.own_address(channel).or_else(|| channel.address(profile).filter(|_| may_use_profile))
+        self.event_address(channel).or_else(|| channel.address(profile).filter(|_| may_use_profile))
     }
 
-    /// Whether its messages on a channel go to another address than the profile has.
-    pub fn goes_elsewhere(&self, channel: &Channel, profile: &Profile) -> bool {
-        self.own_address(channel).is_some_and(|own| Some(own) != channel.address(profile))
+    /// Returns whether the event's address for `channel` differs from the profile's.
+    pub fn overrides_address(&self, channel: &Channel, profile: &Profile) -> bool {
+        self.event_address(channel).is_some_and(|own| Some(own) != channel.address(profile))
     }
 }

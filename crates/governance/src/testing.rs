@@ -1,4 +1,5 @@
-//! Governance scenarios as text: one line is an input, the indented lines after it are what was decided.
+//! Runs governance scenarios that are written as text. Each line is an input, and the indented lines below it are the
+//! expected decisions.
 //!
 //! ```text
 //! message promo priority=50 channels=email
@@ -9,45 +10,47 @@
 //!   promo/email permitted
 //! ```
 //!
-//! Every input ends with a `decide`, as it does in a customer, so what an input sets free shows up below it.
+//! This declares a message step, requests its message, which enters the delivery queue, and gets permission for the
+//! first attempt. As in production, `decide` runs after every input, so messages that an input unblocks appear below
+//! it.
 
+mod fixture;
 mod message;
 mod render;
-mod stage;
 
-pub(crate) use render::short;
-pub(crate) use stage::{Stage, intent};
+pub(crate) use fixture::{Fixture, intent};
+pub(crate) use render::format_instant;
 
-/// Plays the inputs of `text` and compares what comes out with the lines that are there.
+/// Runs the inputs of a scenario against a new customer, and asserts that the output matches its indented lines.
 #[track_caller]
-pub(crate) fn check(text: &str) {
-    let mut stage = Stage::default();
-    let mut played = Vec::new();
+pub(crate) fn check_scenario(text: &str) {
+    let mut fixture = Fixture::default();
+    let mut actual = Vec::new();
     for line in text.lines().map(str::trim_end).filter(|line| !line.trim().is_empty()) {
         let indent = line.len() - line.trim_start().len();
-        if indent > base(text) {
+        if indent > base_indent(text) {
             continue;
         }
-        played.push(line.trim().to_owned());
-        played.extend(stage.play(line.trim()).into_iter().map(|said| format!("  {said}")));
+        actual.push(line.trim().to_owned());
+        actual.extend(fixture.run_line(line.trim()).into_iter().map(|output| format!("  {output}")));
     }
     let expected: Vec<_> = text
         .lines()
         .filter(|line| !line.trim().is_empty())
-        .map(|line| line.get(base(text)..).unwrap_or(line.trim_start()).trim_end().to_owned())
+        .map(|line| line.get(base_indent(text)..).unwrap_or(line.trim_start()).trim_end().to_owned())
         .collect();
-    let played = played.join("\n");
+    let actual = actual.join("\n");
     let expected = expected.join("\n");
-    assert!(played == expected, "\nplayed:\n{played}\n\nexpected:\n{expected}\n");
+    assert!(actual == expected, "\nplayed:\n{actual}\n\nexpected:\n{expected}\n");
 }
 
-/// How far the text as a whole is indented.
-fn base(text: &str) -> usize {
+/// Returns the indentation that all non-empty lines share.
+fn base_indent(text: &str) -> usize {
     let lines = text.lines().filter(|line| !line.trim().is_empty());
     lines.map(|line| line.len() - line.trim_start().len()).min().unwrap_or(0)
 }
 
-/// What the author of a policy in JSON is told; nothing if it can be published.
+/// Compiles a policy written in JSON, and returns its error messages.
 pub(crate) fn policy_errors(json: &str) -> Vec<String> {
-    Stage::default().compile_policy(json).map_or_else(|errors| errors, |_| Vec::new())
+    Fixture::default().compile_policy(json).map_or_else(|errors| errors, |_| Vec::new())
 }

@@ -1,4 +1,5 @@
-//! What became of one visit to a message step: the question an enrolment asks to know whether it may go on.
+//! Summarises one *visit* of an enrolment to a message step, so that the journey knows whether it can continue. A visit
+//! can create several *sends*, one for each channel or device.
 
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::reason::{Reason, ReasonCode};
@@ -6,49 +7,53 @@ use baton_model::send::{OutboundMessage, SendState};
 use baton_model::text_id::StepId;
 use jiff::Timestamp;
 
-use crate::ledger::Ledger;
+use crate::ledger::SendLedger;
 
-/// The sends of one visit, taken together.
+/// The combined status of the sends of one visit.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum VisitStatus {
-    /// Some send is deferred, released, attempting or dead: it is the enrolment's wake source.
+    /// A send is deferred, queued, being attempted or a dead letter. The enrolment is woken when that send ends.
     Waiting,
-    /// Every send has ended, and some was accepted or is unknown.
+    /// Every send has ended, and at least one was accepted by a provider or has an unknown outcome.
     Accepted {
-        /// The last acceptance.
+        /// The time of the latest such send.
         at: Timestamp,
     },
-    /// None was accepted, and some failed, could not be rendered, expired, or was dropped by an operator.
+    /// No send was accepted, and at least one failed, could not be rendered, expired, or was dropped by an operator.
     Failed {
-        /// Why, of the last one.
+        /// The reason for the latest failure.
         reason: Reason,
     },
-    /// None was accepted: refused for good, cancelled, guarded, or no send was made at all.
+    /// Every send was dropped by a check, cancelled or stopped by the step's guard rule, or no send was created.
     NotSent {
-        /// Why, if there was a send.
+        /// The reason of the send that ended last. `None` if there was no send.
         reason: Option<Reason>,
     },
 }
 
-/// What became of one visit to a message step.
-pub fn visit_status(ledger: &Ledger, enrolment: EnrolmentId, step: &StepId, visit: Visit) -> VisitStatus {
+/// Returns the combined status of the sends of one visit.
+pub fn visit_status(ledger: &SendLedger, enrolment: EnrolmentId, step: &StepId, visit: Visit) -> VisitStatus {
     let mut accepted: Option<Timestamp> = None;
-    let mut failed = Last::default();
-    let mut not_sent = Last::default();
-    for send in ledger.visit(enrolment, step, visit) {
+    let mut failed = LatestReason::default();
+    let mut not_sent = LatestReason::default();
+    for send in ledger.visit_sends(enrolment, step, visit) {
         match &send.state {
             SendState::Deferred { .. }
             | SendState::Released { .. }
             | SendState::Attempting { .. }
             | SendState::Dead { .. } => return VisitStatus::Waiting,
             SendState::Accepted { at, .. } | SendState::Unknown { at, .. } => accepted = accepted.max(Some(*at)),
-            SendState::Failed { at, reason } | SendState::RenderError { at, reason } => failed.note(&send, *at, reason),
-            SendState::Expired { at } => failed.note(&send, *at, &Reason::new(ReasonCode::MaxDefer, "")),
-            SendState::Dropped { at, reason } if reason.code == ReasonCode::Operator => failed.note(&send, *at, reason),
-            SendState::Dropped { at, reason } | SendState::Cancelled { at, reason } => {
-                not_sent.note(&send, *at, reason);
+            SendState::Failed { at, reason } | SendState::RenderError { at, reason } => {
+                failed.record(&send, *at, reason)
             }
-            SendState::GuardFalse { at } => not_sent.note(&send, *at, &Reason::new(ReasonCode::Guard, "")),
+            SendState::Expired { at } => failed.record(&send, *at, &Reason::new(ReasonCode::MaxDefer, "")),
+            SendState::Dropped { at, reason } if reason.code == ReasonCode::Operator => {
+                failed.record(&send, *at, reason)
+            }
+            SendState::Dropped { at, reason } | SendState::Cancelled { at, reason } => {
+                not_sent.record(&send, *at, reason);
+            }
+            SendState::GuardFalse { at } => not_sent.record(&send, *at, &Reason::new(ReasonCode::Guard, "")),
         }
     }
     match (accepted, failed.into_reason()) {
@@ -58,12 +63,13 @@ pub fn visit_status(ledger: &Ledger, enrolment: EnrolmentId, step: &StepId, visi
     }
 }
 
-/// The reason of the send that ended last; of those that ended together, the one that was decided last.
+/// Keeps the reason of the send that ended last. The two timestamps are when it ended and, to break ties, when it was
+/// created.
 #[derive(Default)]
-struct Last(Option<((Timestamp, Timestamp), Reason)>);
+struct LatestReason(Option<((Timestamp, Timestamp), Reason)>);
 
-impl Last {
-    fn note(&mut self, send: &OutboundMessage, at: Timestamp, reason: &Reason) {
+impl LatestReason {
+    fn record(&mut self, send: &OutboundMessage, at: Timestamp, reason: &Reason) {
         let ended = (at, send.decided_at);
         if self.0.as_ref().is_none_or(|(last, _)| *last <= ended) {
             self.0 = Some((ended, reason.clone()));

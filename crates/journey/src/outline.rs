@@ -5,7 +5,7 @@ use baton_model::text_id::{ChannelId, StepId};
 use crate::journey::{Journey, Trigger};
 use crate::schedule::Calendar;
 use crate::step::delay::Deadline;
-use crate::step::message::Strategy;
+use crate::step::message::ChannelStrategy;
 use crate::step::wait_for::WaitFor;
 use crate::step::{Step, StepKind, Target};
 
@@ -40,7 +40,7 @@ impl Step {
         match &self.kind {
             StepKind::Message(message) => {
                 let channels: Vec<_> = message.channels.iter().map(ChannelId::as_str).collect();
-                channels.join(if message.strategy == Strategy::All { " and " } else { " or " })
+                channels.join(if message.strategy == ChannelStrategy::All { " and " } else { " or " })
             }
             StepKind::Delay(delay) => match &delay.deadline {
                 Deadline::For(span) => format!("wait {}", span.in_words()),

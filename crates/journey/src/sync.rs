@@ -176,7 +176,7 @@ pub fn address_kind(field: &str) -> Option<ChannelKind> {
 fn key(field: &str, fields: &Fields, traits: &Fields, default_country: Option<&str>) -> Option<String> {
     let written = text_or_number(fields.get(field)?)?;
     let Some(kind) = address_kind(field) else { return Some(written.into_owned()) };
-    let address = destination::of(kind, &written, traits, default_country)?.address.text;
+    let address = destination::from_address(kind, &written, traits, default_country)?.address.text;
     address.contains(if kind == ChannelKind::Email { '@' } else { '+' }).then_some(address)
 }
 

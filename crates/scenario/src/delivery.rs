@@ -59,10 +59,10 @@ impl Mood {
             Self::Refuses => Some(AttemptOutcome::Refused(reason)),
             Self::Bounces => Some(AttemptOutcome::Refused(Reason::new(ReasonCode::Unreachable, "no such user"))),
             Self::Fails => Some(AttemptOutcome::Failed(reason)),
-            Self::Doubts => Some(AttemptOutcome::InDoubt(reason)),
-            Self::Exhausts => Some(AttemptOutcome::Exhausted { reason, in_doubt: false }),
-            Self::Answers => Some(AttemptOutcome::Answered(answer(200))),
-            Self::Declines => Some(AttemptOutcome::Answered(answer(404))),
+            Self::Doubts => Some(AttemptOutcome::Unknown(reason)),
+            Self::Exhausts => Some(AttemptOutcome::Exhausted { reason, maybe_delivered: false }),
+            Self::Answers => Some(AttemptOutcome::Responded(answer(200))),
+            Self::Declines => Some(AttemptOutcome::Responded(answer(404))),
             Self::Sleeps | Self::Hangs => None,
         }
     }

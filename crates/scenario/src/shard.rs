@@ -10,9 +10,9 @@ use baton_customer::replay::{
     RecordedHistory, ReplayDocuments, ReplayedPermit, recover_enrolment_data, replay, replay_permit,
 };
 use baton_customer::{
-    Asked, AttemptOutcome, Carried, CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment,
-    DecisionSettings, DedupEntry, DeliveryPermit, EventEntry, HistoryRow, IngestVerdict, PermitResponse, SectionSet,
-    StoredCustomer, StoredSections, TimerChange, TimerKey,
+    AttemptOutcome, CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings,
+    DedupEntry, DeliveryPermit, EnrolmentData, EventEntry, HistoryRow, IngestVerdict, PermitResponse, ProviderReply,
+    SectionSet, StoredCustomer, StoredSections, TimerChange, TimerKey,
 };
 use baton_journey::library::Library;
 use baton_model::decision::{DecisionOutcome, DecisionRecord};
@@ -69,8 +69,8 @@ struct Permits {
 impl Permits {
     fn end(&mut self, send: SendId, outcome: &AttemptOutcome) {
         let Some(permitted) = self.in_use.remove(&send) else { return };
-        let is_accepted = matches!(outcome, AttemptOutcome::Accepted | AttemptOutcome::Answered(_));
-        let is_attempted = !matches!(outcome, AttemptOutcome::NotAsked(_)) && !self.accepted.contains(&send);
+        let is_accepted = matches!(outcome, AttemptOutcome::Accepted | AttemptOutcome::Responded(_));
+        let is_attempted = !matches!(outcome, AttemptOutcome::NotAttempted(_)) && !self.accepted.contains(&send);
         if is_accepted || is_attempted {
             self.used.insert(send, permitted);
         }
@@ -149,14 +149,14 @@ impl Shard {
     fn settle(&mut self, send: SendId, outcome: AttemptOutcome) -> Result<(), String> {
         self.delivery.end(send);
         self.permits.end(send, &outcome);
-        self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() }).map(drop)
+        self.decide(CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() }).map(drop)
     }
 
     fn ask(&mut self, send: SendId) -> Result<(), String> {
         match self.decide(CustomerCommand::Permit { send, epoch: Epoch(1) })? {
             CommandResponse::Permit(PermitResponse::Given(permitted)) if permitted.send == send => {
                 if let Some(items) = items::for_guard(&permitted, &self.library) {
-                    self.settle(send, AttemptOutcome::Prepared(items))?;
+                    self.settle(send, AttemptOutcome::ItemsFetched(items))?;
                     return self.ask(send);
                 }
                 self.delivery.begin(send);
@@ -263,7 +263,7 @@ impl Shard {
     }
 
     /// What a message was written from.
-    pub fn carried(&self, send: &OutboundMessage) -> Result<Option<Carried>, String> {
+    pub fn carried(&self, send: &OutboundMessage) -> Result<Option<EnrolmentData>, String> {
         let recorded = RecordedHistory { customer: self.customer.id().clone(), inputs: self.history.clone() };
         let library = Arc::new(self.library.clone());
         recover_enrolment_data(&self.customer, send, recorded, library, ClusterId(1), &self.settings)

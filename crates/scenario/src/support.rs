@@ -26,7 +26,7 @@ pub(super) fn retry(shard: &Shard, line: &Line) -> Result<CustomerCommand> {
     let ledger = shard.customer.sections().ledger;
     let is_meant =
         |send: &&OutboundMessage| line.words.get(1).is_none_or(|channel| send.kind.channel.as_str() == channel);
-    let first = sends.iter().filter(is_meant).find(|send| !ledger.is_requested(send.id));
+    let first = sends.iter().filter(is_meant).find(|send| !ledger.is_resend_or_retry(send.id));
     let first = first.with_context(|| format!("step `{step}` sent nothing"))?;
     let send = ledger.last_retry(first.id).unwrap_or_else(|| first.clone());
     let carried = shard.carried(&send).map_err(|error| anyhow!(error))?;

@@ -20,14 +20,14 @@ pub(crate) fn row_for_command(
     else {
         return None;
     };
-    let has_id = *outcome == AttemptOutcome::Accepted && !provider_reply.answer.is_empty();
+    let has_id = *outcome == AttemptOutcome::Accepted && !provider_reply.response.is_empty();
     let is_needed = has_id
         && context.ports.courier.reports_by_id(&provider_reply.provider)
         && context.format() >= DataFormat::PROVIDER_IDS;
     is_needed.then(|| {
         records::provider_id_write(
             &provider_reply.provider,
-            &provider_reply.answer,
+            &provider_reply.response,
             context.now(),
             &(customer.clone(), *send),
         )

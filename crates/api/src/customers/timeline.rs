@@ -1,6 +1,8 @@
 //! What happened to a customer and what was decided about it, newest first.
 
-use baton_customer::{Asked, AttemptOutcome, HistoryInput, HistoryRow, MergeCause, MergeStep, explain_merge_refusal};
+use baton_customer::{
+    AttemptOutcome, HistoryInput, HistoryRow, MergeCause, MergeStep, ProviderReply, explain_merge_refusal,
+};
 use baton_model::history::StoredEvent;
 use baton_model::identity::merged_from;
 use baton_model::ids::SendId;
@@ -115,8 +117,8 @@ fn entry(customer: &CustomerId, row: HistoryRow) -> pb::TimelineEntry {
         HistoryInput::Emitted { event } => of_event(customer, &event, &Fields::new()),
         HistoryInput::Timer { timer, due } => routine(format!("a timer was due at {}", timer.instant(due))),
         HistoryInput::Permit { send, .. } => routine(format!("a delivery attempt was requested for {send}")),
-        HistoryInput::Outcome { send, outcome } => attempted(send, &outcome, &Asked::default(), false),
-        HistoryInput::OutcomeNoted { send, outcome } => attempted(send, &outcome, &Asked::default(), true),
+        HistoryInput::Outcome { send, outcome } => attempted(send, &outcome, &ProviderReply::default(), false),
+        HistoryInput::OutcomeNoted { send, outcome } => attempted(send, &outcome, &ProviderReply::default(), true),
         HistoryInput::Attempted { send, outcome, asked, only_noted } => attempted(send, &outcome, &asked, only_noted),
         HistoryInput::Report { send, status, detail, .. } => {
             let mark = MACHINE_MARKS.iter().map(|(_, mark)| *mark).find(|mark| detail.ends_with(mark));
@@ -189,20 +191,20 @@ fn routine(summary: String) -> pb::TimelineEntry {
 }
 
 /// How an attempt ended, in words.
-fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &Asked, only_noted: bool) -> pb::TimelineEntry {
+fn attempted(send: SendId, outcome: &AttemptOutcome, asked: &ProviderReply, only_noted: bool) -> pb::TimelineEntry {
     let ended = match outcome {
         AttemptOutcome::Accepted => "was accepted",
-        AttemptOutcome::Answered(_) => "received a response",
-        AttemptOutcome::Filed(_) => "delivered it to the inbox",
-        AttemptOutcome::Prepared(_) => "fetched its catalog items or attachments",
+        AttemptOutcome::Responded(_) => "received a response",
+        AttemptOutcome::StoredInInbox(_) => "delivered it to the inbox",
+        AttemptOutcome::ItemsFetched(_) => "fetched its catalog items or attachments",
         AttemptOutcome::Refused(_) => "was rejected permanently",
         AttemptOutcome::Failed(_) => "failed and will be retried",
-        AttemptOutcome::NotAsked(_) => "could not be started and will be retried",
-        AttemptOutcome::InDoubt(_) => "ended with an unknown outcome",
+        AttemptOutcome::NotAttempted(_) => "could not be started and will be retried",
+        AttemptOutcome::Unknown(_) => "ended with an unknown outcome",
         AttemptOutcome::Exhausted { .. } => "used up the last retry",
         AttemptOutcome::RenderError(_) => "failed because the template could not be rendered",
     };
-    let said = match (outcome.said(asked), asked.provider.as_str(), outcome.reason()) {
+    let said = match (outcome.detail(asked), asked.provider.as_str(), outcome.reason()) {
         (_, "", Some(reason)) => format!(": {reason}"),
         (said, "", None) if said.is_empty() => said,
         (said, "", None) => format!(" {said}"),

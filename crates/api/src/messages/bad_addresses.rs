@@ -55,7 +55,7 @@ impl MessageService {
                 rendered
                     .iter()
                     .filter_map(|inputs| inputs.event.as_deref())
-                    .flat_map(|event| Provenance::of(event).traits),
+                    .flat_map(|event| Provenance::from_event(event).traits),
             );
         }
         let written = match (rendered, current, send.went_to) {

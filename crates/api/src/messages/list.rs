@@ -1,7 +1,7 @@
 //! Lists of sends: those of one customer, the newest first, or those of all, shard by shard.
 
 use baton_actors::WaitingSendGroup;
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::format::DataFormat;
 use baton_model::ids::{SendId, ShardId};
@@ -220,7 +220,7 @@ fn views_of_all(
 }
 
 /// The sends of a customer that a list is about.
-pub(crate) fn matching(ledger: &Ledger, filter: &MessageFilter) -> Vec<Found> {
+pub(crate) fn matching(ledger: &SendLedger, filter: &MessageFilter) -> Vec<Found> {
     let report = MessageStatus::REPORTED.into_iter().find(|status| filter.state.as_deref() == Some(status.name()));
     let wanted = |send: &SendRecord| {
         let journey = filter.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey);
@@ -231,8 +231,8 @@ pub(crate) fn matching(ledger: &Ledger, filter: &MessageFilter) -> Vec<Found> {
     ledger.sends().iter().filter(wanted).map(|send| found(ledger, send)).collect()
 }
 
-fn found(ledger: &Ledger, send: SendRecord) -> Found {
-    let resend_of = ledger.resends().get(&send.id).map(|resend| resend.of).filter(|of| *of != send.id);
+fn found(ledger: &SendLedger, send: SendRecord) -> Found {
+    let resend_of = ledger.detached().get(&send.id).map(|resend| resend.origin).filter(|of| *of != send.id);
     Found { resend_of, retried_as: ledger.last_retry(send.id).map(|retry| retry.id), send }
 }
 

@@ -1,7 +1,7 @@
 //! Retries, drops and resends of messages.
 
 use baton_customer::replay::recover_enrolment_data;
-use baton_customer::{Carried, Customer, CustomerCommand, HistoryInput, RenderInputs};
+use baton_customer::{Customer, CustomerCommand, EnrolmentData, HistoryInput, RenderInputs};
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::send::{OutboundMessage as SendRecord, SendState};
@@ -131,13 +131,16 @@ impl MessageService {
     }
 
     /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
-    async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
+    async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<EnrolmentData>, AskError> {
         let id = customer.id().clone();
         let sections = customer.sections();
         let is_retry = !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
         // A retry that a check refused had no permit, and stands for the send that it replaced.
         let replaced = |send: &SendRecord| {
-            sections.ledger.get(sections.ledger.resends().get(&send.id)?.of).filter(|of| is_retry && of.id != send.id)
+            sections
+                .ledger
+                .get(sections.ledger.detached().get(&send.id)?.origin)
+                .filter(|of| is_retry && of.id != send.id)
         };
         let sends: Vec<SendRecord> = std::iter::successors(Some(send.clone()), replaced).collect();
         let mut found = None;
@@ -171,7 +174,7 @@ impl MessageService {
     }
 
     /// The same for a message that was sent below format 8.
-    async fn carried_by_replay(&self, customer: Customer, send: SendRecord) -> Result<Option<Carried>, AskError> {
+    async fn carried_by_replay(&self, customer: Customer, send: SendRecord) -> Result<Option<EnrolmentData>, AskError> {
         let recorded = recorded(&self.customers, customer.id()).await?;
         let World { library, settings, cluster, .. } = self.customers.world();
         let found = blocking(move || {

@@ -80,7 +80,7 @@ impl Start {
         let runs = enrolments.runs.get(journey, key);
         let own: Vec<_> = ids.filter_map(|id| Some(EnrolmentId::derive(id, journey, key, runs?.last))).collect();
         let sends = own.iter().flat_map(|enrolment| ledger.sends().for_enrolment(*enrolment));
-        let sends = sends.filter(|send| !ledger.is_requested(send.id));
+        let sends = sends.filter(|send| !ledger.is_resend_or_retry(send.id));
         if let Some(send) = sends.min_by_key(|send| (send.decided_at, !send.may_arrive(), send.id)) {
             return Ok(with_message(&send));
         }

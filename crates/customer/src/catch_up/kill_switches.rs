@@ -1,7 +1,7 @@
 //! Kill switches in the catch-up after a restore: each step is decided under the switches that were on at the step's
 //! time.
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::reason::ReasonCode;
 use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
@@ -31,7 +31,7 @@ pub(crate) fn settings_at(settings: &DecisionSettings, at: Timestamp) -> Decisio
 }
 
 /// Whether a send or an enrolment waits for the end of a pause or kill switch, which may no longer exist.
-pub(crate) fn waits_for_pause_end(ledger: &Ledger, enrolments: &Enrolments) -> bool {
+pub(crate) fn waits_for_pause_end(ledger: &SendLedger, enrolments: &Enrolments) -> bool {
     let is_held = |send: &OutboundMessage| match &send.state {
         SendState::Deferred { reason, .. }
         | SendState::Attempting { hold: Some(AttemptDeferral { reason, .. }), .. } => {

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Carried, Intent, Ledger};
+use baton_governance::{EnrolmentData, SendIntent, SendLedger};
 use baton_model::conversation::{ACTION_MARK, AGENT_REPLY_ID, AgentAction, ConversationState, is_cancellable};
 use baton_model::event::Event;
 use baton_model::history::StoredEvent;
@@ -69,7 +69,7 @@ fn check_allowed(turn: &Turn<'_>, action: AgentAction, agent: &Owner, seen_revis
     let colleague = conversation.owner.as_ref().filter(|owner| *owner != agent);
     let is_full = || {
         turn.state.ledger.pending().filter(|send| send.kind.category == Category::Transactional).count()
-            >= Ledger::PENDING_MAX
+            >= SendLedger::PENDING_MAX
     };
     Err(AbortReason::Refused(match (action, colleague) {
         (AgentAction::Note, _) => return Ok(()),
@@ -92,7 +92,7 @@ fn check_allowed(turn: &Turn<'_>, action: AgentAction, agent: &Owner, seen_revis
 /// links the event to the send.
 fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
     let channel = turn.current.taxonomy.channels.get(event.properties.text("channel")?)?.clone();
-    let intent = Intent {
+    let intent = SendIntent {
         enrolment: event.message_id.as_str().parse().ok()?,
         journey: AGENT_REPLY_ID.parse().ok()?,
         version: turn.current.version,
@@ -101,7 +101,7 @@ fn send_reply(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) -> Option<()> {
     };
     let window = conversation::edit(turn).whatsapp.as_ref().filter(|_| channel.kind == ChannelKind::Whatsapp);
     let defer_base = window.map_or(event.occurred_at, |(opened_at, _)| *opened_at);
-    let carried = Carried { event: Arc::clone(event), context: None };
+    let carried = EnrolmentData { event: Arc::clone(event), context: None };
     let (id, decided) = turn.govern(|ledger, policy_context, _| {
         baton_governance::send_detached(&intent, &channel.id, carried, defer_base, ledger, policy_context)
     })?;

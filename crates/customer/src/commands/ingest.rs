@@ -6,7 +6,7 @@ mod timing;
 
 use std::sync::Arc;
 
-use baton_governance::{Provenance, Trust};
+use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY, Trigger};
 use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
 use baton_model::event::{Event, EventWarning};
@@ -176,7 +176,7 @@ fn update_profile(
         let mut event = event.clone();
         event.traits.retain(|name, _| !turn.state.profile.traits.contains_key(name));
         merge::profile::after_visitor_event(turn, event, moment)
-    } else if provenance.trust == Trust::Browser {
+    } else if provenance.trust == EventTrust::Browser {
         merge::profile::after_visitor_event(turn, event.clone(), moment)
     } else {
         dismiss(turn, event);

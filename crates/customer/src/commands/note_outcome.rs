@@ -4,7 +4,7 @@
 //! No step runs. The enrolment that waits for the send is marked as faulted, and continues after a publish or when an
 //! operator resumes the customer.
 
-use baton_governance::{Asked, Attempt, AttemptOutcome};
+use baton_governance::{AttemptId, AttemptOutcome, ProviderReply};
 use baton_model::ids::SendId;
 use baton_model::send::OutboundMessage;
 
@@ -20,9 +20,9 @@ const FAULT_DETAIL: &str = "the message reached a final state, but deciding the 
 pub(super) fn run(
     turn: &mut Turn<'_>,
     send: SendId,
-    attempt: Option<Attempt>,
+    attempt: Option<AttemptId>,
     outcome: &AttemptOutcome,
-    provider_reply: Asked,
+    provider_reply: ProviderReply,
 ) -> Result<CommandResponse, AbortReason> {
     if !settle::is_new_outcome(turn, send, attempt, outcome) {
         return Err(AbortReason::Unknown);
@@ -31,10 +31,10 @@ pub(super) fn run(
     let decided = turn
         .govern(|ledger, policy_context, _| baton_governance::settle(send, outcome.clone(), ledger, policy_context));
     turn.record_send_decisions(decided);
-    if let AttemptOutcome::Answered(answer) = outcome {
+    if let AttemptOutcome::Responded(answer) = outcome {
         call::on_response(turn, send, answer);
     }
-    fault_waiting_enrolment(turn, send, matches!(outcome, AttemptOutcome::Answered(_)));
+    fault_waiting_enrolment(turn, send, matches!(outcome, AttemptOutcome::Responded(_)));
     Ok(CommandResponse::Done)
 }
 
@@ -42,7 +42,7 @@ pub(super) fn run(
 /// faulted at the step that the response led to. An enrolment that is already finishing exits with the next input.
 pub(super) fn fault_waiting_enrolment(turn: &mut Turn<'_>, send: SendId, has_response: bool) {
     let Some(send) = turn.state.ledger.get(send).filter(OutboundMessage::is_final) else { return };
-    if turn.state.ledger.is_requested(send.id) {
+    if turn.state.ledger.is_resend_or_retry(send.id) {
         return;
     }
     let waits = |enrolment: &&mut Enrolment| {

@@ -22,7 +22,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, drop: bool) -> CommandRespo
     let carried = permit::enrolment_data(turn, send);
     let permitted = if drop { permit::preview_permit(turn, send) } else { None };
     let decided = turn.govern(|ledger, policy_context, budget| {
-        baton_governance::overdue(send, drop, carried, ledger, policy_context, budget)
+        baton_governance::resolve_overdue(send, drop, carried, ledger, policy_context, budget)
     });
     turn.record_send_decisions(decided);
     let known = turn.state.ledger.get(send);

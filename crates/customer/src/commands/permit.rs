@@ -5,7 +5,7 @@ pub(crate) mod correction;
 
 use std::sync::Arc;
 
-use baton_governance::{Attempt, Carried, PermitAnswer as Governed, Provenance, StepValues};
+use baton_governance::{AttemptId, EnrolmentData, PermitVerdict as Governed, Provenance, StepValues};
 use baton_journey::definitions::Definitions;
 use baton_journey::recommender::Recommender;
 use baton_journey::step::StepKind;
@@ -65,7 +65,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
     let carried = enrolment_data(turn, send);
     let preview = preview_for_checks(turn, send);
     let values = StepValues {
-        context: carried.as_ref().map(Carried::context),
+        context: carried.as_ref().map(EnrolmentData::context),
         vars: preview.as_ref().filter(|preview| !preview.lacks_items).map(|preview| &preview.vars),
         lacks_recipient: preview
             .as_ref()
@@ -76,7 +76,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
         baton_governance::permit(send, values, ledger, policy_context, budget)
     });
     let failures = turn.budget.failures();
-    let mut response = match permit.answer {
+    let mut response = match permit.verdict {
         Governed::Granted { attempt, record_first } => grant(turn, send, carried.as_ref(), attempt, record_first),
         Governed::Refused { reason, .. } => PermitResponse::Refused(reason),
         Governed::Gone => PermitResponse::Gone,
@@ -85,12 +85,12 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
         permitted.revealed = revealed_fields(turn, permitted, carried);
     }
     if turn.budget.failures() == failures {
-        turn.record_send_decisions(permit.decided);
+        turn.record_send_decisions(permit.decision);
     } else if let Some(OutboundMessage { enrolment, .. }) = before.get(send) {
         // A variable was too expensive to evaluate, so the permit is revoked.
         let reason = EnrolmentExit::too_expensive().reason;
         turn.state.ledger = before;
-        if !turn.state.ledger.is_requested(send) {
+        if !turn.state.ledger.is_resend_or_retry(send) {
             exits::exit(turn, enrolment, EnrolmentExit::too_expensive());
         }
         cancel(turn, send, &reason);
@@ -102,8 +102,12 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, epoch: Epoch) -> Result<Com
 
 /// Evaluates a permit's variables again with the sensitive values, if the enrolment has any. Inbox messages and the
 /// responses to calls are stored, so they keep the placeholders.
-fn revealed_fields(turn: &mut Turn<'_>, permitted: &DeliveryPermit, carried: &Carried) -> Option<Box<RevealedFields>> {
-    let values = Provenance::of(&carried.event).sensitive;
+fn revealed_fields(
+    turn: &mut Turn<'_>,
+    permitted: &DeliveryPermit,
+    carried: &EnrolmentData,
+) -> Option<Box<RevealedFields>> {
+    let values = Provenance::from_event(&carried.event).sensitive;
     if values.0.is_empty()
         || permitted.call.is_some()
         || turn.current.taxonomy.channels.get(&permitted.channel)?.kind == ChannelKind::Inbox
@@ -112,8 +116,10 @@ fn revealed_fields(turn: &mut Turn<'_>, permitted: &DeliveryPermit, carried: &Ca
     }
     let event =
         StoredEvent { properties: values.reveal(&carried.event.properties), ..StoredEvent::clone(&carried.event) };
-    let carried =
-        Carried { event: Arc::new(event), context: carried.context.as_ref().map(|context| values.reveal(context)) };
+    let carried = EnrolmentData {
+        event: Arc::new(event),
+        context: carried.context.as_ref().map(|context| values.reveal(context)),
+    };
     let PermitResponse::Given(whole) = grant(turn, permitted.send, Some(&carried), permitted.attempt, false) else {
         return None;
     };
@@ -137,7 +143,7 @@ pub(crate) fn is_guard_false(turn: &mut Turn<'_>, send: SendId) -> bool {
         !turn
             .evaluate(
                 guard,
-                EvaluationView { context: carried.as_ref().map(Carried::context), ..EvaluationView::default() },
+                EvaluationView { context: carried.as_ref().map(EnrolmentData::context), ..EvaluationView::default() },
             )
             .value
     })
@@ -161,16 +167,16 @@ fn cancel(turn: &mut Turn<'_>, send: SendId, reason: &Reason) {
 
 /// Returns the entry event and context that a message is rendered from. A resend has its own copy, and other sends use
 /// their enrolment's.
-pub(super) fn enrolment_data(turn: &Turn<'_>, send: SendId) -> Option<Carried> {
-    if let Some(resend) = turn.state.ledger.resends().get(&send) {
-        return resend.carried.clone();
+pub(super) fn enrolment_data(turn: &Turn<'_>, send: SendId) -> Option<EnrolmentData> {
+    if let Some(resend) = turn.state.ledger.detached().get(&send) {
+        return resend.enrolment_data.clone();
     }
     turn.enrolment(turn.state.ledger.get(send)?.enrolment).map(Enrolment::render_data)
 }
 
 /// Returns what a permit would contain now, without checking whether the send may go out.
 pub(crate) fn preview_permit(turn: &mut Turn<'_>, send: SendId) -> Option<DeliveryPermit> {
-    let attempt = Attempt { epoch: turn.environment.epoch, number: 1, failed: 0 };
+    let attempt = AttemptId { epoch: turn.environment.epoch, number: 1, failed: 0 };
     let carried = enrolment_data(turn, send);
     match grant(turn, send, carried.as_ref(), attempt, false) {
         PermitResponse::Given(permitted) => Some(*permitted),
@@ -215,7 +221,7 @@ fn device(turn: &mut Turn<'_>, send: &OutboundMessage) -> Option<(String, Device
         return None;
     }
     turn.govern(|ledger, policy_context, _| {
-        baton_governance::device_of(send, ledger, policy_context)
+        baton_governance::target_device(send, ledger, policy_context)
             .map(|(token, device)| (token.to_owned(), device.clone()))
     })
 }
@@ -231,8 +237,8 @@ fn lacks_items(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
 fn grant(
     turn: &mut Turn<'_>,
     id: SendId,
-    carried: Option<&Carried>,
-    attempt: Attempt,
+    carried: Option<&EnrolmentData>,
+    attempt: AttemptId,
     record_first: bool,
 ) -> PermitResponse {
     with_trusted_addresses(turn, step_and_template(turn, id), carried, |turn, carried| {
@@ -243,8 +249,8 @@ fn grant(
 fn assemble(
     turn: &mut Turn<'_>,
     id: SendId,
-    carried: Option<&Carried>,
-    attempt: Attempt,
+    carried: Option<&EnrolmentData>,
+    attempt: AttemptId,
     record_first: bool,
 ) -> PermitResponse {
     let Some(send) = turn.state.ledger.get(id) else {
@@ -277,7 +283,7 @@ fn assemble(
         let view = EvaluationView {
             journey: journey.as_deref(),
             provenance: Some(&provenance),
-            context: carried.map(Carried::context),
+            context: carried.map(EnrolmentData::context),
             ..EvaluationView::default()
         };
         vars.extend(variables(turn, message, view));
@@ -318,12 +324,12 @@ fn assemble(
 
 /// The fields of a permit that are not copied from the send or the profile.
 struct PermitContents {
-    attempt: Attempt,
+    attempt: AttemptId,
     record_first: bool,
     address: String,
     device: Option<Device>,
     providers: Vec<String>,
-    carried: Option<Carried>,
+    carried: Option<EnrolmentData>,
     vars: Fields,
     lacks_items: bool,
     tracking: Option<Tracking>,

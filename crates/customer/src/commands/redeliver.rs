@@ -39,7 +39,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, retry: bool, by: Owner) -> 
 fn readdress(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let send = turn.state.ledger.get(id)?;
     let event = super::resend::with_corrected_address(turn, &send, &super::permit::enrolment_data(turn, id)?.event);
-    match Arc::make_mut(&mut turn.state.ledger).carried_mut(id) {
+    match Arc::make_mut(&mut turn.state.ledger).enrolment_data_mut(id) {
         Some(carried) => carried.event = event,
         None => turn.enrolment_mut(send.enrolment)?.event = event,
     }

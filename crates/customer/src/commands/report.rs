@@ -93,7 +93,7 @@ fn apply_status(turn: &mut Turn<'_>, send: SendId, change: &StatusChange<'_>) {
     let before = turn.state.ledger.get(send);
     let reported =
         turn.govern(|ledger, policy_context, _| baton_governance::report(send, status, at, ledger, policy_context));
-    turn.record_send_decisions(reported.decided);
+    turn.record_send_decisions(reported.decision);
     if let Some(send) = turn.state.ledger.get(send).filter(|send| send.kind.is_to_customer()) {
         if matches!(status, MessageStatus::Complained | MessageStatus::Unsubscribed) {
             reclaim_address(turn, &send);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Carried, Ledger, Messages, Provenance, Strategy};
+use baton_governance::{ChannelStrategy, EnrolmentData, MessageLookup, Provenance, SendLedger};
 use baton_journey::document::DocumentKind;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::CALL;
@@ -35,7 +35,7 @@ pub(crate) struct ResendArgs {
 pub(super) fn run(
     turn: &mut Turn<'_>,
     (send, again): (SendId, SendId),
-    carried: Option<Carried>,
+    carried: Option<EnrolmentData>,
     request: &ResendArgs,
 ) -> Result<CommandResponse, AbortReason> {
     if turn.state.ledger.get(again).is_some() {
@@ -52,8 +52,8 @@ pub(super) fn run(
     let is_retry = again == send.retry();
     if is_retry { check_retry(turn, &original) } else { check_resend(turn, &original) }
         .map_err(AbortReason::Refused)?;
-    if turn.state.ledger.pending().len() >= Ledger::PENDING_MAX {
-        let why = format!("the customer already has {} pending messages: try again later", Ledger::PENDING_MAX);
+    if turn.state.ledger.pending().len() >= SendLedger::PENDING_MAX {
+        let why = format!("the customer already has {} pending messages: try again later", SendLedger::PENDING_MAX);
         return Err(AbortReason::Refused(why));
     }
     let Some(carried) = carried else {
@@ -66,7 +66,7 @@ pub(super) fn run(
         let why = format!("cannot render the message again: `{name}` is sensitive and is not kept; send a new message");
         return Err(AbortReason::Refused(why));
     }
-    if carried.weight() > turn.state.remaining_bytes() {
+    if carried.size_bytes() > turn.state.remaining_bytes() {
         let why = "cannot render the message again: the customer's stored state has reached its size limit";
         return Err(AbortReason::Refused(why.to_owned()));
     }
@@ -77,7 +77,7 @@ pub(super) fn run(
         let carried = carried.clone();
         HistoryInput::Resent { send, again, carried, by, reason }
     });
-    let carried = Carried { event: with_corrected_address(turn, &original, &carried.event), ..carried };
+    let carried = EnrolmentData { event: with_corrected_address(turn, &original, &carried.event), ..carried };
     let version = turn.current.version;
     let decided = turn.govern(|ledger, policy_context, _| {
         if is_retry {
@@ -99,10 +99,10 @@ pub(super) fn with_corrected_address(
     send: &OutboundMessage,
     event: &Arc<StoredEvent>,
 ) -> Arc<StoredEvent> {
-    let mut provenance = Provenance::of(event);
+    let mut provenance = Provenance::from_event(event);
     let profile = &turn.state.profile;
     let channel = turn.current.taxonomy.channels.get(&send.kind.channel);
-    let channel = channel.filter(|channel| !provenance.is_guest() && provenance.goes_elsewhere(channel, profile));
+    let channel = channel.filter(|channel| !provenance.is_guest() && provenance.overrides_address(channel, profile));
     let Some(name) = channel.and_then(|channel| channel.address_trait()) else { return Arc::clone(event) };
     let stated_at = profile.trait_times.others.get(name).or(profile.trait_times.most);
     let may_be_wrong = !matches!(send.state, SendState::Dead { .. } | SendState::RenderError { .. });
@@ -126,7 +126,7 @@ fn check_retry(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     let kind = &send.kind;
     let may_arrive = |one: &OutboundMessage| one.may_arrive() || ledger.unknown().contains_key(&one.id);
     // A retry that a check has refused can be retried too: its cause may have been fixed since.
-    let is_retry = ledger.is_requested(send.id) && !ledger.is_resend(send.id);
+    let is_retry = ledger.is_resend_or_retry(send.id) && !ledger.is_resend(send.id);
     if may_arrive(send) || !(send.state.is_failure() || send.state.is_suppressed() || is_retry) {
         return Err("cannot retry the message: it may have been delivered".to_owned());
     }
@@ -146,8 +146,9 @@ fn check_retry(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
     if kind.channel.as_str() == CALL {
         return Err("cannot retry a call to a service: only messages can be retried".to_owned());
     }
-    let replaces = |other: &OutboundMessage| other.kind.channel == kind.channel || message.strategy != Strategy::All;
-    let mut others = ledger.visit_and_resends(send.enrolment, &kind.step, send.visit).filter(replaces);
+    let replaces =
+        |other: &OutboundMessage| other.kind.channel == kind.channel || message.strategy != ChannelStrategy::All;
+    let mut others = ledger.visit_sends_and_resends(send.enrolment, &kind.step, send.visit).filter(replaces);
     others.find(may_arrive).map_or(Ok(()), |OutboundMessage { id, kind, state, .. }| {
         Err(format!("cannot retry the message: its copy {id} on channel `{}` is {}", kind.channel, state.name()))
     })
@@ -188,8 +189,9 @@ pub(super) fn deleted_document(turn: &Turn<'_>, send: &OutboundMessage) -> Optio
     let (index, step) = journey.find(&send.kind.step)?;
     let StepKind::Message(message) = &step.kind else { return None };
     // Without a segment, a live enrolment may also have taken the wrong branch, or missed its exit.
-    let is_live =
-        !send.is_final() && !turn.state.ledger.is_requested(send.id) && send.kind.category != Category::Transactional;
+    let is_live = !send.is_final()
+        && !turn.state.ledger.is_resend_or_retry(send.id)
+        && send.kind.category != Category::Transactional;
     let scope = if is_live { Path::root() } else { Path::root().field("steps").item(index.0.into()) };
     let name = (DocumentKind::Journey, journey.id.to_string());
     let segment = earlier.references.documents_of(&name).find_map(|(location, (kind, id))| {

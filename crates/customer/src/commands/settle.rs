@@ -1,6 +1,6 @@
 //! Handles the outcome of a delivery attempt.
 
-use baton_governance::{Asked, Attempt, AttemptOutcome};
+use baton_governance::{AttemptId, AttemptOutcome, ProviderReply};
 use baton_model::decision::DecisionCause;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -16,9 +16,9 @@ use crate::{CommandResponse, HistoryInput};
 pub(super) fn run(
     turn: &mut Turn<'_>,
     send: SendId,
-    attempt: Option<Attempt>,
+    attempt: Option<AttemptId>,
     outcome: &AttemptOutcome,
-    provider_reply: Asked,
+    provider_reply: ProviderReply,
 ) -> Result<CommandResponse, AbortReason> {
     if !is_new_outcome(turn, send, attempt, outcome) {
         return Err(AbortReason::Unknown);
@@ -29,7 +29,7 @@ pub(super) fn run(
         .govern(|ledger, policy_context, _| baton_governance::settle(send, outcome.clone(), ledger, policy_context));
     turn.record_send_decisions(decided);
     report::bounce_if_unreachable(turn, send, outcome);
-    if let AttemptOutcome::Answered(answer) = outcome {
+    if let AttemptOutcome::Responded(answer) = outcome {
         call::on_response(turn, send, answer);
     }
     pass::react(turn, Stimulus::Fact);
@@ -42,12 +42,12 @@ pub(super) fn record_input(
     turn: &mut Turn<'_>,
     send: SendId,
     outcome: AttemptOutcome,
-    provider_reply: Asked,
+    provider_reply: ProviderReply,
     only_noted: bool,
 ) {
     let format = turn.environment.settings.format;
     turn.open_input(DecisionCause::Outcome(send), |_| {
-        if format >= DataFormat::ATTEMPT_RESPONSES && provider_reply != Asked::default() {
+        if format >= DataFormat::ATTEMPT_RESPONSES && provider_reply != ProviderReply::default() {
             HistoryInput::Attempted { send, outcome, asked: provider_reply, only_noted }
         } else if format >= DataFormat::NOTED_OUTCOMES && only_noted {
             HistoryInput::OutcomeNoted { send, outcome }
@@ -61,9 +61,9 @@ pub(super) fn record_input(
 pub(super) fn is_new_outcome(
     turn: &Turn<'_>,
     send: SendId,
-    attempt: Option<Attempt>,
+    attempt: Option<AttemptId>,
     outcome: &AttemptOutcome,
 ) -> bool {
     let send = turn.state.ledger.get(send);
-    send.is_some_and(|send| attempt.is_none_or(|attempt| attempt.is_news(outcome, &send.state)))
+    send.is_some_and(|send| attempt.is_none_or(|attempt| attempt.would_change(outcome, &send.state)))
 }

@@ -9,7 +9,7 @@ mod messages;
 
 use std::sync::Arc;
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_journey::library::Library;
 use baton_model::decision::EnrolmentRef;
 use baton_model::ids::{DefinitionsVersion, SendId};
@@ -30,7 +30,7 @@ use crate::{
 pub struct StatsBaseline {
     is_known: bool,
     enrolments: Arc<Enrolments>,
-    ledger: Arc<Ledger>,
+    ledger: Arc<SendLedger>,
     failures: Arc<DecisionFailures>,
 }
 
@@ -140,7 +140,7 @@ impl Customer {
     }
 }
 
-fn needs_attention(ledger: &Ledger, failures: &DecisionFailures) -> bool {
+fn needs_attention(ledger: &SendLedger, failures: &DecisionFailures) -> bool {
     failures.parked.is_some() || ledger.pending().any(|send| matches!(send.state, SendState::Dead { .. }))
 }
 

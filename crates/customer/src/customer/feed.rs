@@ -5,7 +5,7 @@
 use std::fmt::Display;
 use std::sync::Arc;
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::conversation::{AgentAction, channel_type_of};
 use baton_model::decision::{DecisionOutcome, EnrolmentRef};
 use baton_model::history::{InputNumber, StoredEvent};
@@ -74,7 +74,7 @@ pub struct PermissionState {
 #[derive(Debug, Default)]
 pub struct FeedBaseline {
     profile: Arc<Profile>,
-    ledger: Arc<Ledger>,
+    ledger: Arc<SendLedger>,
     enrolments: Arc<Enrolments>,
     alias_count: usize,
 }

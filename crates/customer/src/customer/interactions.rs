@@ -12,8 +12,11 @@ impl Customer {
     /// Returns the local hours at which the customer interacted, and their messages up to `sent_by`. `zone` applies if
     /// their own time zone is unknown.
     pub fn interactions(&self, zone: &TimeZone, sent_by: Timestamp) -> History {
-        let mut messages = interactions::messages(&self.state.ledger, sent_by);
+        let mut messages = interactions::by_message(&self.state.ledger, sent_by);
         messages.retain(|(channel, _)| channel.as_str() != CALL);
-        History { hours: interactions::hours(&self.state.ledger, self.state.zone.get().unwrap_or(zone)), messages }
+        History {
+            hours: interactions::local_hours(&self.state.ledger, self.state.zone.get().unwrap_or(zone)),
+            messages,
+        }
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::Intent;
+use baton_governance::SendIntent;
 use baton_journey::journey::Journey;
 use baton_journey::step::{Step, StepKind};
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
@@ -92,7 +92,7 @@ impl Customer {
         let decided = turn.govern(|ledger, policy_context, budget| {
             baton_governance::decide(&intents, ledger, policy_context, budget)
         });
-        let own = decided.decided.iter().filter(|decided| decided.enrolment == enrolment);
+        let own = decided.decisions.iter().filter(|decided| decided.enrolment == enrolment);
         let best = own.filter_map(|decided| outcome_from_verdict(&decided.verdict)).min();
         let best = best.unwrap_or_else(|| PredictedOutcome::NotSent(ReasonCode::Unreachable.as_str().to_owned()));
         let guard = if let StepKind::Message(message) = &step.kind { message.guard.as_ref() } else { None };
@@ -131,10 +131,10 @@ pub(super) fn outcome_from_verdict(verdict: &DecisionOutcome) -> Option<Predicte
     }
 }
 
-fn intent(turn: &Turn<'_>, journey: &Journey, step: &Step) -> Intent {
+fn intent(turn: &Turn<'_>, journey: &Journey, step: &Step) -> SendIntent {
     // No real enrolment has this run number, so the id cannot collide.
     let enrolment = EnrolmentId::derive(turn.id, &journey.id, None, Run(u32::MAX));
-    Intent {
+    SendIntent {
         enrolment,
         journey: journey.id.clone(),
         version: turn.current.version,

@@ -33,8 +33,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::Customer;
 use crate::{
-    Asked, AttemptOutcome, CommandResponse, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings,
-    IngestVerdict, OutboxChange, TimerChange, TimerKey, WaitState,
+    AttemptOutcome, CommandResponse, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings, IngestVerdict,
+    OutboxChange, ProviderReply, TimerChange, TimerKey, WaitState,
 };
 
 /// A journey that starts on `Signed Up`, waits for a day and ends.
@@ -67,7 +67,7 @@ steps:
 
 /// Returns the command which reports that the provider `relay` accepted the send.
 fn settle_as_accepted(send: SendId) -> CustomerCommand {
-    let reply = Asked { provider: "relay".to_owned(), answer: "250 OK".to_owned(), extra_parts: 0 };
+    let reply = ProviderReply { provider: "relay".to_owned(), response: "250 OK".to_owned(), extra_parts: 0 };
     CustomerCommand::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, asked: reply }
 }
 

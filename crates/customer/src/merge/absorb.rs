@@ -106,14 +106,14 @@ fn complete(turn: &mut Turn<'_>, claim: MergeClaim, state: &MergeHandover) {
 }
 
 fn absorb_sends(turn: &mut Turn<'_>, state: &MergeHandover) {
-    if state.ledger == baton_governance::Ledger::default() {
+    if state.ledger == baton_governance::SendLedger::default() {
         return;
     }
     // A late bounce is about the address that the message went to.
     let mut ledger = state.ledger.clone();
     for channel in turn.current.taxonomy.channels.values() {
         if let Some(address) = address_hash(channel, &state.profile) {
-            ledger.note_address(&channel.id, address);
+            ledger.backfill_address(&channel.id, address);
         }
     }
     // The primary's released marketing messages must pass the frequency caps again, which now include the secondary's

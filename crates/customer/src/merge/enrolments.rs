@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::mem;
 use std::sync::Arc;
 
-use baton_governance::{Provenance, Trust};
+use baton_governance::{EventTrust, Provenance};
 use baton_journey::journey::ReentryPolicy;
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
@@ -71,7 +71,7 @@ fn restrict_trust(turn: &Turn<'_>, theirs: &mut Enrolments, visitor: &CustomerId
     let guest = super::profile::is_stranger(turn, profile)
         .then(|| provenance::for_guest(turn, visitor.clone(), &profile.trusted().traits));
     for (_, enrolment) in theirs.live.iter_mut() {
-        let mut provenance = Provenance { trust: Trust::Browser, ..enrolment.provenance() };
+        let mut provenance = Provenance { trust: EventTrust::Browser, ..enrolment.provenance() };
         if let Some(mut guest) = guest.clone().filter(|_| is_transactional(turn, enrolment)) {
             guest.traits.extend(provenance.traits);
             provenance = Provenance { traits: guest.traits, trust: guest.trust, ..provenance };
@@ -168,7 +168,7 @@ fn end_duplicate(turn: &mut Turn<'_>, id: EnrolmentId, reason: &Reason) {
                 && theirs.trust != own.trust
         };
         let is_specific = !enrolment.context().is_empty() || !own.traits.is_empty();
-        turn.state.ledger.is_awaited(id) || (is_specific && !turn.state.enrolments.live.values().any(is_twin))
+        turn.state.ledger.has_pending_sends(id) || (is_specific && !turn.state.enrolments.live.values().any(is_twin))
     };
     if turn.enrolment(id).is_some_and(|enrolment| is_transactional(turn, enrolment) && is_owed(enrolment)) {
         return;

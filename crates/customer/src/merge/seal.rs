@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Ledger, Provenance};
+use baton_governance::{Provenance, SendLedger};
 use baton_model::history::StoredEvent;
 use baton_model::ids::SendId;
 use baton_model::profile::Profile;
@@ -89,7 +89,7 @@ pub(crate) fn expire_claim(turn: &mut Turn<'_>) {
 
 /// Returns the state for the primary. Sends in the outbox are deferred, because they must pass the primary's checks.
 pub(crate) fn handover(state: &CustomerState, at: Timestamp) -> MergeHandover {
-    let mut ledger = Ledger::clone(&state.ledger);
+    let mut ledger = SendLedger::clone(&state.ledger);
     defer_released(&mut ledger, at, is_undelivered);
     MergeHandover {
         version: state.head.version,
@@ -105,7 +105,7 @@ pub(crate) fn handover(state: &CustomerState, at: Timestamp) -> MergeHandover {
 pub(super) fn without_sensitive(state: &Arc<MergeHandover>) -> Arc<MergeHandover> {
     let mut kept = Arc::clone(state);
     let strip = |event: &Arc<StoredEvent>| {
-        let provenance = Provenance::of(event);
+        let provenance = Provenance::from_event(event);
         (!provenance.sensitive.0.is_empty()).then(|| provenance.without_sensitive().attach(event))
     };
     for (id, enrolment) in &state.enrolments.live {
@@ -113,9 +113,9 @@ pub(super) fn without_sensitive(state: &Arc<MergeHandover>) -> Arc<MergeHandover
             Arc::make_mut(&mut kept).enrolments.live.insert(*id, Enrolment { event, ..enrolment.clone() });
         }
     }
-    for (send, resend) in state.ledger.resends() {
-        if let Some(event) = resend.carried.as_ref().and_then(|carried| strip(&carried.event))
-            && let Some(carried) = Arc::make_mut(&mut kept).ledger.carried_mut(*send)
+    for (send, resend) in state.ledger.detached() {
+        if let Some(event) = resend.enrolment_data.as_ref().and_then(|carried| strip(&carried.event))
+            && let Some(carried) = Arc::make_mut(&mut kept).ledger.enrolment_data_mut(*send)
         {
             carried.event = event;
         }
@@ -125,7 +125,7 @@ pub(super) fn without_sensitive(state: &Arc<MergeHandover>) -> Arc<MergeHandover
 
 /// Makes the selected sends of the outbox pass their checks again, and returns their ids.
 pub(super) fn defer_released(
-    ledger: &mut Ledger,
+    ledger: &mut SendLedger,
     at: Timestamp,
     is_selected: impl Fn(&OutboundMessage) -> bool,
 ) -> Vec<SendId> {

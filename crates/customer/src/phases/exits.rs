@@ -195,8 +195,8 @@ pub(crate) fn complete(turn: &mut Turn<'_>, id: EnrolmentId, ending: EnrolmentEx
     let ledger = &turn.state.ledger;
     let has_exits = || turn.enrolment(id).and_then(|it| turn.journey_of(it)).is_some_and(|it| !it.exits.is_empty());
     let is_only_overdue =
-        || ledger.pending().all(|send| send.enrolment != id || ledger.resends().contains_key(&send.id));
-    if ledger.is_awaited(id) && (!is_only_overdue() || has_exits()) {
+        || ledger.pending().all(|send| send.enrolment != id || ledger.detached().contains_key(&send.id));
+    if ledger.has_pending_sends(id) && (!is_only_overdue() || has_exits()) {
         if let Some(enrolment) = turn.enrolment_mut(id) {
             enrolment.position.waiting = WaitState::Finishing { reason: ending.name, goal: ending.goal };
         }

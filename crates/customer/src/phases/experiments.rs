@@ -75,7 +75,7 @@ pub(super) fn join_trial(turn: &mut Turn<'_>, policy: &PolicyId) {
     let zone = turn.state.zone.get().unwrap_or(&turn.environment.settings.fallback_zone);
     let held_out = design.waives(turn.id);
     let until = Some(design.within.after(turn.at, zone));
-    let weighting = Arc::new(Weighting::Trial { design: design.design(), waived: to_parts(design.share) });
+    let weighting = Arc::new(Weighting::Trial { design: design.design_key(), waived: to_parts(design.share) });
     let stratum = Some(TrialStratum { version: DefinitionsVersion(0), weighting, until });
     let trial = UnitTrial {
         stratum,

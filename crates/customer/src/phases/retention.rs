@@ -7,7 +7,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
 use baton_model::ids::SendId;
@@ -87,16 +87,14 @@ pub(crate) fn apply(turn: &mut Turn<'_>) -> ExpiredRows {
         sends = expire_sends(turn, expired_until);
         affects_rules = turn.state.ledger.sends().len() < known;
     }
-    if turn.state.ledger.sends().ended().len() > Ledger::ENDED_MAX {
+    if turn.state.ledger.sends().ended().len() > SendLedger::ENDED_MAX {
         let enrolments = Arc::clone(&turn.state.enrolments);
         let is_awaited = |send: &OutboundMessage| is_newest_visit(&enrolments, send);
         // Nothing counts the surplus sends, so removing them is not a changed fact.
         let changed_facts = turn.changed_facts.sends;
-        sends.extend(
-            turn.govern(|ledger, policy_context, _| {
-                baton_governance::forget_surplus(ledger, policy_context, is_awaited)
-            }),
-        );
+        sends.extend(turn.govern(|ledger, policy_context, _| {
+            baton_governance::evict_surplus_sends(ledger, policy_context, is_awaited)
+        }));
         turn.changed_facts.sends = changed_facts;
     }
     // Only removal by age re-evaluates all rules. A full history loses an event with nearly every new one, so rules
@@ -205,7 +203,7 @@ fn expire_sends(turn: &mut Turn<'_>, expired_until: Timestamp) -> Vec<SendId> {
         send.counted_at().unwrap_or(send.decided_at) >= needed_since || is_newest_visit(&enrolments, send)
     };
     let expired = turn.govern(|ledger, policy_context, _| {
-        baton_governance::forget_old(ledger, policy_context, expired_until..before, is_needed)
+        baton_governance::expire_old_sends(ledger, policy_context, expired_until..before, is_needed)
     });
     // No rule reads the inbox, and the caller knows whether sends were removed.
     turn.changed_facts.sends = changed_facts;

@@ -1,7 +1,7 @@
 //! Runs *rounds*. In each, the runnable enrolments execute steps up to their next wait, and governance (consent and
 //! policy checks) then decides all their messages together. That may make enrolments runnable again.
 
-use baton_governance::Decisions;
+use baton_governance::RoundResult;
 use baton_model::ids::EnrolmentId;
 
 use super::enrolments::in_priority_order;
@@ -49,7 +49,7 @@ fn is_runnable(turn: &Turn<'_>, id: EnrolmentId) -> bool {
 /// without sends, because governance tracks when suppression rules start and stop applying.
 fn govern(turn: &mut Turn<'_>) -> bool {
     let intents = std::mem::take(&mut turn.intents);
-    let Decisions { decided, tried } = turn
+    let RoundResult { decisions: decided, triggered_trials: tried } = turn
         .govern(|ledger, policy_context, budget| baton_governance::decide(&intents, ledger, policy_context, budget));
     turn.record_send_decisions(decided);
     for policy in &tried {

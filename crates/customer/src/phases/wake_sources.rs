@@ -42,7 +42,7 @@ fn missing(turn: &Turn<'_>, enrolment: &Enrolment) -> Option<&'static str> {
             (!waits).then_some("it is waiting for messages that have already finished")
         }
         WaitState::Finishing { .. } => {
-            let pending = turn.state.ledger.is_awaited(enrolment.id);
+            let pending = turn.state.ledger.has_pending_sends(enrolment.id);
             // If the decision left changes unhandled, the next input ends the enrolment.
             (!pending && !turn.state.enrolments.has_stale_rules)
                 .then_some("its messages have finished, but it has not exited")

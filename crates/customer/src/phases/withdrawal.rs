@@ -61,6 +61,6 @@ fn has_had_effect(turn: &Turn<'_>, enrolment: &Enrolment) -> bool {
     let was_done = |step: &Step| {
         matches!(step.kind, StepKind::Emit(_) | StepKind::UpdateProfile(_)) && enrolment.visits.contains_key(&step.id)
     };
-    ledger.sends().iter().any(|send| send.kind.journey == enrolment.journey && ledger.may_have_left(&send))
+    ledger.sends().iter().any(|send| send.kind.journey == enrolment.journey && ledger.may_have_been_sent(&send))
         || turn.journey_of(enrolment).is_none_or(|journey| journey.steps.iter().any(was_done))
 }

@@ -6,7 +6,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_governance::destination::stated_country;
 use baton_model::address::AddressHash;
 use baton_model::profile::{BlockedAddress, FormerAddress, Profile};
@@ -25,7 +25,7 @@ pub(crate) const UNREGISTERED: &str = "unregistered";
 const BARRED_MAX: usize = 20;
 
 /// Moves suppressions and labels sends, for each channel whose address differs between `before` and `after`.
-pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut Arc<Ledger>, taxonomy: &Taxonomy) {
+pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut Arc<SendLedger>, taxonomy: &Taxonomy) {
     for channel in taxonomy.channels.values() {
         if channel.address(before) == channel.address(after) {
             continue;
@@ -41,7 +41,7 @@ pub(super) fn apply_changes(before: &Profile, after: &mut Profile, ledger: &mut 
                 bar(after, BlockedAddress { channel: channel.id.clone(), address: old, stated });
             }
             if ledger.sends().any_lacks_address(&channel.id) {
-                Arc::make_mut(ledger).note_address(&channel.id, old);
+                Arc::make_mut(ledger).backfill_address(&channel.id, old);
             }
         }
         let is_new = |barred: &BlockedAddress| barred.channel == channel.id && Some(barred.address) == new;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use baton_governance::Carried;
+use baton_governance::EnrolmentData;
 use baton_journey::library::Library;
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, EnrolmentId, Run};
@@ -29,7 +29,7 @@ pub fn recover_enrolment_data(
     versions: Arc<Library>,
     cluster: ClusterId,
     settings: &DecisionSettings,
-) -> Result<Option<Carried>, ReplayLimitError> {
+) -> Result<Option<EnrolmentData>, ReplayLimitError> {
     let is_truncated = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
     let before = if is_truncated {
         approximate_initial_state(customer, &recorded.inputs)
@@ -61,7 +61,7 @@ pub fn recover_enrolment_data(
         replay.replay_input(input)?;
     }
     let replayed = replay.customer.sections();
-    let of_overdue = replayed.ledger.resends().get(&id).and_then(|overdue| overdue.carried.clone());
+    let of_overdue = replayed.ledger.detached().get(&id).and_then(|overdue| overdue.enrolment_data.clone());
     Ok(of_overdue.or_else(|| replayed.enrolments.live.get(&send.enrolment).map(Enrolment::render_data)).or(from_live))
 }
 

@@ -23,7 +23,7 @@ impl RecordedHistory {
         let derived: BTreeMap<SendId, SendId> = ledger
             .sends()
             .iter()
-            .filter(|send| !ledger.is_requested(send.id))
+            .filter(|send| !ledger.is_resend_or_retry(send.id))
             .map(|send| {
                 (send.id, SendId::derive(lineage, send.enrolment, &send.kind.step, send.visit, &send.kind.channel))
             })

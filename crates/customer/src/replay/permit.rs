@@ -78,7 +78,7 @@ pub(super) fn permit_position(inputs: &[HistoryRow], send: SendId) -> Option<usi
                 match outcome {
                     // The permit was returned without contacting a provider.
                     _ if outcome.returns_permit() => requested = None,
-                    _ if outcome.is_taken() => accepted = requested,
+                    _ if outcome.is_accepted() => accepted = requested,
                     _ => attempted = requested,
                 }
             }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::Carried;
+use baton_governance::EnrolmentData;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId, Run, Visit};
 use baton_model::small_map::SmallMap;
@@ -81,7 +81,7 @@ impl Enrolment {
     }
 
     /// Returns the event and context that its messages are rendered from.
-    pub fn render_data(&self) -> Carried {
-        Carried { event: Arc::clone(&self.event), context: self.context.clone() }
+    pub fn render_data(&self) -> EnrolmentData {
+        EnrolmentData { event: Arc::clone(&self.event), context: self.context.clone() }
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::history::InputNumber;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::Profile;
@@ -104,7 +104,7 @@ pub struct MergeHandover {
     /// Its enrolments, entry counts and experiments.
     pub enrolments: Enrolments,
     /// Its sends. None is in the outbox.
-    pub ledger: Ledger,
+    pub ledger: SendLedger,
     /// Its own aliases.
     pub aliases: Vec<MergeClaim>,
 }

@@ -3,7 +3,7 @@
 //! Only data from events can be large, so only entries, context updates and captures are refused at the limit. The
 //! event itself is accepted, and timers, outcomes and withdrawals are never refused.
 
-use baton_governance::Carried;
+use baton_governance::EnrolmentData;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::value::EncodedFields;
@@ -47,9 +47,9 @@ impl CustomerState {
             + enrolments.served.len()
             + self.segments.members.len()
             + self.timers.armed.len();
-        let resends = self.ledger.resends().values().filter_map(|resend| resend.carried.as_ref());
-        let sends = self.ledger.sends().len() * SEND_WEIGHT + resends.map(Carried::weight).sum::<usize>();
-        self.profile.weight() + live + facts * FACT_WEIGHT + sends + self.ledger.contents().weight()
+        let resends = self.ledger.detached().values().filter_map(|resend| resend.enrolment_data.as_ref());
+        let sends = self.ledger.sends().len() * SEND_WEIGHT + resends.map(EnrolmentData::size_bytes).sum::<usize>();
+        self.profile.weight() + live + facts * FACT_WEIGHT + sends + self.ledger.contents().size_bytes()
     }
 }
 

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use baton_governance::Intent;
+use baton_governance::SendIntent;
 use baton_journey::journey::Journey;
 use baton_journey::step::StepKind;
 use baton_journey::step::call::{Call, UrlPart};
@@ -33,7 +33,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, call: &Call)
     let Some(enrolment) = turn.enrolment(step_visit.id) else {
         return StepOutcome::Error("the enrolment has ended".to_owned());
     };
-    let intent = Intent {
+    let intent = SendIntent {
         enrolment: enrolment.id,
         journey: enrolment.journey.clone(),
         version: enrolment.version,

@@ -1,7 +1,7 @@
 //! The `message` step. It requests a message from governance (the consent and policy checks), and advances according to
 //! the resulting *sends*, one per channel.
 
-use baton_governance::{Intent, VisitStatus, visit_status};
+use baton_governance::{SendIntent, VisitStatus, visit_status};
 use baton_journey::step::StepKind;
 use baton_journey::step::message::{Advance, Message, OnRefusal};
 use baton_model::ids::EnrolmentId;
@@ -20,7 +20,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, _message: &M
     let Some(enrolment) = turn.enrolment(step_visit.id) else {
         return StepOutcome::Error("the enrolment has ended".to_owned());
     };
-    let intent = Intent {
+    let intent = SendIntent {
         enrolment: enrolment.id,
         journey: enrolment.journey.clone(),
         version: enrolment.version,
@@ -89,9 +89,9 @@ fn outcome(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, message: &Message) ->
         VisitStatus::Waiting => {
             let ledger = &turn.state.ledger;
             let is_overdue = || {
-                !ledger.resends().is_empty()
+                !ledger.detached().is_empty()
                     && ledger
-                        .visit(step_visit.id, step, visit)
+                        .visit_sends(step_visit.id, step, visit)
                         .all(|send| send.is_final() || ledger.is_overdue(send.id))
             };
             (message.advance == Advance::OnDecision || is_overdue()).then(|| next_step(turn, step_visit, "decided"))
@@ -112,7 +112,8 @@ fn on_accepted(turn: &Turn<'_>, step_visit: StepVisit<'_>, message: &Message, at
     };
     let step = &step_visit.step.id;
     let visit = step_visit.position.visit;
-    let mut sends = turn.state.ledger.visit(step_visit.id, step, visit).filter(|send| send.counted_at().is_some());
+    let mut sends =
+        turn.state.ledger.visit_sends(step_visit.id, step, visit).filter(|send| send.counted_at().is_some());
     if sends.all(|send| send.engagement.get().delivered.is_some()) {
         return Some(next_step(turn, step_visit, "delivered"));
     }

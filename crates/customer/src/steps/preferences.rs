@@ -3,7 +3,7 @@
 //! An opt-out is dated to when the step was due. An opt-in is dated to the recipient's action that led to it, so it
 //! reverses no later opt-out.
 
-use baton_governance::{Provenance, Trust};
+use baton_governance::{EventTrust, Provenance};
 use baton_journey::step::statement::{LISTS, ListChange, Statement};
 use baton_model::permission::{Preference, StatementBasis};
 use baton_model::profile::{Consent, Profile, StatedFact, Subscription};
@@ -70,15 +70,15 @@ pub(super) fn record(
     let mut statement = StatedFact { value, at: turn.due, source, authority: own };
     if !statement.value.is_opt_out() {
         match turn.provenance(step_visit.id).trust {
-            Trust::Guest(_) => return Ok(()),
-            Trust::Browser => statement.authority = StatementBasis::Visitor,
-            Trust::Customer
+            EventTrust::Guest(_) => return Ok(()),
+            EventTrust::Browser => statement.authority = StatementBasis::Visitor,
+            EventTrust::Customer
                 if acted_at == Provenance::NEVER
                     && turn.state.profile.statements().all(|known| known.authority != own) =>
             {
                 statement.authority = StatementBasis::Undated;
             }
-            Trust::Customer => statement.at = acted_at,
+            EventTrust::Customer => statement.at = acted_at,
         }
     }
     if profile::record(turn, statement) {

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Provenance, Trust};
+use baton_governance::{EventTrust, Provenance};
 use baton_journey::binding::Binding;
 use baton_journey::step::update_profile::UpdateProfile;
 use baton_model::profile::Profile;
@@ -89,12 +89,13 @@ fn apply_changes(
     let changed = [&update.set, &update.increment, &update.append].into_iter().flatten().map(|(name, _)| name);
     profile.touch_traits(update.unset.iter().chain(changed), turn.due);
     let Provenance { trust, unsigned, .. } = turn.provenance(step_visit.id);
-    if trust != Trust::Customer && !unsigned::same_addresses(&turn.state.profile, profile, &turn.current.taxonomy) {
+    if trust != EventTrust::Customer && !unsigned::same_addresses(&turn.state.profile, profile, &turn.current.taxonomy)
+    {
         return Err(
             "a journey that was entered under an anonymous id cannot change a known customer's address".to_owned()
         );
     }
-    if trust == Trust::Customer && unsigned.is_empty() && turn.state.profile.unsigned.is_empty() {
+    if trust == EventTrust::Customer && unsigned.is_empty() && turn.state.profile.unsigned.is_empty() {
         Ok(())
     } else {
         check_unsigned(turn, step_visit, update, profile)

@@ -8,7 +8,7 @@ mod conditions;
 
 use std::collections::BTreeMap;
 
-use baton_governance::Trust;
+use baton_governance::EventTrust;
 use baton_journey::step::wait_for::{Condition, OnRepeat, WaitBranch, WaitFor};
 use baton_model::event::MESSAGE_RECEIVED;
 use baton_model::history::StoredEvent;
@@ -176,7 +176,7 @@ fn replied_at(
             .max()
             .filter(|_| statuses.contains(&MessageStatus::Replied));
     }
-    let event = event.filter(|event| turn.provenance_of(event).trust == Trust::Customer)?;
+    let event = event.filter(|event| turn.provenance_of(event).trust == EventTrust::Customer)?;
     let is_answer = match event.name.as_str() {
         MESSAGE_RECEIVED => !event.properties.contains("automatic") && event.properties.text("keyword") != Some("stop"),
         SURVEY_ANSWERED => true,
@@ -191,10 +191,10 @@ fn capture(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, branch: &WaitBranch, 
     let view = EvaluationView::for_enrolment(step_visit.journey, step_visit.id).with_event(event);
     let source = turn.provenance_of(event);
     let is_guest = turn.provenance(step_visit.id).is_guest();
-    if is_guest && source.trust == Trust::Customer {
+    if is_guest && source.trust == EventTrust::Customer {
         return;
     }
-    let is_trusted = source.trust == Trust::Customer && source.unsigned.is_empty();
+    let is_trusted = source.trust == EventTrust::Customer && source.unsigned.is_empty();
     let mut captured = Fields::new();
     for (name, expression) in &branch.capture {
         if let Some(value) = turn.value(expression, view) {

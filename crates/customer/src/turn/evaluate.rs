@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_governance::{Provenance, Trust};
+use baton_governance::{EventTrust, Provenance};
 use baton_journey::binding::Binding;
 use baton_journey::journey::Journey;
 use baton_model::decision::CheckRecord;
@@ -161,7 +161,7 @@ impl Turn<'_> {
         }
         let Provenance { trust, traits, .. } =
             view.provenance.cloned().or_else(|| Some(self.provenance(view.enrolment?)))?;
-        let Trust::Guest(id) = trust else { return None };
+        let EventTrust::Guest(id) = trust else { return None };
         Some(Box::new((id, Profile { traits, ..Profile::default() })))
     }
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Decided, Holds, Ledger, OutboxChange, World};
+use baton_governance::{OutboxChange, PolicyContext, SendDecision, SendLedger, SendPauses};
 use baton_model::conversation::Conversation;
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::format::DataFormat;
@@ -24,12 +24,15 @@ use crate::state::CustomerState;
 impl Turn<'_> {
     /// Runs a governance operation on the customer's ledger of sends. Only the ledger can change, and all other facts
     /// stay as they were before the call.
-    pub fn govern<T>(&mut self, operation: impl FnOnce(&mut Arc<Ledger>, &World<'_>, &mut DecisionBudget) -> T) -> T {
+    pub fn govern<T>(
+        &mut self,
+        operation: impl FnOnce(&mut Arc<SendLedger>, &PolicyContext<'_>, &mut DecisionBudget) -> T,
+    ) -> T {
         let merging_until = self.merging_until();
         let CustomerState { ledger, profile, segments, live_journeys, zone, enrolments, .. } = &mut self.state;
         let settings = self.environment.settings;
         let before = Arc::clone(ledger);
-        let policy_context = World {
+        let policy_context = PolicyContext {
             customer: self.id,
             profile,
             history: &*self.log,
@@ -42,7 +45,7 @@ impl Turn<'_> {
             messages: &self.messages,
             provenance: &|id| enrolments.live.get(&id).map(Enrolment::provenance).unwrap_or_default(),
             capabilities: &settings.capabilities,
-            holds: Holds {
+            pauses: SendPauses {
                 conversation: enrolments.conversation.as_deref().and_then(Conversation::pause),
                 cluster: settings.cluster_pause.as_ref(),
                 journeys: &settings.journey_pauses,
@@ -73,7 +76,7 @@ impl Turn<'_> {
     }
 
     /// Turns the results of governance into decision records, outbox changes and statistics.
-    pub fn record_send_decisions(&mut self, all: impl IntoIterator<Item = Decided>) {
+    pub fn record_send_decisions(&mut self, all: impl IntoIterator<Item = SendDecision>) {
         for decided in all {
             if let DecisionOutcome::NoSend { enrolled, reason, .. } = &decided.verdict {
                 self.no_send_reasons.insert(enrolled.enrolment, reason.clone());
@@ -106,7 +109,7 @@ impl Turn<'_> {
                 self.output.suppressed.extend(unsent);
             }
             self.output.outbox.extend(decided.outbox);
-            self.record(decided.verdict, decided.checks, decided.next);
+            self.record(decided.verdict, decided.checks, decided.next_wake);
         }
     }
 
@@ -125,7 +128,7 @@ impl Turn<'_> {
                 self.environment.library.message_step(kind.version, &kind.journey, &kind.step)?.expires_after;
             let zone = self.state.zone.get().unwrap_or(&self.environment.settings.fallback_zone);
             let expires_at = lifetime.map(|lifetime| lifetime.after(self.at, zone));
-            Arc::make_mut(&mut self.state.ledger).reserve_inbox_place(id, self.at, expires_at);
+            Arc::make_mut(&mut self.state.ledger).reserve_inbox_position(id, self.at, expires_at);
         }
         Some(())
     }

@@ -1,9 +1,9 @@
-//! The table and the compiled-in zones fit together, and a customer's country is found.
+//! Tests the table of time zones by country, and how a customer's country is derived from their profile.
 
 use baton_model::profile::Profile;
 use baton_model::value::{Fields, Value};
 
-use super::{of, zones};
+use super::{from_profile, zones};
 
 #[test]
 fn every_zone_of_the_table_is_compiled_in() {
@@ -17,7 +17,7 @@ fn every_zone_of_the_table_is_compiled_in() {
 }
 
 #[test]
-fn a_country_has_its_zones() {
+fn time_zones_are_looked_up_by_country() {
     let check = |country: &str, expected: &[&str]| {
         let names: Vec<_> = zones(country).iter().filter_map(|zone| zone.iana_name()).collect();
         assert_eq!(names, expected, "{country}");
@@ -41,7 +41,7 @@ fn a_customers_country_comes_from_the_address_else_from_a_locale() {
             profile.traits.insert("locale".to_owned(), Value::from(locale));
         }
         profile.last_seen.locale = seen.map(Into::into);
-        assert_eq!(of(&profile).as_deref(), expected, "{address:?} {locale:?} {seen:?}");
+        assert_eq!(from_profile(&profile).as_deref(), expected, "{address:?} {locale:?} {seen:?}");
     };
     check(Some("de"), Some("en-US"), Some("fr-FR"), Some("DE"));
     check(Some("Germany"), Some("en-US"), None, Some("US"));

@@ -1,7 +1,9 @@
-//! Completes phone numbers by libphonenumber's numbering plans.
+//! Converts phone numbers to international form with libphonenumber's numbering plans. A *trunk prefix* is dialled
+//! before a number within its country, such as 0 in Germany.
 //!
-//! Only the metadata of the `phonenumber` crate is used. Its parser removes digits from national numbers that begin like their country
-//! code or trunk prefix. Here every reading of the digits is tried, and the first valid one is taken.
+//! Only the metadata of the `phonenumber` crate is used, because its parser removes digits from national numbers that
+//! begin like their country code or trunk prefix. This module tries every interpretation of the digits, and takes the
+//! first valid one.
 
 use std::sync::{LazyLock, PoisonError};
 
@@ -12,7 +14,8 @@ use phonenumber::metadata::{DATABASE, Database, Metadata};
 /// E.164 allows 15 digits, and prefixes add a few.
 const DIGITS_MAX: usize = 20;
 
-/// The plans have about 2,000 patterns, which are compiled on first use. The default of 100 is too few for ten countries.
+/// The plans have about 2,000 patterns, which are compiled on first use. The default of 100 is too few for ten
+/// countries.
 const PATTERNS_CACHED: usize = 4_096;
 
 static PLANS: LazyLock<&Database> = LazyLock::new(|| {
@@ -34,37 +37,37 @@ const TYPES: [Type; 10] = [
     Type::Voicemail,
 ];
 
-/// A valid reading of a national number.
-pub(super) struct Reading {
-    /// With the country code.
+/// A valid interpretation of a national number.
+pub(super) struct ParsedNumber {
+    /// The number's digits, including the country code.
     pub digits: String,
     pub is_fixed_line: bool,
-    /// It was written with the prefix that callers in its country dial.
+    /// Whether the number was written with a trunk prefix or an international dialling prefix.
     pub has_trunk_prefix: bool,
-    /// Its country has such a prefix, and it was written without.
+    /// Whether the country has a trunk prefix that the number was written without.
     pub lacks_trunk_prefix: bool,
 }
 
-/// The number that these digits reach from within a country.
-pub(super) fn national(country: Id, digits: &str) -> Option<Reading> {
+/// Returns the number that `digits` reach when dialled within `country`, or `None` if they are invalid there.
+pub(super) fn parse_national(country: Id, digits: &str) -> Option<ParsedNumber> {
     let plan = PLANS.by_id(country.as_ref()).filter(|_| digits.len() <= DIGITS_MAX)?;
-    let after_code = || read(plan, digits.strip_prefix(&plan.country_code().to_string())?);
+    let after_code = || parse_with_plan(plan, digits.strip_prefix(&plan.country_code().to_string())?);
     let abroad = || {
         let prefix = plan.international_prefix()?.find(digits).filter(|found| found.start() == 0)?;
-        let (plan, rest) = split(&digits[prefix.end()..])?;
-        Some(Reading { has_trunk_prefix: true, lacks_trunk_prefix: false, ..read(plan, rest)? })
+        let (plan, rest) = split_country_code(&digits[prefix.end()..])?;
+        Some(ParsedNumber { has_trunk_prefix: true, lacks_trunk_prefix: false, ..parse_with_plan(plan, rest)? })
     };
-    read(plan, digits).or_else(after_code).or_else(abroad)
+    parse_with_plan(plan, digits).or_else(after_code).or_else(abroad)
 }
 
-/// The digits of a valid number that begins with its country code, without a trunk prefix after that code.
-pub(super) fn international(digits: &str) -> Option<String> {
-    let (plan, rest) = split(digits)?;
-    Some(read(plan, rest)?.digits)
+/// Validates a number that begins with its country code, and returns it without any trunk prefix after that code.
+pub(super) fn parse_international(digits: &str) -> Option<String> {
+    let (plan, rest) = split_country_code(digits)?;
+    Some(parse_with_plan(plan, rest)?.digits)
 }
 
-/// The plan of a number's country code, and the digits after that code.
-pub(super) fn split(digits: &str) -> Option<(&'static Metadata, &str)> {
+/// Returns the numbering plan of a number's country code, and the digits after that code.
+pub(super) fn split_country_code(digits: &str) -> Option<(&'static Metadata, &str)> {
     if digits.len() > DIGITS_MAX || digits.starts_with('0') {
         return None;
     }
@@ -75,9 +78,9 @@ pub(super) fn split(digits: &str) -> Option<(&'static Metadata, &str)> {
     })
 }
 
-/// The usual ways to write a number that begins with its country code.
+/// Returns the usual national and international spellings of a number that begins with its country code.
 pub(super) fn spellings(digits: &str) -> Vec<String> {
-    let Some((plan, rest)) = split(digits) else { return Vec::new() };
+    let Some((plan, rest)) = split_country_code(digits) else { return Vec::new() };
     let code = plan.country_code();
     let trunk_prefix = plan.national_prefix().unwrap_or("0");
     vec![
@@ -90,7 +93,7 @@ pub(super) fn spellings(digits: &str) -> Vec<String> {
     ]
 }
 
-fn read(plan: &Metadata, digits: &str) -> Option<Reading> {
+fn parse_with_plan(plan: &Metadata, digits: &str) -> Option<ParsedNumber> {
     let code = plan.country_code();
     let plans = PLANS.by_code(&code)?;
     let valid = |significant: &str| {
@@ -98,7 +101,7 @@ fn read(plan: &Metadata, digits: &str) -> Option<Reading> {
             .into_iter()
             .find(|kind| [plan].iter().chain(&plans).any(|plan| is_of_type(plan, *kind, significant)))?;
         let has_trunk_prefix = significant != digits;
-        Some(Reading {
+        Some(ParsedNumber {
             digits: format!("{code}{significant}"),
             is_fixed_line: kind == Type::FixedLine,
             has_trunk_prefix,

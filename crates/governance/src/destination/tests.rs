@@ -1,15 +1,16 @@
-//! Addresses as people store them.
+//! Tests that the many spellings of a phone number or an email address give one canonical form, which is the key of the
+//! suppression list.
 
 use super::*;
 
-fn destination(written: &str, traits: &[(&str, &str)], default_country: Option<&str>) -> DestinationAddress {
+fn sms_destination(raw: &str, traits: &[(&str, &str)], default_country: Option<&str>) -> DestinationAddress {
     let traits = traits.iter().map(|(name, text)| ((*name).to_owned(), Value::from(*text))).collect();
-    of(ChannelKind::Sms, written, &traits, default_country).unwrap()
+    from_address(ChannelKind::Sms, raw, &traits, default_country).unwrap()
 }
 
 #[test]
 fn a_number_has_one_canonical_form() {
-    for (written, country, canonical, corrected) in [
+    for (raw, country, canonical, corrected) in [
         ("+49 151 0000-0001", "", "+4915100000001", None),
         ("0049 (0)151 00000001", "US", "+4915100000001", None),
         ("+49 0151 12345678", "", "+4915112345678", Some("+4915112345678")),
@@ -37,15 +38,15 @@ fn a_number_has_one_canonical_form() {
         ("(202) 555-0123", "", "2025550123", None),
         ("0151 12345678", "US", "015112345678", None),
     ] {
-        let found = destination(written, &[("country", country)], None);
-        assert_eq!((found.address.text.as_str(), found.corrected.as_deref()), (canonical, corrected), "{written}");
+        let actual = sms_destination(raw, &[("country", country)], None);
+        assert_eq!((actual.address.text.as_str(), actual.corrected.as_deref()), (canonical, corrected), "{raw}");
     }
 }
 
 #[test]
 fn a_stated_country_comes_before_the_default_and_a_locale_does_not_count() {
     let check = |traits: &[(&str, &str)], default_country, expected: &str| {
-        assert_eq!(destination("9876543210", traits, default_country).address.text, expected, "{traits:?}");
+        assert_eq!(sms_destination("9876543210", traits, default_country).address.text, expected, "{traits:?}");
     };
     check(&[("country", "IN")], Some("US"), "+919876543210");
     check(&[("locale", "en-US")], Some("IN"), "+919876543210");
@@ -61,27 +62,27 @@ fn a_reply_matches_a_number_without_a_country_by_its_national_digits() {
         ("06 30 123 4567", "36301234567"),
         ("06 6982 1234", "390669821234"),
     ] {
-        let of_sender = national_digits(&international(ChannelKind::Sms, sender)).unwrap();
-        assert!(destination(stored, &[], None).national_digits.contains(&of_sender), "{stored}");
+        let sender_digits = national_digits(&international(ChannelKind::Sms, sender)).unwrap();
+        assert!(sms_destination(stored, &[], None).national_digits.contains(&sender_digits), "{stored}");
     }
 }
 
 #[test]
 fn profiles_are_searched_for_every_usual_spelling() {
-    let has = |sender, stored| {
+    let matches_stored = |sender, stored| {
         spellings(&international(ChannelKind::Whatsapp, sender))
             .contains(&LookupAddress::new(AddressKind::Phone, stored).unwrap())
     };
-    assert!(has("553188880001", "+5531988880001") && has("5531988880001", "+553188880001"));
-    assert!(has("5215512345678", "+525512345678") && has("525512345678", "+5215512345678"));
-    assert!(has("14155550132", "(415) 555-0132") && has("4915112345678", "0151 12345678"));
+    assert!(matches_stored("553188880001", "+5531988880001") && matches_stored("5531988880001", "+553188880001"));
+    assert!(matches_stored("5215512345678", "+525512345678") && matches_stored("525512345678", "+5215512345678"));
+    assert!(matches_stored("14155550132", "(415) 555-0132") && matches_stored("4915112345678", "0151 12345678"));
 }
 
 #[test]
 fn an_email_address_is_lower_case_with_a_punycode_domain() {
-    for written in [" Zoë@Bücher.Example ", "Zoë <zoë@xn--bcher-kva.example>", "zoë@bücher.example."] {
-        let found = of(ChannelKind::Email, written, &Fields::new(), None).unwrap();
-        assert_eq!(found.address.text, "zoë@xn--bcher-kva.example", "{written}");
+    for raw in [" Zoë@Bücher.Example ", "Zoë <zoë@xn--bcher-kva.example>", "zoë@bücher.example."] {
+        let actual = from_address(ChannelKind::Email, raw, &Fields::new(), None).unwrap();
+        assert_eq!(actual.address.text, "zoë@xn--bcher-kva.example", "{raw}");
     }
 }
 
@@ -93,10 +94,10 @@ fn the_example_numbers_of_every_country_are_completed_as_by_libphonenumber() {
     assert!(examples.len() > 1_000);
     for line in examples {
         let [country, national, expected] = line.split('\t').collect::<Vec<_>>()[..] else { panic!("{line}") };
-        for written in [national, expected] {
-            let found = destination(written, &[("country", country)], None);
-            if found.corrected.as_deref().unwrap_or(written) != expected {
-                differences.push(format!("{country} {written}: {:?}, not {expected}", found.corrected));
+        for raw in [national, expected] {
+            let actual = sms_destination(raw, &[("country", country)], None);
+            if actual.corrected.as_deref().unwrap_or(raw) != expected {
+                differences.push(format!("{country} {raw}: {:?}, not {expected}", actual.corrected));
             }
         }
     }
@@ -105,6 +106,8 @@ fn the_example_numbers_of_every_country_are_completed_as_by_libphonenumber() {
 
 #[test]
 fn an_argentine_number_is_looked_up_with_and_without_its_nine() {
-    assert!(destination("11 5555-0101", &[("country", "AR")], None).other_digits.contains(&"5491155550101".to_owned()));
-    assert!(destination("+5491155550101", &[], None).other_digits.contains(&"541155550101".to_owned()));
+    assert!(
+        sms_destination("11 5555-0101", &[("country", "AR")], None).other_digits.contains(&"5491155550101".to_owned())
+    );
+    assert!(sms_destination("+5491155550101", &[], None).other_digits.contains(&"541155550101".to_owned()));
 }

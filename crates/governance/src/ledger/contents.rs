@@ -1,4 +1,7 @@
-//! What is kept of the contents of sends, which are otherwise written anew: items of catalogs, and what is in the inbox.
+//! The message content that a customer's ledger stores: catalog items, and the messages in their in-app inbox. All
+//! other content is rendered again when it is needed.
+//!
+//! A *send* is one message to one customer on one channel.
 
 use std::collections::BTreeMap;
 
@@ -8,76 +11,80 @@ use baton_model::send::OutboundMessage;
 use baton_model::value::EncodedFields;
 use jiff::Timestamp;
 
-use super::Ledger;
+use super::SendLedger;
 
-/// The most messages of an inbox, and their most bytes: they are written with each change of the ledger. Expired ones leave first,
-/// then the oldest.
-const INBOX_MAX: usize = 100;
-const INBOX_WEIGHT_MAX: usize = 64 * 1024;
+/// Limits on the inbox, which is rewritten with every change to the ledger. Expired messages are evicted first, then
+/// the oldest.
+const INBOX_MESSAGES_MAX: usize = 100;
+const INBOX_BYTES_MAX: usize = 64 * 1024;
 
-/// By send. Nothing outlasts its send.
+/// Stored content by send id. An entry never outlives its send.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Contents {
-    /// The variables that catalogs gave, until the send is final.
+pub struct SendContents {
+    /// The template variables that were fetched from catalogs, kept until the send is final.
     pub items: BTreeMap<SendId, EncodedFields>,
-    /// Until it is dismissed.
+    /// The rendered inbox messages, kept until they are dismissed or evicted.
     pub inbox: BTreeMap<SendId, InboxMessage>,
-    /// Of the messages that are in the inbox or on their way there, from format 8 on.
-    pub places: BTreeMap<SendId, InboxPosition>,
+    /// The sort position and expiry of each message that is in the inbox or released to it. Stored from data format 8
+    /// on.
+    pub positions: BTreeMap<SendId, InboxPosition>,
 }
 
-impl Contents {
-    /// Whether nothing is kept, as with most customers.
+impl SendContents {
+    /// Returns whether no content is stored, as for most customers.
     pub fn is_empty(&self) -> bool {
-        self.items.is_empty() && self.inbox.is_empty() && self.places.is_empty()
+        self.items.is_empty() && self.inbox.is_empty() && self.positions.is_empty()
     }
 
-    /// Its bytes, roughly.
-    pub fn weight(&self) -> usize {
-        self.items.values().map(EncodedFields::weight).sum::<usize>() + self.inbox_weight()
+    /// Returns the approximate size in bytes.
+    pub fn size_bytes(&self) -> usize {
+        self.items.values().map(EncodedFields::weight).sum::<usize>() + self.inbox_bytes()
     }
 
-    fn inbox_weight(&self) -> usize {
+    fn inbox_bytes(&self) -> usize {
         self.inbox.values().map(InboxMessage::weight).sum()
     }
 }
 
-impl Ledger {
-    /// The same with what is kept of contents.
+impl SendLedger {
+    /// Sets the stored content.
     #[must_use]
-    pub fn with_contents(self, contents: Contents) -> Self {
+    pub fn with_contents(self, contents: SendContents) -> Self {
         Self { contents, ..self }
     }
 
-    /// What is kept of contents.
-    pub fn contents(&self) -> &Contents {
+    /// Returns the stored content.
+    pub fn contents(&self) -> &SendContents {
         &self.contents
     }
 
     /// Takes a message out of the inbox.
     pub fn dismiss(&mut self, send: SendId) {
         if self.contents.inbox.remove(&send).is_some() {
-            self.contents.places.remove(&send);
+            self.contents.positions.remove(&send);
         }
     }
 
-    /// Reserves the next place in the inbox for a send that is released now.
-    pub fn reserve_inbox_place(&mut self, send: SendId, released_at: Timestamp, expires_at: Option<Timestamp>) {
-        let same_instant = self.contents.places.values().filter(|place| place.released_at == released_at);
-        let number = same_instant.map(|place| place.number.saturating_add(1)).max().unwrap_or(0);
-        self.contents.places.entry(send).or_insert(InboxPosition { released_at, number, expires_at });
+    /// Reserves the next position in the inbox for a send that is released for delivery now.
+    pub fn reserve_inbox_position(&mut self, send: SendId, released_at: Timestamp, expires_at: Option<Timestamp>) {
+        let same_instant = self.contents.positions.values().filter(|position| position.released_at == released_at);
+        let number = same_instant.map(|position| position.number.saturating_add(1)).max().unwrap_or(0);
+        self.contents.positions.entry(send).or_insert(InboxPosition { released_at, number, expires_at });
     }
 
-    /// The inbox, oldest first, including expired messages that are still stored.
+    /// Returns the inbox, oldest first, including expired messages that are still stored.
     pub fn inbox(&self) -> Vec<(OutboundMessage, InboxMessage, InboxPosition)> {
-        let entry = |(id, message): (&SendId, &InboxMessage)| Some((self.get(*id)?, message.clone(), self.place(*id)?));
+        let entry = |(id, message): (&SendId, &InboxMessage)| {
+            Some((self.get(*id)?, message.clone(), self.inbox_position(*id)?))
+        };
         let mut inbox: Vec<_> = self.contents.inbox.iter().filter_map(entry).collect();
-        inbox.sort_by_key(|(send, _, place)| (*place, send.decided_at));
+        inbox.sort_by_key(|(send, _, position)| (*position, send.decided_at));
         inbox
     }
 
-    fn place(&self, id: SendId) -> Option<InboxPosition> {
-        let of_acceptance = || {
+    /// Returns the send's reserved position, or else one derived from when it was accepted.
+    fn inbox_position(&self, id: SendId) -> Option<InboxPosition> {
+        let from_acceptance = || {
             let send = self.get(id)?;
             Some(InboxPosition {
                 released_at: send.counted_at().unwrap_or(send.decided_at),
@@ -85,26 +92,26 @@ impl Ledger {
                 expires_at: None,
             })
         };
-        self.contents.places.get(&id).copied().or_else(of_acceptance)
+        self.contents.positions.get(&id).copied().or_else(from_acceptance)
     }
 
-    /// Makes the next attempt read the items of a send again.
-    pub fn forget_items(&mut self, send: SendId) {
+    /// Discards the send's catalog items, so that the next attempt fetches them again.
+    pub fn clear_items(&mut self, send: SendId) {
         self.contents.items.remove(&send);
     }
 
-    /// Keeps the items of a send, unless it has some.
-    pub(crate) fn keep_items(&mut self, send: SendId, items: EncodedFields) {
+    /// Stores the send's catalog items, unless it already has some.
+    pub(crate) fn store_items(&mut self, send: SendId, items: EncodedFields) {
         self.contents.items.entry(send).or_insert(items);
     }
 
-    /// Puts a message into the inbox, and makes room for it.
-    pub(crate) fn file(&mut self, send: SendId, message: InboxMessage) {
-        let now = self.contents.places.get(&send).map(|place| place.released_at).unwrap_or_default();
-        while self.contents.inbox.len() >= INBOX_MAX
-            || self.contents.inbox_weight() + message.weight() > INBOX_WEIGHT_MAX
+    /// Adds a message to the inbox, and evicts others to stay within the limits.
+    pub(crate) fn add_to_inbox(&mut self, send: SendId, message: InboxMessage) {
+        let now = self.contents.positions.get(&send).map(|position| position.released_at).unwrap_or_default();
+        while self.contents.inbox.len() >= INBOX_MESSAGES_MAX
+            || self.contents.inbox_bytes() + message.weight() > INBOX_BYTES_MAX
         {
-            let rank = |id: &SendId| self.place(*id).map(|place| (place.is_shown(now), place));
+            let rank = |id: &SendId| self.inbox_position(*id).map(|position| (position.is_shown(now), position));
             let Some(first) = self.contents.inbox.keys().copied().min_by_key(rank) else { break };
             self.dismiss(first);
         }

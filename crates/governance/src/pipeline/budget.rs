@@ -1,35 +1,38 @@
-//! A message waits for its journey's budget. Only the cluster as a whole knows what is left of that, so an attempt finds out, and the
-//! message is then held here until it is worth asking again.
+//! Defers a message whose journey has used up its spending budget. The balance is cluster-wide state, so only a
+//! delivery attempt discovers that. The message then backs off before it tries again.
 
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
 use baton_model::time::saturating_add;
 use jiff::SignedDuration;
 
-use super::Refusal;
-use crate::message::OnRefusal;
-use crate::world::World;
+use super::StageRefusal;
+use crate::context::PolicyContext;
+use crate::message::RefusalAction;
 
-/// A message asks again after as long as it has waited so far, within these limits. Money comes back when other messages fail.
-const ASK_AGAIN_MIN: SignedDuration = SignedDuration::from_mins(30);
-const ASK_AGAIN_MAX: SignedDuration = SignedDuration::from_hours(24 * 7);
+/// A message backs off for as long as it has already waited, within these limits. A retry can succeed because failed
+/// messages are refunded.
+const RETRY_WAIT_MIN: SignedDuration = SignedDuration::from_mins(30);
+const RETRY_WAIT_MAX: SignedDuration = SignedDuration::from_hours(24 * 7);
 
-/// The hold of a send whose attempt has found the budget used up. It ends with the budget's period at the latest.
-pub(crate) fn hold(send: &OutboundMessage, reason: Reason, world: &World<'_>) -> AttemptDeferral {
-    let again = saturating_add(world.at, world.at.duration_since(send.defer_base).clamp(ASK_AGAIN_MIN, ASK_AGAIN_MAX));
-    let period = world.messages.budget(&send.kind).and_then(|budget| budget.period(world.at, world.cluster_zone));
-    AttemptDeferral { reason, wake: Some(period.map_or(again, |period| period.end.min(again))) }
+/// Returns the wait for a message whose attempt found the budget used up. It ends with the budget's period at the
+/// latest.
+pub(crate) fn backoff(send: &OutboundMessage, reason: Reason, context: &PolicyContext<'_>) -> AttemptDeferral {
+    let retry_at =
+        saturating_add(context.at, context.at.duration_since(send.defer_base).clamp(RETRY_WAIT_MIN, RETRY_WAIT_MAX));
+    let period = context.messages.budget(&send.kind).and_then(|budget| budget.period(context.at, context.cluster_zone));
+    AttemptDeferral { reason, wake: Some(period.map_or(retry_at, |period| period.end.min(retry_at))) }
 }
 
-/// Refuses a send for as long as that hold lasts, unless the budget has changed.
-pub(super) fn refusal(send: &OutboundMessage, world: &World<'_>) -> Option<Refusal> {
+/// Refuses a message until its [`backoff`] ends, unless the budget has been changed.
+pub(super) fn refusal(send: &OutboundMessage, context: &PolicyContext<'_>) -> Option<StageRefusal> {
     let (SendState::Deferred { reason, wake }
     | SendState::Attempting { hold: Some(AttemptDeferral { reason, wake }), .. }) = &send.state
     else {
         return None;
     };
-    let lasts = reason.code == ReasonCode::Budget && wake.is_some_and(|wake| world.at < wake);
-    let is_held =
-        lasts && world.messages.budget(&send.kind).is_some_and(|budget| budget.exhausted_message() == reason.detail);
-    is_held.then(|| Refusal { reason: reason.clone(), action: OnRefusal::Defer, wake: *wake })
+    let is_backing_off = reason.code == ReasonCode::Budget && wake.is_some_and(|wake| context.at < wake);
+    let must_wait = is_backing_off
+        && context.messages.budget(&send.kind).is_some_and(|budget| budget.exhausted_message() == reason.detail);
+    must_wait.then(|| StageRefusal { reason: reason.clone(), action: RefusalAction::Defer, wake: *wake })
 }

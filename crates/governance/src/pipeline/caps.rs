@@ -1,5 +1,8 @@
-//! Row 9: every cap that concerns the message has room for it. What is counted: messages that hold a place in the outbox,
-//! and those accepted (or unknown) within the window.
+//! Pipeline stage 9: every applicable frequency cap must have room for the candidate send (one message to one customer
+//! on one channel).
+//!
+//! A cap counts the sends in the outbox (the delivery queue), and those that were accepted or ended with an unknown
+//! outcome within its window.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -12,70 +15,73 @@ use baton_model::send::{Category, OutboundMessage, SendState};
 use baton_model::text_id::{JourneyId, PolicyId};
 use jiff::Timestamp;
 
-use super::arbitration::{self, Contest};
-use super::{Refusal, Subject, named, passed, refused};
-use crate::ledger::Ledger;
-use crate::policy::{FrequencyCap, Policy, PolicyCheck, applicable};
-use crate::world::World;
+use super::arbitration::{self, ArbitrationResult};
+use super::{SendCandidate, StageRefusal, passed, policy_check_name, refused};
+use crate::context::PolicyContext;
+use crate::ledger::SendLedger;
+use crate::policy::{FrequencyCap, Policy, PolicyCheck, applicable_policies};
 
-/// The most messages that a record names as those that have the places of a cap.
-const NAMED_MAX: usize = 10;
+/// The maximum number of messages that the record of a full cap lists.
+const LISTED_MESSAGES_MAX: usize = 10;
 
-/// What the caps say.
-pub(crate) enum Place {
-    /// There is one, if these lower ones give up theirs.
+/// Whether the frequency caps allow a send.
+pub(crate) enum CapVerdict {
+    /// Every cap has room, once the lower-priority sends in `displaced` are taken out of the outbox.
     Reserved { displaced: Vec<SendId> },
-    /// There is none.
-    Full(Refusal),
+    /// At least one cap has no room.
+    Full(StageRefusal),
 }
 
-/// One cap as it stands for the message at hand.
-pub(super) struct Standing<'s> {
+/// The sends that one cap counts against the candidate.
+pub(super) struct CapTally<'s> {
     pub id: &'s PolicyId,
     pub cap: &'s FrequencyCap,
-    /// The sends that hold a place.
-    pub holders: Vec<&'s OutboundMessage>,
-    /// Those that were accepted, and when their places become free again.
+    /// The sends that are queued for delivery or being attempted.
+    pub in_outbox: Vec<&'s OutboundMessage>,
+    /// The sends that were or may have been accepted, each with the time at which it leaves the window.
     pub accepted: Vec<(OutboundMessage, Timestamp)>,
-    /// When the deferred sends of higher priority are due for which places are kept.
-    pub kept: Vec<Timestamp>,
-    /// Which messages in which time, such as ` by email in March`.
-    of_what: String,
+    /// The due times of the deferred higher-priority sends for which the cap's `look_ahead` reserves room.
+    pub look_ahead_due: Vec<Timestamp>,
+    /// The cap's scope and window in words, such as ` by email in March`.
+    description: String,
 }
 
-impl Standing<'_> {
-    /// How many places are too few.
-    pub fn missing(&self) -> usize {
+impl CapTally<'_> {
+    /// Returns by how many messages the candidate would exceed the limit, or 0 if it fits.
+    pub fn shortfall(&self) -> usize {
         let limit = usize::try_from(self.cap.limit).unwrap_or(usize::MAX);
-        (self.holders.len() + self.accepted.len() + self.kept.len() + 1).saturating_sub(limit)
+        (self.in_outbox.len() + self.accepted.len() + self.look_ahead_due.len() + 1).saturating_sub(limit)
     }
 
-    /// The earliest instant at which enough places can be free without new input.
+    /// Returns the earliest instant at which a full cap can have room without new input, if there is one.
     fn free_at(&self) -> Option<Timestamp> {
-        let leaves = self.accepted.iter().map(|(_, leaves)| leaves);
-        let mut instants: Vec<_> = leaves.chain(&self.kept).copied().collect();
+        let expires_at = self.accepted.iter().map(|(_, expires_at)| expires_at);
+        let mut instants: Vec<_> = expires_at.chain(&self.look_ahead_due).copied().collect();
         instants.sort_unstable();
-        self.missing().checked_sub(1).and_then(|last| instants.get(last).copied())
+        self.shortfall().checked_sub(1).and_then(|last| instants.get(last).copied())
     }
 
-    /// What the check says; of a full cap also who has its places.
+    /// Describes the cap's usage for the decision record. For a full cap, it also lists the counted messages.
     fn detail(&self) -> String {
-        let used = self.holders.len() + self.accepted.len();
-        let kept = match self.kept.len() {
+        let used = self.in_outbox.len() + self.accepted.len();
+        let reserved = match self.look_ahead_due.len() {
             0 => String::new(),
-            kept => format!(", {kept} reserved for higher-priority messages"),
+            reserved => format!(", {reserved} reserved for higher-priority messages"),
         };
-        let taken = if self.missing() == 0 { String::new() } else { self.taken_by() };
+        let taken = if self.shortfall() == 0 { String::new() } else { self.counted_names() };
         let noun = if self.cap.limit == 1 { " message" } else { " messages" };
-        [&used.to_string(), " of ", &self.cap.limit.to_string(), noun, &self.of_what, &kept, &taken].concat()
+        [&used.to_string(), " of ", &self.cap.limit.to_string(), noun, &self.description, &reserved, &taken].concat()
     }
 
-    /// The messages that have the places.
-    fn taken_by(&self) -> String {
-        let all = self.holders.iter().copied().chain(self.accepted.iter().map(|(send, _)| send));
-        let names: Vec<_> =
-            all.clone().take(NAMED_MAX).map(|send| format!("{}/{}", send.kind.journey, send.kind.step)).collect();
-        match all.count().saturating_sub(NAMED_MAX) {
+    /// Lists the counted messages as `: journey/step, …`.
+    fn counted_names(&self) -> String {
+        let all = self.in_outbox.iter().copied().chain(self.accepted.iter().map(|(send, _)| send));
+        let names: Vec<_> = all
+            .clone()
+            .take(LISTED_MESSAGES_MAX)
+            .map(|send| format!("{}/{}", send.kind.journey, send.kind.step))
+            .collect();
+        match all.count().saturating_sub(LISTED_MESSAGES_MAX) {
             _ if names.is_empty() => String::new(),
             0 => format!(": {}", names.join(", ")),
             more => format!(": {} and {more} more", names.join(", ")),
@@ -83,117 +89,131 @@ impl Standing<'_> {
     }
 }
 
-/// Rows 9 and 10: looks for a place under every cap, and where one is full, for messages of lower priority that have to
-/// yield. Either all caps have a place or none is taken.
-pub(crate) fn reserve(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Place {
-    let Subject { send, ledger, .. } = subject;
+/// Checks every cap, and looks for lower-priority sends to displace where one is full. No send is displaced unless all
+/// caps then have room.
+pub(crate) fn reserve(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> CapVerdict {
+    let SendCandidate { send, ledger, .. } = candidate;
     if send.kind.category != Category::Marketing || ledger.is_exempt(send) {
-        return Place::Reserved { displaced: Vec::new() };
+        return CapVerdict::Reserved { displaced: Vec::new() };
     }
-    let standings = standings(subject);
-    for standing in &standings {
-        let name = named(standing.cap.name(), standing.id);
-        let check =
-            if standing.missing() == 0 { passed(name, standing.detail()) } else { refused(name, standing.detail()) };
+    let tallies = tally_caps(candidate);
+    for tally in &tallies {
+        let name = policy_check_name(tally.cap.name(), tally.id);
+        let check = if tally.shortfall() == 0 { passed(name, tally.detail()) } else { refused(name, tally.detail()) };
         checks.push(check);
     }
-    match arbitration::contest(subject, &standings, checks) {
-        Contest::Won { displaced } => Place::Reserved { displaced },
-        Contest::Lost => Place::Full(refusal(subject, &standings)),
+    match arbitration::arbitrate(candidate, &tallies, checks) {
+        ArbitrationResult::Won { displaced } => CapVerdict::Reserved { displaced },
+        ArbitrationResult::Lost => CapVerdict::Full(combined_refusal(candidate, &tallies)),
     }
 }
 
-/// The caps under which a customer's messages take places now: what one more message of each of their kinds would meet.
-pub fn cap_uses(ledger: &Ledger, world: &World<'_>) -> Vec<CapUsage> {
+/// Returns the usage of each cap that currently counts any of the customer's messages, as one more marketing message of
+/// each kind in the ledger would find it.
+pub fn cap_uses(ledger: &SendLedger, context: &PolicyContext<'_>) -> Vec<CapUsage> {
     let mut kinds = Vec::new();
     let mut uses = BTreeSet::new();
-    for known in ledger.sends().iter().filter(|send| send.kind.category == Category::Marketing) {
-        let Some(message) = world.message(&known).filter(|_| !kinds.contains(&known.kind)) else { continue };
-        kinds.push(Arc::clone(&known.kind));
-        let send = OutboundMessage { id: SendId(0), ..known };
-        for Standing { id, cap, holders, accepted, of_what, .. } in
-            standings(&Subject { send: &send, message: &message, ledger, world })
+    for existing in ledger.sends().iter().filter(|send| send.kind.category == Category::Marketing) {
+        let Some(message) = context.message(&existing).filter(|_| !kinds.contains(&existing.kind)) else { continue };
+        kinds.push(Arc::clone(&existing.kind));
+        let send = OutboundMessage { id: SendId(0), ..existing };
+        for CapTally { id, cap, in_outbox, accepted, description, .. } in
+            tally_caps(&SendCandidate { send: &send, message: &message, ledger, context })
         {
-            let used = u32::try_from(holders.len() + accepted.len()).unwrap_or(u32::MAX);
-            uses.insert(CapUsage { policy: id.clone(), scope: of_what.trim().to_owned(), used, limit: cap.limit });
+            let used = u32::try_from(in_outbox.len() + accepted.len()).unwrap_or(u32::MAX);
+            uses.insert(CapUsage { policy: id.clone(), scope: description.trim().to_owned(), used, limit: cap.limit });
         }
     }
     uses.into_iter().filter(|cap| cap.used > 0).collect()
 }
 
-/// The journeys whose messages have the places of the caps that are full, or have places kept for them.
-pub(super) fn blockers(subject: &Subject<'_>) -> Vec<JourneyId> {
+/// Returns the journeys whose messages fill the full caps, including those for which `look_ahead` reserves room.
+pub(super) fn blockers(candidate: &SendCandidate<'_>) -> Vec<JourneyId> {
     let mut journeys = Vec::new();
-    for Standing { cap, holders, accepted, kept, .. } in standings(subject).iter().filter(|it| it.missing() > 0) {
-        let is_kept = |other: &&OutboundMessage| {
-            !kept.is_empty() && other.kind.priority > subject.send.kind.priority && cap.joins(subject.send, other)
+    for CapTally { cap, in_outbox, accepted, look_ahead_due, .. } in
+        tally_caps(candidate).iter().filter(|it| it.shortfall() > 0)
+    {
+        let is_reserved_ahead = |other: &&OutboundMessage| {
+            !look_ahead_due.is_empty()
+                && other.kind.priority > candidate.send.kind.priority
+                && cap.counts_against(candidate.send, other)
         };
-        let others = holders.iter().copied().chain(accepted.iter().map(|(send, _)| send));
-        journeys.extend(others.chain(subject.ledger.pending().filter(is_kept)).map(|send| send.kind.journey.clone()));
+        let others = in_outbox.iter().copied().chain(accepted.iter().map(|(send, _)| send));
+        journeys.extend(
+            others.chain(candidate.ledger.pending().filter(is_reserved_ahead)).map(|send| send.kind.journey.clone()),
+        );
     }
     journeys
 }
 
-/// Whether a cap of that policy is full.
-pub(super) fn blocks<'s>(subject: &Subject<'s>, policy: &'s Policy) -> bool {
+/// Returns whether a cap of `policy` has no room for the candidate.
+pub(super) fn blocks<'s>(candidate: &SendCandidate<'s>, policy: &'s Policy) -> bool {
     policy.checks.iter().any(|check| {
         matches!(check, PolicyCheck::FrequencyCap(cap)
-            if cap.scope.concerns(subject.send) && standing(subject, &policy.id, cap).missing() > 0)
+            if cap.scope.applies_to(candidate.send) && tally_cap(candidate, &policy.id, cap).shortfall() > 0)
     })
 }
 
-/// Counts each cap that concerns the message.
-fn standings<'s>(subject: &Subject<'s>) -> Vec<Standing<'s>> {
-    applicable(subject.world, subject.message)
+/// Tallies each cap that applies to the candidate.
+fn tally_caps<'s>(candidate: &SendCandidate<'s>) -> Vec<CapTally<'s>> {
+    applicable_policies(candidate.context, candidate.message)
         .flat_map(|policy| policy.checks.iter().map(move |check| (&policy.id, check)))
         .filter_map(|(id, check)| match check {
-            PolicyCheck::FrequencyCap(cap) if cap.scope.concerns(subject.send) => Some(standing(subject, id, cap)),
+            PolicyCheck::FrequencyCap(cap) if cap.scope.applies_to(candidate.send) => {
+                Some(tally_cap(candidate, id, cap))
+            }
             _ => None,
         })
         .collect()
 }
 
-/// Counts one cap.
-fn standing<'s>(subject: &Subject<'s>, id: &'s PolicyId, cap: &'s FrequencyCap) -> Standing<'s> {
-    let Subject { send, ledger, world, .. } = *subject;
-    let zone = world.zone_of(subject.message);
-    let joins = move |other: &OutboundMessage| cap.joins(send, other) && ledger.counts_for_caps(other);
-    let pending = || ledger.pending().filter(move |other| joins(other));
-    let changed = world.profile.zone_changed_at;
-    let counted = ledger.sends().counted_after(cap.window.reach(world.at)).into_iter();
+fn tally_cap<'s>(candidate: &SendCandidate<'s>, id: &'s PolicyId, cap: &'s FrequencyCap) -> CapTally<'s> {
+    let SendCandidate { send, ledger, context, .. } = *candidate;
+    let zone = context.zone_for(candidate.message);
+    let counts_against =
+        move |other: &OutboundMessage| cap.counts_against(send, other) && ledger.counts_for_caps(other);
+    let pending = || ledger.pending().filter(move |other| counts_against(other));
+    let changed = context.profile.zone_changed_at;
+    let counted = ledger.sends().counted_after(cap.window.lookback_start(context.at)).into_iter();
     let accepted = counted
-        .filter(|(_, other)| joins(other))
-        .map(|(counted, other)| (other, cap.window.leaves(counted, world.at, zone, changed)));
-    let soon = cap.look_ahead.map(|span| span.after(world.at, zone));
+        .filter(|(_, other)| counts_against(other))
+        .map(|(counted, other)| (other, cap.window.counts_until(counted, context.at, zone, changed)));
+    let horizon = cap.look_ahead.map(|span| span.after(context.at, zone));
     let due = |other: &OutboundMessage| match other.state {
         SendState::Deferred { wake: Some(wake), .. } if other.kind.priority > send.kind.priority => Some(wake),
         _ => None,
     };
-    Standing {
+    CapTally {
         id,
         cap,
-        holders: pending().filter(|other| other.has_cap_reservation()).collect(),
-        accepted: accepted.filter(|(_, leaves)| world.at < *leaves).collect(),
-        kept: pending().filter_map(due).filter(|wake| soon.is_some_and(|soon| *wake <= soon)).collect(),
-        of_what: [&cap.scope.words(send), " ", &cap.window.words(world.at, zone)].concat(),
+        in_outbox: pending().filter(|other| other.has_cap_reservation()).collect(),
+        accepted: accepted.filter(|(_, expires_at)| context.at < *expires_at).collect(),
+        look_ahead_due: pending()
+            .filter_map(due)
+            .filter(|wake| horizon.is_some_and(|horizon| *wake <= horizon))
+            .collect(),
+        description: [&cap.scope.describe(send), " ", &cap.window.describe(context.at, zone)].concat(),
     }
 }
 
-/// The "no" of all full caps together.
-fn refusal(subject: &Subject<'_>, standings: &[Standing<'_>]) -> Refusal {
+/// Combines the refusals of all full caps.
+fn combined_refusal(candidate: &SendCandidate<'_>, tallies: &[CapTally<'_>]) -> StageRefusal {
     let mut refusal = None;
-    for standing in standings.iter().filter(|standing| standing.missing() > 0) {
-        let only_kept = standing.missing() <= standing.kept.len();
-        let detail = format!("`{}`: {} in {}", standing.id, standing.cap.limit, standing.cap.window);
-        let reason = if only_kept {
+    for tally in tallies.iter().filter(|tally| tally.shortfall() > 0) {
+        let only_look_ahead = tally.shortfall() <= tally.look_ahead_due.len();
+        let detail = format!("`{}`: {} in {}", tally.id, tally.cap.limit, tally.cap.window);
+        let reason = if only_look_ahead {
             Reason::new(ReasonCode::Outranked, detail)
         } else {
-            Reason::for_check(ReasonCode::FrequencyCap, standing.cap.name(), detail)
+            Reason::for_check(ReasonCode::FrequencyCap, tally.cap.name(), detail)
         };
-        let further = Refusal { reason, action: subject.message.on_capped, wake: standing.free_at() };
-        Refusal::join(&mut refusal, further);
+        let additional = StageRefusal { reason, action: candidate.message.on_capped, wake: tally.free_at() };
+        StageRefusal::accumulate(&mut refusal, additional);
     }
-    let unnamed =
-        || Refusal { reason: Reason::new(ReasonCode::FrequencyCap, ""), action: subject.message.on_capped, wake: None };
+    let unnamed = || StageRefusal {
+        reason: Reason::new(ReasonCode::FrequencyCap, ""),
+        action: candidate.message.on_capped,
+        wake: None,
+    };
     refusal.unwrap_or_else(unnamed)
 }

@@ -1,21 +1,21 @@
-//! Row 2: the send has not ended. One that has keeps its old decision: nothing is decided twice.
+//! Pipeline stage 2: a message that already has a final state, such as accepted or dropped, is not decided again.
 
 use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};
 
-use super::{Refusal, Subject, passed, refused};
-use crate::message::OnRefusal;
+use super::{SendCandidate, StageRefusal, passed, refused};
+use crate::message::RefusalAction;
 
 const NAME: &str = "ended";
 
-/// Refuses a send that the ledger knows as ended.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
-    let known = subject.ledger.get(subject.send.id);
-    if known.is_none_or(|send| !send.is_final()) {
+/// Refuses the candidate if the customer's ledger has it in a final state.
+pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> Option<StageRefusal> {
+    let stored = candidate.ledger.get(candidate.send.id);
+    if stored.is_none_or(|send| !send.is_final()) {
         checks.push(passed(NAME, ""));
         return None;
     }
     checks.push(refused(NAME, "the message already has a final state"));
     let reason = Reason::new(ReasonCode::Internal, "the message already has a final state");
-    Some(Refusal { reason, action: OnRefusal::Drop, wake: None })
+    Some(StageRefusal { reason, action: RefusalAction::Drop, wake: None })
 }

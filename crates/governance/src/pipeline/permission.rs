@@ -1,4 +1,5 @@
-//! Row 4: the recipient permits the message. A refusal is final for its channel, so the message is never deferred.
+//! Pipeline stage 4: the recipient must permit the message. A refusal is final for its channel, so the message is never
+//! deferred.
 
 use baton_model::decision::CheckRecord;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
@@ -7,34 +8,50 @@ use baton_model::send::{Category, SendAttributes};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::ChannelId;
 
-use super::{Refusal, Subject, passed, refused};
+use super::{SendCandidate, StageRefusal, passed, refused};
 use crate::devices::has_lost_device;
-use crate::{Message, OnRefusal, Provenance, World};
+use crate::{MessageSpec, PolicyContext, Provenance, RefusalAction};
 
-/// Refuses an erased customer, what [`may_contact`] refuses, and a removed device.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
-    let reason = verdict(subject, checks).err()?;
-    Some(Refusal { reason, action: OnRefusal::Drop, wake: None })
+/// Refuses a message to an erased customer or a removed device, and one that fails the suppression, consent or
+/// subscription checks of [`may_contact`].
+pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> Option<StageRefusal> {
+    let reason = check_recipient(candidate, checks).err()?;
+    Some(StageRefusal { reason, action: RefusalAction::Drop, wake: None })
 }
 
-/// Whether the profile permits a message on one of its channels.
-pub(crate) fn permits(message: &Message<'_>, channel: &ChannelId, provenance: &Provenance, world: &World<'_>) -> bool {
+/// Returns whether the customer's profile permits the message on `channel`. The profile does not restrict messages to
+/// other recipients.
+pub(crate) fn permits(
+    message: &MessageSpec<'_>,
+    channel: &ChannelId,
+    provenance: &Provenance,
+    context: &PolicyContext<'_>,
+) -> bool {
     let contact =
         ContactIntent { category: message.category, purpose: message.purpose.cloned(), topic: message.topic.cloned() };
     message.role == Some(SendAttributes::OTHER_RECIPIENT)
-        || on_channel(&contact, channel, provenance, world, &mut Vec::new()).is_ok()
+        || check_channel(&contact, channel, provenance, context, &mut Vec::new()).is_ok()
 }
 
-fn verdict(&Subject { send, ledger, world, .. }: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Result<(), Reason> {
-    if world.erased {
+fn check_recipient(
+    &SendCandidate { send, ledger, context, .. }: &SendCandidate<'_>,
+    checks: &mut Vec<CheckRecord>,
+) -> Result<(), Reason> {
+    if context.erased {
         checks.push(refused("erased", ""));
         return Err(Reason::new(ReasonCode::Erased, ""));
     }
     checks.push(passed("erased", ""));
     if send.kind.is_to_customer() {
-        on_channel(&send.kind.contact_intent(), &send.kind.channel, &world.provenance_of(send, ledger), world, checks)?;
+        check_channel(
+            &send.kind.contact_intent(),
+            &send.kind.channel,
+            &context.provenance_for(send, ledger),
+            context,
+            checks,
+        )?;
     }
-    if has_lost_device(send, ledger, world) {
+    if has_lost_device(send, ledger, context) {
         let detail = "the device was removed";
         checks.push(refused("device", detail));
         return Err(Reason::new(ReasonCode::Unreachable, detail));
@@ -42,22 +59,24 @@ fn verdict(&Subject { send, ledger, world, .. }: &Subject<'_>, checks: &mut Vec<
     Ok(())
 }
 
-fn on_channel(
+fn check_channel(
     contact: &ContactIntent,
     id: &ChannelId,
     provenance: &Provenance,
-    world: &World<'_>,
+    context: &PolicyContext<'_>,
     checks: &mut Vec<CheckRecord>,
 ) -> Result<(), Reason> {
     let deleted = Channel::new(id.clone(), ChannelKind::Webhook);
-    let channel = world.taxonomy.channels.get(id).unwrap_or(&deleted);
-    // A bounce in the profile is about the profile's address, and nothing else there stops a transactional message.
-    let is_exempt = contact.category == Category::Transactional && provenance.goes_elsewhere(channel, world.profile);
-    let person = (!is_exempt).then_some(CustomerRecipient { id: world.customer, profile: world.profile });
+    let channel = context.taxonomy.channels.get(id).unwrap_or(&deleted);
+    // Ignore the profile for a transactional message to an address from the triggering event. A bounce in the profile
+    // concerns the profile's own address, and nothing else there blocks such a message.
+    let is_exempt =
+        contact.category == Category::Transactional && provenance.overrides_address(channel, context.profile);
+    let person = (!is_exempt).then_some(CustomerRecipient { id: context.customer, profile: context.profile });
     may_contact(
         contact,
         ContactTarget { channel, person, suppressions: &RecipientSuppressions::UNREAD },
-        world.taxonomy,
+        context.taxonomy,
         checks,
     )
 }

@@ -1,5 +1,5 @@
-//! Row 8: it is no quiet hour where the customer is. Where that is only assumed, it must be none in the assumed zone and in
-//! every zone of the customer's country.
+//! Pipeline stage 8: blocks messages during quiet hours in the customer's time zone. If that zone is unknown, quiet
+//! hours apply in the assumed zone and in every zone of the customer's country.
 
 use baton_model::decision::CheckRecord;
 use baton_model::plural::counted;
@@ -9,47 +9,48 @@ use baton_model::time::zone_name;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Refusal, Subject, named, passed, refused};
+use super::{SendCandidate, StageRefusal, passed, policy_check_name, refused};
 use crate::country;
-use crate::policy::{PolicyCheck, QuietHours, applicable};
+use crate::policy::{PolicyCheck, QuietHours, applicable_policies};
 
-/// Quiet hours repeat every week: a time that is not open within so long, with a day for the clock's changes, never is.
-const OPENING_WITHIN: SignedDuration = SignedDuration::from_hours(8 * 24);
+/// Quiet hours repeat weekly. If no time is allowed within a week, plus a day for clock changes, none ever is.
+const SEARCH_HORIZON: SignedDuration = SignedDuration::from_hours(8 * 24);
 
-/// The quiet hours that apply to a message, and the zones in which they do, the customer's first.
-pub(super) struct Applicable<'s> {
+/// The quiet hours that apply to a message, and the time zones to check them in. The customer's own or assumed zone is
+/// first.
+pub(super) struct ApplicableQuietHours<'s> {
     policies: Vec<(&'s PolicyId, &'s QuietHours)>,
     zones: Vec<&'s TimeZone>,
 }
 
-impl<'s> Applicable<'s> {
-    pub(super) fn to(subject: &'s Subject<'_>) -> Self {
-        let Subject { send, message, world, .. } = subject;
-        let country = country::of(world.profile);
-        let policies: Vec<_> = applicable(world, message)
+impl<'s> ApplicableQuietHours<'s> {
+    pub(super) fn for_candidate(candidate: &'s SendCandidate<'_>) -> Self {
+        let SendCandidate { send, message, context, .. } = candidate;
+        let country = country::from_profile(context.profile);
+        let policies: Vec<_> = applicable_policies(context, message)
             .flat_map(|policy| policy.checks.iter().map(move |check| (&policy.id, check)))
             .filter_map(|(id, check)| match check {
-                PolicyCheck::QuietHours(quiet) if quiet.concerns(send, country.as_deref()) => Some((id, quiet)),
+                PolicyCheck::QuietHours(quiet) if quiet.applies_to(send, country.as_deref()) => Some((id, quiet)),
                 _ => None,
             })
             .collect();
-        let zone = world.zone_of(message);
-        let more_zones = country.as_deref().filter(|_| world.zone_assumed).map_or(&[][..], country::zones);
+        let zone = context.zone_for(message);
+        let more_zones = country.as_deref().filter(|_| context.zone_assumed).map_or(&[][..], country::zones);
         Self { policies, zones: std::iter::once(zone).chain(more_zones).collect() }
     }
 
     pub(super) fn is_quiet(&self, at: Timestamp) -> bool {
-        self.policies.iter().any(|(_, quiet)| ends(quiet, &self.zones, at).is_some())
+        self.policies.iter().any(|(_, quiet)| latest_end(quiet, &self.zones, at).is_some())
     }
 }
 
-/// Refuses in a quiet hour; the row can pass when none of the policies holds in any of the zones.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
-    let Applicable { policies, zones } = Applicable::to(subject);
-    let world = subject.world;
+/// Refuses the candidate during quiet hours, until no policy is quiet in any of the zones.
+pub(super) fn check(candidate: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> Option<StageRefusal> {
+    let ApplicableQuietHours { policies, zones } = ApplicableQuietHours::for_candidate(candidate);
+    let context = candidate.context;
     let zone = zones[0];
-    let seen = match zones.len() - 1 {
-        _ if !world.zone_assumed => format!("time zone {}", zone_name(zone)),
+    let zone_detail = match zones.len() - 1 {
+        _ if !context.zone_assumed => format!("time zone {}", zone_name(zone)),
         0 => format!("assumed time zone {}", zone_name(zone)),
         more => format!(
             "assumed time zone {}, and {} of the customer's country",
@@ -60,40 +61,40 @@ pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Opt
 
     let mut refusal = None;
     for (id, quiet) in &policies {
-        let check_name = named("quiet_hours", id);
-        if ends(quiet, &zones, world.at).is_none() {
-            checks.push(passed(check_name, &seen));
+        let check_name = policy_check_name("quiet_hours", id);
+        if latest_end(quiet, &zones, context.at).is_none() {
+            checks.push(passed(check_name, &zone_detail));
             continue;
         }
-        let opening = opening(&policies, &zones, world.at);
-        let detail = format!("`{id}` {}–{}, {seen}", short(quiet.from.0), short(quiet.to.0));
+        let allowed_at = next_allowed_time(&policies, &zones, context.at);
+        let detail = format!("`{id}` {}–{}, {zone_detail}", format_time(quiet.from.0), format_time(quiet.to.0));
         checks.push(refused(check_name, &detail));
         let reason = Reason::new(ReasonCode::QuietHours, detail);
-        Refusal::join(&mut refusal, Refusal { reason, action: quiet.action.into(), wake: opening });
+        StageRefusal::accumulate(&mut refusal, StageRefusal { reason, action: quiet.action.into(), wake: allowed_at });
     }
     refusal
 }
 
-/// The end of the quiet hour that holds `at` in some zone.
-fn ends(quiet: &QuietHours, zones: &[&TimeZone], at: Timestamp) -> Option<Timestamp> {
-    zones.iter().filter_map(|zone| quiet.ends(at, zone)).max()
+/// Returns the latest end of the quiet periods that contain `at` in any of `zones`, or `None` if none does.
+fn latest_end(quiet: &QuietHours, zones: &[&TimeZone], at: Timestamp) -> Option<Timestamp> {
+    zones.iter().filter_map(|zone| quiet.ends_at(at, zone)).max()
 }
 
-/// The first instant from `at` on that no policy calls quiet in any zone.
-fn opening(policies: &[(&PolicyId, &QuietHours)], zones: &[&TimeZone], at: Timestamp) -> Option<Timestamp> {
-    let horizon = baton_model::time::saturating_add(at, OPENING_WITHIN);
+/// Returns the first instant at or after `at` that is outside all quiet hours in all zones, or `None` if there is none.
+fn next_allowed_time(policies: &[(&PolicyId, &QuietHours)], zones: &[&TimeZone], at: Timestamp) -> Option<Timestamp> {
+    let horizon = baton_model::time::saturating_add(at, SEARCH_HORIZON);
     let mut candidate = at;
     while candidate <= horizon {
-        let end = policies.iter().filter_map(|(_, quiet)| ends(quiet, zones, candidate)).max();
+        let end = policies.iter().filter_map(|(_, quiet)| latest_end(quiet, zones, candidate)).max();
         match end {
             None => return Some(candidate),
-            // An end lies after the instant it was asked for, so the walk moves on; the horizon bounds it.
+            // `end` is always later than `candidate`, so the loop reaches the horizon at the latest.
             Some(end) => candidate = end,
         }
     }
     None
 }
 
-fn short(time: jiff::civil::Time) -> String {
+fn format_time(time: jiff::civil::Time) -> String {
     format!("{:02}:{:02}", time.hour(), time.minute())
 }

@@ -1,41 +1,54 @@
-//! A message waits while a policy cannot judge it, because one of the policy's segments has no membership yet.
+//! Defers a message while a policy depends on a segment whose members are not known yet, because the segment's rule
+//! reads a score whose model has not been trained.
 
 use baton_model::reason::{Reason, ReasonCode};
 use baton_rules::{Budget, Scope};
 
-use super::{Refusal, Row, Subject};
-use crate::message::OnRefusal;
+use super::{PipelineStage, SendCandidate, StageRefusal};
+use crate::message::RefusalAction;
 use crate::policy::{Policy, PolicyCheck};
 
-/// Every customer adopts the publish that ends the wait. Before that, only the segment's other conditions can end it.
-pub(super) fn refusal(subject: &Subject<'_>) -> Option<Refusal> {
-    let Subject { ledger, world, .. } = subject;
+/// Refuses the candidate if the customer's membership of such a segment depends on the missing score.
+///
+/// Every customer is woken by the publish that ends the wait, so the wake time covers only the segment's other
+/// conditions.
+pub(super) fn refusal(candidate: &SendCandidate<'_>) -> Option<StageRefusal> {
+    let SendCandidate { ledger, context, .. } = candidate;
     let awaited =
-        world.policies.values().flat_map(|policy| policy.awaited.iter().map(move |segment| (policy, segment)));
-    awaited.filter(|(policy, segment)| covers(policy, segment.is_audience, subject)).find_map(|(policy, segment)| {
-        let mut budget = Budget::default();
-        let [certain, possible] = segment
-            .bounds
-            .each_ref()
-            .map(|rule| rule.evaluate(&world.facts(ledger), &Scope::at(world.at), &mut budget));
-        (certain.value != possible.value || budget.is_exhausted()).then(|| {
-            let detail = format!("policy `{}` waits for the members of segment `{}`", policy.id, segment.id);
-            let wake = certain.next_flip.into_iter().chain(possible.next_flip).min();
-            Refusal { reason: Reason::new(ReasonCode::Rebuilding, detail), action: OnRefusal::Defer, wake }
-        })
-    })
+        context.policies.values().flat_map(|policy| policy.awaited.iter().map(move |segment| (policy, segment)));
+    awaited.filter(|(policy, segment)| can_affect(policy, segment.is_audience, candidate)).find_map(
+        |(policy, segment)| {
+            let mut budget = Budget::default();
+            let [certain, possible] = segment
+                .bounds
+                .each_ref()
+                .map(|rule| rule.evaluate(&context.facts(ledger), &Scope::at(context.at), &mut budget));
+            (certain.value != possible.value || budget.is_exhausted()).then(|| {
+                let detail = format!("policy `{}` waits for the members of segment `{}`", policy.id, segment.id);
+                let wake = certain.next_flip.into_iter().chain(possible.next_flip).min();
+                StageRefusal { reason: Reason::new(ReasonCode::Rebuilding, detail), action: RefusalAction::Defer, wake }
+            })
+        },
+    )
 }
 
-/// Whether the awaited segment can make a difference to the message.
-fn covers(policy: &Policy, awaits_audience: bool, Subject { send, message, world, .. }: &Subject<'_>) -> bool {
-    let applies = |row: Row| row.applies_to(send.kind.category);
+/// Returns whether the awaited segment can affect the message. `awaits_audience` means that the segment selects the
+/// policy's customers, rather than only appearing in a rule.
+fn can_affect(
+    policy: &Policy,
+    awaits_audience: bool,
+    SendCandidate { send, message, context, .. }: &SendCandidate<'_>,
+) -> bool {
+    let applies = |stage: PipelineStage| stage.applies_to(send.kind.category);
     let could_refuse = |check: &PolicyCheck| match check {
-        PolicyCheck::SuppressWhile(rule) => applies(Row::Suppression) && !rule.exempt.covers(send),
-        PolicyCheck::Spacing(_) | PolicyCheck::FrequencyCap(_) => awaits_audience && applies(Row::Spacing),
-        PolicyCheck::QuietHours(_) | PolicyCheck::ChannelRole(_) => awaits_audience && applies(Row::QuietHours),
+        PolicyCheck::SuppressWhile(rule) => applies(PipelineStage::Suppression) && !rule.exempt.covers(send),
+        PolicyCheck::Spacing(_) | PolicyCheck::FrequencyCap(_) => awaits_audience && applies(PipelineStage::Spacing),
+        PolicyCheck::QuietHours(_) | PolicyCheck::ChannelRole(_) => {
+            awaits_audience && applies(PipelineStage::QuietHours)
+        }
         PolicyCheck::ExclusiveGroup(_) | PolicyCheck::JourneyConcurrency(_) => false,
     };
     (policy.applies_to_all || message.policies.contains(&policy.id))
-        && (awaits_audience || policy.is_for(world.segments, world.undecided))
+        && (awaits_audience || policy.applies_to_customer(context.segments, context.undecided))
         && policy.checks.iter().any(could_refuse)
 }

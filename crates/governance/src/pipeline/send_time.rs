@@ -1,4 +1,6 @@
-//! Row 7: the hour at which the customer is most likely to react, within the time that the message gives.
+//! Pipeline stage 7: defers a message to the hour at which the customer is most likely to interact, within the time
+//! that its step allows. It uses the customer's past interactions and, if there is one, a *fit*: a model trained on all
+//! customers.
 
 use baton_learning::to_share;
 use baton_model::decision::CheckRecord;
@@ -8,72 +10,79 @@ use baton_model::time::saturating_add;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Unit, ZonedRound};
 
-use super::quiet_hours::Applicable;
-use super::{Refusal, Subject, passed, refused};
-use crate::interactions::{self, hour};
-use crate::life::expires;
-use crate::message::OnRefusal;
+use super::quiet_hours::ApplicableQuietHours;
+use super::{SendCandidate, StageRefusal, passed, refused};
+use crate::interactions::{self, local_hour};
+use crate::lifecycle::expires;
+use crate::message::RefusalAction;
 
 const NAME: &str = "send_time";
 
-/// Without a fit, fewer reactions than this say nothing about an hour.
-const REACTIONS_MIN: usize = 5;
+/// The minimum number of past interactions for choosing an hour without a fit.
+const INTERACTIONS_MIN: usize = 5;
 
-/// The longest time that is looked at: hours repeat every day.
+/// The number of hours to look ahead. The scores repeat every day.
 const HOURS_MAX: usize = 24;
 
-/// The time that a message must have left at the chosen hour, so that a queue does not let it expire.
-const TO_SPARE: SignedDuration = SignedDuration::from_mins(30);
+/// The time that must remain between the chosen hour and the message's expiry, so that it does not expire in the
+/// delivery queue.
+const EXPIRY_MARGIN: SignedDuration = SignedDuration::from_mins(30);
 
-/// Refuses until the best hour that is left and not quiet. Which one that is follows from the reactions and the fit that are known now.
-pub(super) fn check(subject: &Subject<'_>, checks: &mut Vec<CheckRecord>) -> Option<Refusal> {
-    let Subject { send, message, world, ledger } = subject;
+/// Defers the message until the best remaining hour outside quiet hours. Each call chooses again from the current data.
+pub(super) fn check(subject: &SendCandidate<'_>, checks: &mut Vec<CheckRecord>) -> Option<StageRefusal> {
+    let SendCandidate { send, message, context, ledger } = subject;
     let within = message.send_within?;
-    let zone = world.zone_of(message);
-    let own = interactions::hours(ledger, zone);
-    let known = own.len();
-    let scores = match world.engagement {
-        Some((_, fit)) => fit.chances_by_hour(&own),
-        None if known >= REACTIONS_MIN => own.iter().fold([0; HOURS_MAX], |mut counts, hour| {
+    let zone = context.zone_for(message);
+    let past_hours = interactions::local_hours(ledger, zone);
+    let interaction_count = past_hours.len();
+    let scores = match context.engagement {
+        Some((_, fit)) => fit.chances_by_hour(&past_hours),
+        None if interaction_count >= INTERACTIONS_MIN => past_hours.iter().fold([0; HOURS_MAX], |mut counts, hour| {
             counts[*hour] += 1;
             counts
         }),
         None => {
-            checks.push(passed(NAME, format!("too few past interactions ({known}) to choose an hour")));
+            checks.push(passed(NAME, format!("too few past interactions ({interaction_count}) to choose an hour")));
             return None;
         }
     };
-    let latest = within.after(send.decided_at, zone).min(saturating_add(expires(send, message, world), -TO_SPARE));
-    let quiet = Applicable::to(subject);
-    let mut best = (world.at, scores[hour(world.at, zone)]);
-    for candidate in hours_after(world.at, zone).take_while(|candidate| *candidate <= latest) {
-        let score = scores[hour(candidate, zone)];
+    let latest =
+        within.after(send.decided_at, zone).min(saturating_add(expires(send, message, context), -EXPIRY_MARGIN));
+    let quiet = ApplicableQuietHours::for_candidate(subject);
+    let mut best = (context.at, scores[local_hour(context.at, zone)]);
+    for candidate in hours_after(context.at, zone).take_while(|candidate| *candidate <= latest) {
+        let score = scores[local_hour(candidate, zone)];
         if score > best.1 && !quiet.is_quiet(candidate) {
             best = (candidate, score);
         }
     }
     let (wake, score) = best;
-    let detail = match (world.engagement, hour(wake, zone)) {
-        (None, hour) => format!("{score} of {known} past interactions occurred at {hour:02}:00"),
+    let detail = match (context.engagement, local_hour(wake, zone)) {
+        (None, hour) => format!("{score} of {interaction_count} past interactions occurred at {hour:02}:00"),
         (Some((number, _)), hour) => format!(
             "{:.0}% of interactions are expected around {hour:02}:00, by the customer's {} and engagement fit {number}",
             100.0 * to_share(score),
-            counted(known, "past interaction"),
+            counted(interaction_count, "past interaction"),
         ),
     };
-    if wake == world.at {
+    if wake == context.at {
         checks.push(passed(NAME, detail));
         return None;
     }
     checks.push(refused(NAME, &detail));
-    Some(Refusal { reason: Reason::new(ReasonCode::SendTime, detail), action: OnRefusal::Defer, wake: Some(wake) })
+    Some(StageRefusal {
+        reason: Reason::new(ReasonCode::SendTime, detail),
+        action: RefusalAction::Defer,
+        wake: Some(wake),
+    })
 }
 
-/// The beginnings of the hours after an instant.
+/// Returns the starts of the next [`HOURS_MAX`] local hours after `at`.
 fn hours_after(at: Timestamp, zone: &TimeZone) -> impl Iterator<Item = Timestamp> {
     let hour = SignedDuration::from_hours(1);
-    let begun = at.to_zoned(zone.clone()).round(ZonedRound::new().smallest(Unit::Hour).mode(jiff::RoundMode::Trunc));
-    let first = begun.map_or(at, |begun| begun.timestamp());
+    let hour_start =
+        at.to_zoned(zone.clone()).round(ZonedRound::new().smallest(Unit::Hour).mode(jiff::RoundMode::Trunc));
+    let first = hour_start.map_or(at, |hour_start| hour_start.timestamp());
     std::iter::successors(Some(saturating_add(first, hour)), move |last| Some(saturating_add(*last, hour)))
         .take(HOURS_MAX)
 }

@@ -1,4 +1,5 @@
-//! Row 5: no `suppress_while` holds, nor its cool-down, and every `require_before` does.
+//! Pipeline stage 5: blocks messages while a `suppress_while` rule is true, and during its cool-down (`resume`)
+//! afterwards. A `require_before` check is compiled to a `suppress_while` with the negated rule.
 
 use std::sync::Arc;
 
@@ -7,121 +8,126 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::PolicyId;
 use baton_rules::{DecisionBudget, Document, Scope};
 
-use super::{Refusal, Subject, named, passed, ruled};
-use crate::ledger::{Cooldown, Ledger};
-use crate::policy::{Policy, PolicyCheck, SuppressWhile, applicable};
-use crate::world::World;
+use super::{SendCandidate, StageRefusal, passed, policy_check_name, rule_check};
+use crate::context::PolicyContext;
+use crate::ledger::{Cooldown, SendLedger};
+use crate::policy::{Policy, PolicyCheck, SuppressWhile, applicable_policies};
 
-/// Refuses while a policy's rule holds; the row can pass at the rule's next flip, plus the cool-down.
+/// Refuses the candidate while a rule suppresses it. The wake time is the rule's *next flip* (when time alone can
+/// change its value) plus the cool-down.
 pub(super) fn check(
-    subject: &Subject<'_>,
+    candidate: &SendCandidate<'_>,
     budget: &mut DecisionBudget,
     checks: &mut Vec<CheckRecord>,
-) -> Option<Refusal> {
+) -> Option<StageRefusal> {
     let mut refusal = None;
-    for (id, policy) in applicable(subject.world, subject.message).flat_map(|policy| {
+    for (id, policy) in applicable_policies(candidate.context, candidate.message).flat_map(|policy| {
         policy.checks.iter().filter_map(|check| match check {
             PolicyCheck::SuppressWhile(check) => Some((&policy.id, check.as_ref())),
             _ => None,
         })
     }) {
-        if policy.exempt.covers(subject.send) {
-            checks.push(passed(named(policy.silence.name(), id), "exempt"));
+        if policy.exempt.covers(candidate.send) {
+            checks.push(passed(policy_check_name(policy.kind.name(), id), "exempt"));
             continue;
         }
-        if let Some(further) = ask(subject, id, policy, budget, checks) {
-            Refusal::join(&mut refusal, further);
+        if let Some(additional) = check_rule(candidate, id, policy, budget, checks) {
+            StageRefusal::accumulate(&mut refusal, additional);
         }
     }
     refusal
 }
 
-/// Whether a rule of that policy refuses the message.
-pub(super) fn blocks(subject: &Subject<'_>, policy: &Policy, budget: &mut DecisionBudget) -> bool {
+/// Returns whether a suppression rule of `policy` blocks the candidate.
+pub(super) fn blocks(candidate: &SendCandidate<'_>, policy: &Policy, budget: &mut DecisionBudget) -> bool {
     policy.checks.iter().any(|check| match check {
-        PolicyCheck::SuppressWhile(rule) if !rule.exempt.covers(subject.send) => {
-            ask(subject, &policy.id, rule, budget, &mut Vec::new()).is_some()
+        PolicyCheck::SuppressWhile(rule) if !rule.exempt.covers(candidate.send) => {
+            check_rule(candidate, &policy.id, rule, budget, &mut Vec::new()).is_some()
         }
         _ => false,
     })
 }
 
-/// Asks one policy.
-fn ask(
-    subject: &Subject<'_>,
+/// Evaluates one suppression rule and its cool-down, and appends the result to `checks`.
+fn check_rule(
+    candidate: &SendCandidate<'_>,
     id: &PolicyId,
     policy: &SuppressWhile,
     budget: &mut DecisionBudget,
     checks: &mut Vec<CheckRecord>,
-) -> Option<Refusal> {
-    let world = subject.world;
-    let name = policy.silence.name();
+) -> Option<StageRefusal> {
+    let context = candidate.context;
+    let name = policy.kind.name();
     let failures = budget.failures();
-    let explain = budget.explain(document(id), &policy.when, &world.facts(subject.ledger), &Scope::at(world.at));
-    // A rule without a value withholds the message.
-    let holds = explain.value || budget.failures() > failures;
+    let explain = budget.explain(document(id), &policy.when, &context.facts(candidate.ledger), &Scope::at(context.at));
+    // Fail closed: a rule that exceeds its evaluation budget blocks the message.
+    let is_suppressed = explain.value || budget.failures() > failures;
     let next_flip = explain.next_flip;
-    let cooled = |instant| policy.resume.map_or(instant, |resume| resume.after(instant, world.zone));
-    let cools_until = match subject.ledger.cooldowns().get(id) {
-        Some(Cooldown::Since(since)) => Some(cooled(*since)).filter(|until| world.at < *until),
+    let cooldown_end = |instant| policy.resume.map_or(instant, |resume| resume.after(instant, context.zone));
+    let cools_until = match candidate.ledger.cooldowns().get(id) {
+        Some(Cooldown::RuleFalseSince(since)) => Some(cooldown_end(*since)).filter(|until| context.at < *until),
         _ => None,
     };
-    let (detail, seen, wake) = match (holds, cools_until) {
-        (true, _) => (format!("`{id}`"), format!("`{id}`"), next_flip.map(cooled)),
+    let (detail, check_detail, wake) = match (is_suppressed, cools_until) {
+        (true, _) => (format!("`{id}`"), format!("`{id}`"), next_flip.map(cooldown_end)),
         (false, Some(until)) => {
             let resume = policy.resume.map(|resume| format!("{} ", resume.in_words())).unwrap_or_default();
-            let seen = format!("silent until {resume}after its rule was last true");
-            (format!("`{id}` is waiting to resume"), seen, Some(until))
+            let check_detail = format!("silent until {resume}after its rule was last true");
+            (format!("`{id}` is waiting to resume"), check_detail, Some(until))
         }
         (false, None) => {
-            checks.push(ruled(named(name, id), true, String::new(), explain));
+            checks.push(rule_check(policy_check_name(name, id), true, String::new(), explain));
             return None;
         }
     };
-    checks.push(ruled(named(name, id), false, seen, explain));
-    let action = policy.action.unwrap_or(subject.message.on_suppressed);
-    Some(Refusal { reason: Reason::for_check(ReasonCode::SuppressWhile, name, detail), action, wake })
+    checks.push(rule_check(policy_check_name(name, id), false, check_detail, explain));
+    let action = policy.action.unwrap_or(candidate.message.on_suppressed);
+    Some(StageRefusal { reason: Reason::for_check(ReasonCode::SuppressWhile, name, detail), action, wake })
 }
 
-/// Notes for each policy with a cool-down whether its rule holds, or since when it does not.
-pub(crate) fn watch(ledger: &mut Arc<Ledger>, world: &World<'_>, budget: &mut DecisionBudget) {
-    let gone: Vec<_> = ledger.cooldowns().keys().filter(|id| !world.policies.contains_key(*id)).cloned().collect();
-    for id in gone {
+/// Records for each policy with a cool-down whether its rule is true, or since when it has been false.
+pub(crate) fn update_cooldowns(ledger: &mut Arc<SendLedger>, context: &PolicyContext<'_>, budget: &mut DecisionBudget) {
+    let unpublished: Vec<_> =
+        ledger.cooldowns().keys().filter(|id| !context.policies.contains_key(*id)).cloned().collect();
+    for id in unpublished {
         Arc::make_mut(ledger).set_cooldown(&id, None);
     }
-    for policy in world.policies.values() {
+    for policy in context.policies.values() {
         for check in &policy.checks {
             if let PolicyCheck::SuppressWhile(check) = check
                 && check.resume.is_some()
             {
-                watch_one(ledger, world, &policy.id, check, budget);
+                update_cooldown(ledger, context, &policy.id, check, budget);
             }
         }
     }
 }
 
-fn watch_one(
-    ledger: &mut Arc<Ledger>,
-    world: &World<'_>,
+fn update_cooldown(
+    ledger: &mut Arc<SendLedger>,
+    context: &PolicyContext<'_>,
     id: &PolicyId,
     policy: &SuppressWhile,
     budget: &mut DecisionBudget,
 ) {
     let failures = budget.failures();
-    let outcome = budget.evaluate(document(id), &policy.when, &world.facts(ledger), &Scope::at(world.at));
+    let outcome = budget.evaluate(document(id), &policy.when, &context.facts(ledger), &Scope::at(context.at));
     let before = ledger.cooldowns().get(id).copied();
-    let over = |since| policy.resume.is_none_or(|resume| resume.after(since, world.zone) <= world.at);
-    let now = match (outcome.value || budget.failures() > failures, before) {
-        (true, _) => Some(Cooldown::Holding { next_flip: outcome.next_flip }),
-        (false, Some(Cooldown::Holding { .. })) => Some(Cooldown::Since(world.at)),
-        (false, Some(Cooldown::Since(since))) => Some(Cooldown::Since(since)).filter(|_| !over(since)),
+    let has_cooled_down = |since| policy.resume.is_none_or(|resume| resume.after(since, context.zone) <= context.at);
+    let updated = match (outcome.value || budget.failures() > failures, before) {
+        (true, _) => Some(Cooldown::RuleTrue { next_flip: outcome.next_flip }),
+        (false, Some(Cooldown::RuleTrue { .. })) => Some(Cooldown::RuleFalseSince(context.at)),
+        (false, Some(Cooldown::RuleFalseSince(since))) => {
+            Some(Cooldown::RuleFalseSince(since)).filter(|_| !has_cooled_down(since))
+        }
         (false, None) => None,
     };
-    if now != before {
-        Arc::make_mut(ledger).set_cooldown(id, now);
+    if updated != before {
+        Arc::make_mut(ledger).set_cooldown(id, updated);
     }
 }
 
+/// Identifies the policy to the evaluation budget.
 fn document(id: &PolicyId) -> Document<'_> {
     Document::new("policy", id.as_str())
 }

@@ -1,28 +1,32 @@
-//! Which policies with a trial stand in the way of a message. Customers take part in a trial from then on.
+//! Finds the policies under trial that block a message. A *trial* waives a policy for a random share of customers to
+//! measure its effect, and a customer takes part from the first message that the policy blocks or would block.
 //!
-//! The answer does not depend on whether the policy is waived for the customer, so both groups begin to take part in the same situations.
+//! The result does not depend on whether the policy is waived for the customer, so both groups join in the same
+//! situations.
 
 use baton_model::send::{Category, SendState};
 use baton_rules::DecisionBudget;
 
-use super::{Row, Subject, caps, first_refusal, spacing, suppression};
-use crate::policy::{Policy, concerning};
+use super::{PipelineStage, SendCandidate, caps, first_refusal, spacing, suppression};
+use crate::policy::{Policy, policies_including_waived};
 
-/// The policies with a trial that block the message, or would. A message that cannot be sent in any case has none.
-pub(crate) fn blocking<'s>(subject: &Subject<'s>, budget: &mut DecisionBudget) -> Vec<&'s Policy> {
-    let Subject { send, message, ledger, world } = *subject;
-    let mut tried: Vec<_> = concerning(world, message).filter(|policy| policy.trial.is_some()).collect();
-    let rows = [Row::Holds, Row::Ended, Row::Reachability, Row::Permission];
-    if tried.is_empty()
+/// Returns the policies under trial that block the candidate, or would if they were not waived. Returns none if the
+/// message could not be sent anyway.
+pub(crate) fn blocking_policies<'s>(candidate: &SendCandidate<'s>, budget: &mut DecisionBudget) -> Vec<&'s Policy> {
+    let SendCandidate { send, message, ledger, context } = *candidate;
+    let mut under_trial: Vec<_> =
+        policies_including_waived(context, message).filter(|policy| policy.trial.is_some()).collect();
+    let stages = [PipelineStage::Pauses, PipelineStage::Ended, PipelineStage::Reachability, PipelineStage::Permission];
+    if under_trial.is_empty()
         || send.kind.category != Category::Marketing
-        || first_refusal(&rows, subject, budget, &mut Vec::new()).is_some()
+        || first_refusal(&stages, candidate, budget, &mut Vec::new()).is_some()
     {
         return Vec::new();
     }
-    let needs_place = matches!(send.state, SendState::Deferred { .. }) && !ledger.is_exempt(send);
-    tried.retain(|policy| {
-        (needs_place && (caps::blocks(subject, policy) || spacing::blocks(subject, policy)))
-            || suppression::blocks(subject, policy, budget)
+    let needs_reservation = matches!(send.state, SendState::Deferred { .. }) && !ledger.is_exempt(send);
+    under_trial.retain(|policy| {
+        (needs_reservation && (caps::blocks(candidate, policy) || spacing::blocks(candidate, policy)))
+            || suppression::blocks(candidate, policy, budget)
     });
-    tried
+    under_trial
 }

@@ -1,4 +1,4 @@
-//! `channel_role`: a channel carries only messages of some roles, whatever the channel itself says.
+//! The `channel_role` policy check. A *role* is a label on a message step, such as `urgent`.
 
 use baton_model::text_id::ChannelId;
 use serde::Deserialize;
@@ -16,15 +16,16 @@ pub struct ChannelRole {
     pub(crate) roles: Vec<String>,
 }
 
-/// The policy that keeps messages of that role off a channel.
-pub(crate) fn forbids<'p>(
+/// Returns the first policy that does not allow messages with `role` on `channel`.
+pub(crate) fn forbidding_policy<'p>(
     mut policies: impl Iterator<Item = &'p Policy>,
     channel: &ChannelId,
     role: Option<&str>,
 ) -> Option<&'p Policy> {
-    let carries = |policy: &ChannelRole| role.is_some_and(|role| policy.roles.iter().any(|known| known == role));
+    let allows_role =
+        |policy: &ChannelRole| role.is_some_and(|role| policy.roles.iter().any(|allowed| allowed == role));
     let refuses = |check: &PolicyCheck| match check {
-        PolicyCheck::ChannelRole(policy) => policy.channel == *channel && !carries(policy),
+        PolicyCheck::ChannelRole(policy) => policy.channel == *channel && !allows_role(policy),
         _ => false,
     };
     policies.find(|policy| policy.checks.iter().any(refuses))

@@ -1,4 +1,4 @@
-//! `charter`: what a company promises its customers: so many messages a week, and words that no message has.
+//! The `charter` policy check: a company's promise of a weekly message limit, and of terms that its messages never use.
 
 use serde::Deserialize;
 
@@ -21,13 +21,13 @@ pub struct Charter {
 }
 
 impl Charter {
-    /// The cap that keeps the promise.
-    pub(crate) fn cap(&self) -> Option<FrequencyCap> {
+    /// Returns the frequency cap that enforces `max_per_week`, if that is set.
+    pub(crate) fn weekly_cap(&self) -> Option<FrequencyCap> {
         self.max_per_week.map(FrequencyCap::weekly)
     }
 
-    /// The first banned term that a text has, whatever its case.
-    pub fn banned<'c>(&'c self, text: &str) -> Option<&'c str> {
+    /// Returns the first banned term that `text` contains, ignoring case.
+    pub fn find_banned_term<'c>(&'c self, text: &str) -> Option<&'c str> {
         let text = text.to_lowercase();
         self.banned_terms.iter().map(String::as_str).find(|term| text.contains(&term.to_lowercase()))
     }

@@ -1,4 +1,4 @@
-//! A policy as its author writes it, and what must be true of it to be published.
+//! The `Policy` document as its author writes it, and its validation and compilation.
 
 use baton_model::document_kind::DocumentKind;
 use baton_model::format::DataFormat;
@@ -15,10 +15,10 @@ use super::exempt::Exempt;
 use super::frequency_cap::FrequencyCap;
 use super::min_gap::MinGapDocument;
 use super::quiet_hours::QuietHours;
-use super::report::Report;
-use super::scope::{Only, Scope};
+use super::report::PolicyDiagnostics;
+use super::scope::{Scope, ScopeFilter};
 use super::spacing::SpacingDocument;
-use super::suppress_while::{RequireBeforeDocument, Silence, SuppressWhile, SuppressWhileDocument};
+use super::suppress_while::{RequireBeforeDocument, SuppressWhile, SuppressWhileDocument, SuppressionCheckKind};
 use super::trial::TrialDocument;
 use super::{Policy, PolicyCheck};
 
@@ -35,7 +35,7 @@ pub struct PolicyDocument {
     pub applies_to: AppliesTo,
     /// Limits the policy to some customers.
     #[serde(rename = "for", default)]
-    pub customers: Option<Customers>,
+    pub customers: Option<PolicyCustomers>,
     /// Waives the policy for some customers, to measure its effect.
     #[serde(default)]
     pub trial: Option<TrialDocument>,
@@ -48,7 +48,7 @@ pub struct PolicyDocument {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "PolicyCustomers")]
-pub struct Customers {
+pub struct PolicyCustomers {
     /// The policy applies to customers while they are in this segment.
     pub segment: SegmentId,
 }
@@ -92,33 +92,34 @@ pub enum CheckDocument {
 }
 
 impl PolicyDocument {
-    /// Checks and compiles the policy; every fault is listed, its path starting at a field of the policy.
+    /// Validates and compiles the policy. `names` has the other documents that it may refer to. Returns all errors,
+    /// with paths relative to the policy.
     pub fn compile(&self, names: &Names<'_>) -> Result<Policy, Vec<RuleError>> {
-        let mut report = Report::default();
+        let mut report = PolicyDiagnostics::default();
         if self.checks.is_empty() {
             report.error("checks", "must contain at least one check, such as `- quiet_hours: {from: ..., to: ...}`");
         }
         let mut checks = Vec::new();
         for (index, document) in self.checks.iter().enumerate() {
-            let mut found = Report::default();
-            let compiled = document.compile(names, &mut found);
-            report.absorb(found, |path| format!("checks[{index}].{path}"));
+            let mut nested = PolicyDiagnostics::default();
+            let compiled = document.compile(names, &mut nested);
+            report.merge(nested, |path| format!("checks[{index}].{path}"));
             checks.extend(compiled);
         }
-        let cooled =
+        let has_cooldown =
             |check: &&PolicyCheck| matches!(check, PolicyCheck::SuppressWhile(policy) if policy.resume.is_some());
-        if checks.iter().filter(cooled).count() > 1 {
+        if checks.iter().filter(has_cooldown).count() > 1 {
             let message = "only one `suppress_while` can have `resume`: move the others to separate policies";
             report.error("checks", message);
         }
         let segment = self.customers.as_ref().map(|customers| customers.segment.clone());
         if let Some(segment) = &segment {
-            report.refer("for", Referent::Format(DataFormat::LEARNING));
-            report.document("for.segment", DocumentKind::Segment, segment, names.segments.contains(segment));
+            report.add_reference("for", Referent::Format(DataFormat::LEARNING));
+            report.require_document("for.segment", DocumentKind::Segment, segment, names.segments.contains(segment));
         }
         let trial = self.trial.as_ref().map(|trial| trial.compile((&self.id, &self.checks), names, &mut report).into());
         let applies_to_all = self.applies_to == AppliesTo::All;
-        let Report { errors, references } = report;
+        let PolicyDiagnostics { errors, references } = report;
         if errors.is_empty() {
             Ok(Policy {
                 id: self.id.clone(),
@@ -136,14 +137,16 @@ impl PolicyDocument {
 }
 
 impl CheckDocument {
-    fn compile(&self, names: &Names<'_>, report: &mut Report) -> Option<PolicyCheck> {
+    fn compile(&self, names: &Names<'_>, report: &mut PolicyDiagnostics) -> Option<PolicyCheck> {
         match self {
-            Self::SuppressWhile(document) => compile_suppression((Silence::While, "when"), document, names, report),
+            Self::SuppressWhile(document) => {
+                compile_suppression((SuppressionCheckKind::SuppressWhile, "when"), document, names, report)
+            }
             Self::MinGap(document) => {
                 check_scope("min_gap", &document.scope, names.taxonomy, report);
                 check_count("min_gap", &document.count, report);
                 if document.together.is_some() {
-                    report.refer("min_gap.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
+                    report.add_reference("min_gap.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
                 }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
@@ -152,7 +155,7 @@ impl CheckDocument {
                 check_channels("spacing", channels, names.taxonomy, report);
                 check_count("spacing", &document.count, report);
                 if document.together.is_some() {
-                    report.refer("spacing.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
+                    report.add_reference("spacing.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
                 }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
@@ -166,11 +169,12 @@ impl CheckDocument {
                 Some(PolicyCheck::FrequencyCap(document.clone()))
             }
             Self::RequireBefore(document) => {
-                let mut found = Report::default();
-                let document = document.as_suppression();
-                let compiled = compile_suppression((Silence::Before, "rule"), &document, names, &mut found);
-                // The author wrote no `not`.
-                report.absorb(found, |path| path.replacen(".not", "", 1));
+                let mut nested = PolicyDiagnostics::default();
+                let document = document.to_suppress_while();
+                let compiled =
+                    compile_suppression((SuppressionCheckKind::RequireBefore, "rule"), &document, names, &mut nested);
+                // Remove the `not` that the conversion added, so that paths match the author's document.
+                report.merge(nested, |path| path.replacen(".not", "", 1));
                 compiled
             }
             Self::ChannelRole(policy) => {
@@ -197,32 +201,33 @@ impl CheckDocument {
                 if charter.banned_terms.iter().any(|term| term.trim().is_empty()) {
                     report.error("charter.banned_terms", "an empty term would match every message: remove it");
                 }
-                charter.cap().map(PolicyCheck::FrequencyCap)
+                charter.weekly_cap().map(PolicyCheck::FrequencyCap)
             }
         }
     }
 }
 
-/// `rule` is the name of its rule.
+/// Compiles a `suppress_while` or `require_before` check. `rule_field` names the field that has its rule, for error
+/// paths.
 fn compile_suppression(
-    (silence, rule): (Silence, &str),
+    (kind, rule_field): (SuppressionCheckKind, &str),
     document: &SuppressWhileDocument,
     names: &Names<'_>,
-    report: &mut Report,
+    report: &mut PolicyDiagnostics,
 ) -> Option<PolicyCheck> {
-    let name = silence.name();
+    let name = kind.name();
     check_exempt(&format!("{name}.exempt"), &document.exempt, names, report);
     if document.resume.is_some_and(|span| !span.is_positive()) {
         report.error("suppress_while.resume", "must be a positive duration such as `24h`, or be omitted");
     }
     let when = Rule::compile(&document.when, RulePlace::SUPPRESS, names);
-    let when = report.compiled(&format!("{name}.{rule}"), when)?;
+    let when = report.record_result(&format!("{name}.{rule_field}"), when)?;
     let SuppressWhileDocument { exempt, action, resume, .. } = document;
-    let compiled = SuppressWhile { silence, when, exempt: exempt.clone(), action: *action, resume: *resume };
+    let compiled = SuppressWhile { kind, when, exempt: exempt.clone(), action: *action, resume: *resume };
     Some(PolicyCheck::SuppressWhile(Box::new(compiled)))
 }
 
-fn check_quiet_hours(document: &QuietHours, names: &Names<'_>, report: &mut Report) {
+fn check_quiet_hours(document: &QuietHours, names: &Names<'_>, report: &mut PolicyDiagnostics) {
     check_channels("quiet_hours.channels", &document.channels, names.taxonomy, report);
     check_exempt("quiet_hours.exempt", &document.exempt, names, report);
     if document.days.is_empty() {
@@ -241,27 +246,29 @@ fn check_quiet_hours(document: &QuietHours, names: &Names<'_>, report: &mut Repo
     }
 }
 
-fn check_scope(path: &str, scope: &Scope, taxonomy: &Taxonomy, report: &mut Report) {
+fn check_scope(path: &str, scope: &Scope, taxonomy: &Taxonomy, report: &mut PolicyDiagnostics) {
     match scope {
         Scope::Same(_) => (),
-        Scope::Only(Only::Channel(channel)) => check_channels(&format!("{path}.scope"), [channel], taxonomy, report),
-        Scope::Only(Only::Topic(topic)) => check_topics(&format!("{path}.scope"), [topic], taxonomy, report),
+        Scope::Only(ScopeFilter::Channel(channel)) => {
+            check_channels(&format!("{path}.scope"), [channel], taxonomy, report)
+        }
+        Scope::Only(ScopeFilter::Topic(topic)) => check_topics(&format!("{path}.scope"), [topic], taxonomy, report),
     }
 }
 
-fn check_exempt(path: &str, exempt: &Exempt, names: &Names<'_>, report: &mut Report) {
+fn check_exempt(path: &str, exempt: &Exempt, names: &Names<'_>, report: &mut PolicyDiagnostics) {
     check_channels(&format!("{path}.channels"), &exempt.channels, names.taxonomy, report);
     check_topics(&format!("{path}.topics"), &exempt.topics, names.taxonomy, report);
     check_journeys(&format!("{path}.journeys"), &exempt.journeys, names, report);
 }
 
-fn check_journeys(path: &str, journeys: &[JourneyId], names: &Names<'_>, report: &mut Report) {
+fn check_journeys(path: &str, journeys: &[JourneyId], names: &Names<'_>, report: &mut PolicyDiagnostics) {
     for journey in journeys {
-        report.document(path, DocumentKind::Journey, journey, names.journeys.contains_key(journey));
+        report.require_document(path, DocumentKind::Journey, journey, names.journeys.contains_key(journey));
     }
 }
 
-fn check_count(path: &str, count: &[Category], report: &mut Report) {
+fn check_count(path: &str, count: &[Category], report: &mut PolicyDiagnostics) {
     if count.iter().any(|category| *category != Category::Service) {
         let message =
             "must be `[service]` or be omitted: marketing messages always count, and transactional ones never do";
@@ -273,10 +280,10 @@ fn check_channels<'a>(
     path: &str,
     channels: impl IntoIterator<Item = &'a ChannelId>,
     taxonomy: &Taxonomy,
-    report: &mut Report,
+    report: &mut PolicyDiagnostics,
 ) {
     for channel in channels {
-        report.document(path, DocumentKind::Channel, channel, taxonomy.channels.contains_key(channel));
+        report.require_document(path, DocumentKind::Channel, channel, taxonomy.channels.contains_key(channel));
     }
 }
 
@@ -284,10 +291,10 @@ fn check_topics<'a>(
     path: &str,
     topics: impl IntoIterator<Item = &'a TopicId>,
     taxonomy: &Taxonomy,
-    report: &mut Report,
+    report: &mut PolicyDiagnostics,
 ) {
     for topic in topics {
-        report.document(path, DocumentKind::Topic, topic, taxonomy.topics.contains_key(topic));
+        report.require_document(path, DocumentKind::Topic, topic, taxonomy.topics.contains_key(topic));
     }
 }
 

@@ -1,4 +1,5 @@
-//! `exclusive_group` and `journey_concurrency`: in which journeys a customer may be at the same time.
+//! The `exclusive_group` and `journey_concurrency` policy checks, which limit the journeys that a customer can be in at
+//! the same time.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,18 +30,20 @@ pub struct JourneyConcurrency {
     pub limit: usize,
 }
 
-/// Why a customer who is in the journeys `live` and in these segments may not enter another one; `None` if no policy is against it. `names` tells whether
-/// a journey names a policy.
+/// Returns why the customer may not enter `journey`, or `None` if no policy forbids it.
+///
+/// The customer is in the journeys `live` and in `segments`. The rules of the `undecided` segments could not be
+/// evaluated, so policies for those apply too. `lists_policy` returns whether a journey lists a policy.
 pub fn entry_refusal(
     policies: &Policies,
     journey: &JourneyId,
     live: &BTreeSet<JourneyId>,
     (segments, undecided): (&BTreeMap<SegmentId, Timestamp>, &[SegmentId]),
-    names: impl Fn(&JourneyId, &PolicyId) -> bool,
+    lists_policy: impl Fn(&JourneyId, &PolicyId) -> bool,
 ) -> Option<Reason> {
     let others = || live.iter().filter(|other| *other != journey);
-    let applies = |policy: &Policy, journey: &JourneyId| policy.applies_to_all || names(journey, &policy.id);
-    let policies = policies.values().filter(|policy| policy.is_for(segments, undecided));
+    let applies = |policy: &Policy, journey: &JourneyId| policy.applies_to_all || lists_policy(journey, &policy.id);
+    let policies = policies.values().filter(|policy| policy.applies_to_customer(segments, undecided));
     let checks = policies.flat_map(|policy| policy.checks.iter().map(move |check| (policy, check)));
     let mut refusals = checks.filter_map(|(policy, check)| match check {
         PolicyCheck::ExclusiveGroup(group) if group.journeys.contains(journey) => {

@@ -1,4 +1,4 @@
-//! Messages that a policy lets through.
+//! The `exempt` field, which excludes some messages from a policy check.
 
 use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::{ChannelId, JourneyId, TopicId};
@@ -22,7 +22,7 @@ pub struct Exempt {
 }
 
 impl Exempt {
-    /// Whether the message passes.
+    /// Returns whether the message is exempt.
     pub(crate) fn covers(&self, send: &OutboundMessage) -> bool {
         self.journeys.contains(&send.kind.journey)
             || self.channels.contains(&send.kind.channel)

@@ -1,12 +1,12 @@
-//! `frequency_cap`: at most so many messages within a window. Exact: one customer's actor counts them, and a message that
-//! is in the outbox holds its place from its decision on.
+//! The `frequency_cap` policy check. The limit is exact, because one actor counts all of a customer's messages, and a
+//! message counts as soon as it is queued for delivery.
 
 use baton_model::send::{Category, OutboundMessage};
 use baton_model::span::CalendarSpan;
 use serde::Deserialize;
 
-use super::scope::{Scope, counts};
-use super::window::Window;
+use super::scope::{Scope, is_category_counted};
+use super::window::CapWindow;
 
 /// Limits the number of marketing messages that a customer receives in a period. A step's `on_capped` determines what
 /// happens to a message over the limit.
@@ -18,7 +18,7 @@ pub struct FrequencyCap {
     /// The maximum number of messages within the window.
     pub(crate) limit: u32,
     /// The period in which messages are counted.
-    pub(crate) window: Window,
+    pub(crate) window: CapWindow,
     /// Reserves room under the cap for messages with a higher priority that are due within this time. By default
     /// nothing is reserved.
     #[serde(default)]
@@ -34,24 +34,26 @@ pub struct FrequencyCap {
 }
 
 impl FrequencyCap {
-    /// So many messages in any seven days, as a charter promises.
+    /// Creates the cap for a charter's `max_per_week`: `limit` messages in any seven days.
     pub(crate) fn weekly(limit: u32) -> Self {
-        let window = Window::Rolling("7d".parse().expect("it is a span"));
+        let window = CapWindow::Rolling("7d".parse().expect("it is a span"));
         Self { scope: Scope::default(), limit, window, look_ahead: None, count: Vec::new(), is_promise: true }
     }
 
-    /// Its name in a check.
+    /// Returns the check's name in decision records.
     pub(crate) fn name(&self) -> &'static str {
         if self.is_promise { "charter" } else { "frequency_cap" }
     }
 
-    /// Whether `other` takes a place that `send`, which is concerned, could need.
-    pub(crate) fn joins(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
-        other.id != send.id && counts(other.kind.category, &self.count) && self.scope.joins(send, other)
+    /// Returns whether `other` counts towards the same limit as `send`. The cap must apply to `send`.
+    pub(crate) fn counts_against(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
+        other.id != send.id
+            && is_category_counted(other.kind.category, &self.count)
+            && self.scope.groups_together(send, other)
     }
 
-    /// Whether `other` can take a place at all.
-    pub(crate) fn counts(&self, other: &OutboundMessage) -> bool {
-        counts(other.kind.category, &self.count) && self.scope.concerns(other)
+    /// Returns whether the cap's categories and scope include `other`.
+    pub(crate) fn can_count(&self, other: &OutboundMessage) -> bool {
+        is_category_counted(other.kind.category, &self.count) && self.scope.applies_to(other)
     }
 }

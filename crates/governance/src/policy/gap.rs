@@ -1,4 +1,4 @@
-//! The distance that two messages keep: a length of time, or not on the same local day.
+//! The minimum time between two messages: a duration, or different local days.
 
 use std::fmt;
 use std::str::FromStr;
@@ -7,44 +7,44 @@ use baton_model::span::CalendarSpan;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::window::{Unit, Window};
+use super::window::{CalendarPeriod, CapWindow};
 
 /// A positive duration such as `4h`, or `local day` to require different days in the customer's time zone.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, schemars::JsonSchema)]
 #[schemars(with = "String", extend("examples" = ["4h", "local day"]))]
-pub(crate) struct Gap(Window);
+pub(crate) struct Gap(CapWindow);
 
-/// A text that is no gap.
+/// The error for a string that is not a valid gap.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid gap `{text}`: expected a positive duration such as `4h` or `1d`, or `local day`")]
 pub struct ParseGapError {
-    /// The text as it was given.
+    /// The invalid input.
     pub text: String,
 }
 
 impl Gap {
-    /// What was counted at this instant or before is surely far enough at `at`.
-    pub fn reach(&self, at: Timestamp) -> Timestamp {
-        self.0.reach(at)
+    /// Returns a conservative cut-off: a message sent at or before it cannot block another at `at`.
+    pub fn lookback_start(&self, at: Timestamp) -> Timestamp {
+        self.0.lookback_start(at)
     }
 
-    /// The first instant from `at` on that is far enough from a message counted at `counted`; at or before `at` if it is
-    /// already.
-    pub fn ends(
+    /// Returns when the gap after a message sent at `counted_at` ends. The result is at or before `at` if it has
+    /// already ended.
+    pub fn ends_at(
         &self,
-        counted: Timestamp,
+        counted_at: Timestamp,
         at: Timestamp,
         zone: &TimeZone,
         zone_changed_at: Option<Timestamp>,
     ) -> Timestamp {
-        self.0.leaves(counted, at, zone, zone_changed_at)
+        self.0.counts_until(counted_at, at, zone, zone_changed_at)
     }
 
-    /// What it means to be too near, to be read before the other message: `less than 4 hours after`.
-    pub fn words(&self) -> String {
+    /// Describes a violation of the gap, to be followed by the other message's name: `less than 4 hours after`.
+    pub fn describe(&self) -> String {
         match self.0 {
-            Window::Rolling(span) => format!("less than {} after", span.in_words()),
-            Window::Calendar(_) => "on the same day as".to_owned(),
+            CapWindow::Rolling(span) => format!("less than {} after", span.in_words()),
+            CapWindow::Calendar(_) => "on the same day as".to_owned(),
         }
     }
 }
@@ -54,18 +54,18 @@ impl FromStr for Gap {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         if text.trim() == "local day" {
-            return Ok(Self(Window::Calendar(Unit::Day)));
+            return Ok(Self(CapWindow::Calendar(CalendarPeriod::Day)));
         }
         let span = text.parse::<CalendarSpan>().ok().filter(CalendarSpan::is_positive);
-        span.map(|span| Self(Window::Rolling(span))).ok_or_else(|| ParseGapError { text: text.to_owned() })
+        span.map(|span| Self(CapWindow::Rolling(span))).ok_or_else(|| ParseGapError { text: text.to_owned() })
     }
 }
 
 impl fmt::Display for Gap {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
-            Window::Rolling(span) => write!(f, "{span}"),
-            Window::Calendar(_) => f.write_str("local day"),
+            CapWindow::Rolling(span) => write!(f, "{span}"),
+            CapWindow::Calendar(_) => f.write_str("local day"),
         }
     }
 }

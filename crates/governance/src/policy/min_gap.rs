@@ -1,4 +1,4 @@
-//! `min_gap`: two messages of a scope keep a distance.
+//! The `min_gap` policy check as its author writes it.
 
 use baton_model::send::Category;
 use serde::Deserialize;

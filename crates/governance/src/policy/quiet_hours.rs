@@ -1,4 +1,4 @@
-//! `quiet_hours`: a stretch of the local day in which messages wait. One that crosses midnight belongs to the day it starts.
+//! The `quiet_hours` policy check. A quiet period that crosses midnight belongs to the day on which it starts.
 
 use baton_model::clock_time::ClockTime;
 use baton_model::send::OutboundMessage;
@@ -44,24 +44,25 @@ fn every_day() -> Weekdays {
 }
 
 impl QuietHours {
-    /// Whether a message to a customer of that country is concerned.
-    pub(crate) fn concerns(&self, send: &OutboundMessage, country: Option<&str>) -> bool {
+    /// Returns whether the check applies to this message for a customer in `country` (`None` if unknown).
+    pub(crate) fn applies_to(&self, send: &OutboundMessage, country: Option<&str>) -> bool {
         let channel = self.channels.is_empty() || self.channels.contains(&send.kind.channel);
-        let here = |country: &str| self.countries.iter().any(|known| known.eq_ignore_ascii_case(country));
-        channel && (self.countries.is_empty() || country.is_none_or(here)) && !self.exempt.covers(send)
+        let is_listed = |country: &str| self.countries.iter().any(|listed| listed.eq_ignore_ascii_case(country));
+        channel && (self.countries.is_empty() || country.is_none_or(is_listed)) && !self.exempt.covers(send)
     }
 
-    /// The end of the quiet stretch that holds `at` in `zone`; `None` if none does.
-    pub(crate) fn ends(&self, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+    /// Returns the end of the quiet period that contains `at` in `zone`, or `None` if `at` is outside quiet hours.
+    pub(crate) fn ends_at(&self, at: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         let today = zone.to_datetime(at).date();
         let yesterday = today.checked_sub(1.day()).ok();
-        let stretches = [yesterday, Some(today)].into_iter().flatten().filter_map(|day| self.stretch(day, zone));
-        stretches.filter(|(start, end)| (*start..*end).contains(&at)).map(|(_, end)| end).max()
+        let periods =
+            [yesterday, Some(today)].into_iter().flatten().filter_map(|day| self.period_starting_on(day, zone));
+        periods.filter(|(start, end)| (*start..*end).contains(&at)).map(|(_, end)| end).max()
     }
 
-    /// The stretch that begins on that local day. A local time that does not exist takes the offset before the gap, an
-    /// ambiguous one is the first.
-    fn stretch(&self, day: Date, zone: &TimeZone) -> Option<(Timestamp, Timestamp)> {
+    /// Returns the start and end of the quiet period that begins on the local `day`, if there is one. A time that a
+    /// clock change skips uses the offset before the change, and a repeated time uses its first occurrence.
+    fn period_starting_on(&self, day: Date, zone: &TimeZone) -> Option<(Timestamp, Timestamp)> {
         if !self.days.contains(day.weekday()) {
             return None;
         }

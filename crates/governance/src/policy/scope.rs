@@ -1,4 +1,4 @@
-//! Which messages a cap or a gap puts together.
+//! The `scope` of a frequency cap or a minimum gap, which selects the messages that are counted together.
 
 use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::{ChannelId, TopicId};
@@ -11,15 +11,15 @@ use serde::Deserialize;
     expecting = "invalid scope: expected `global`, `channel`, `category`, `topic`, `{channel: <id>}` or `{topic: <id>}`"
 )]
 pub(crate) enum Scope {
-    Same(Same),
-    Only(Only),
+    Same(ScopeGrouping),
+    Only(ScopeFilter),
 }
 
 /// What the messages of a scope have in common.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(inline)]
-pub(crate) enum Same {
+pub(crate) enum ScopeGrouping {
     /// All messages.
     Global,
     /// The messages of each channel separately.
@@ -35,7 +35,7 @@ pub(crate) enum Same {
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(inline)]
-pub(crate) enum Only {
+pub(crate) enum ScopeFilter {
     /// Only the messages on this channel.
     Channel(#[schemars(with = "Option<ChannelId>")] ChannelId),
     /// Only the messages with this topic.
@@ -44,51 +44,52 @@ pub(crate) enum Only {
 
 impl Default for Scope {
     fn default() -> Self {
-        Self::Same(Same::Global)
+        Self::Same(ScopeGrouping::Global)
     }
 }
 
 impl Scope {
-    /// Whether a message is concerned at all.
-    pub fn concerns(&self, send: &OutboundMessage) -> bool {
+    /// Returns whether the message is within the scope.
+    pub fn applies_to(&self, send: &OutboundMessage) -> bool {
         match self {
             Self::Same(_) => true,
-            Self::Only(Only::Channel(channel)) => send.kind.channel == *channel,
-            Self::Only(Only::Topic(topic)) => send.kind.topic.as_ref() == Some(topic),
+            Self::Only(ScopeFilter::Channel(channel)) => send.kind.channel == *channel,
+            Self::Only(ScopeFilter::Topic(topic)) => send.kind.topic.as_ref() == Some(topic),
         }
     }
 
-    /// Whether `other` is put together with `send`, which is concerned.
-    pub fn joins(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
+    /// Returns whether `other` is counted together with `send`, which must be within the scope.
+    pub fn groups_together(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
         match self {
-            Self::Same(Same::Global) => true,
-            Self::Same(Same::Channel) => other.kind.channel == send.kind.channel,
-            Self::Same(Same::Category) => other.kind.category == send.kind.category,
-            Self::Same(Same::Topic) => other.kind.topic == send.kind.topic,
-            Self::Only(_) => self.concerns(other),
+            Self::Same(ScopeGrouping::Global) => true,
+            Self::Same(ScopeGrouping::Channel) => other.kind.channel == send.kind.channel,
+            Self::Same(ScopeGrouping::Category) => other.kind.category == send.kind.category,
+            Self::Same(ScopeGrouping::Topic) => other.kind.topic == send.kind.topic,
+            Self::Only(_) => self.applies_to(other),
         }
     }
 
-    /// Which messages are put together with `send`, to be read behind `messages`: ` by email`, ` about offers`.
-    pub fn words(&self, send: &OutboundMessage) -> String {
+    /// Describes the messages that are counted together with `send`, as a suffix for `messages`: ` by email`,
+    /// ` about offers`.
+    pub fn describe(&self, send: &OutboundMessage) -> String {
         let by = |channel: &ChannelId| format!(" by {channel}");
         let about = |topic: &TopicId| format!(" about {topic}");
         match self {
-            Self::Same(Same::Global | Same::Category) => String::new(),
-            Self::Same(Same::Channel) => by(&send.kind.channel),
-            Self::Same(Same::Topic) => send.kind.topic.as_ref().map(about).unwrap_or_default(),
-            Self::Only(Only::Channel(channel)) => by(channel),
-            Self::Only(Only::Topic(topic)) => about(topic),
+            Self::Same(ScopeGrouping::Global | ScopeGrouping::Category) => String::new(),
+            Self::Same(ScopeGrouping::Channel) => by(&send.kind.channel),
+            Self::Same(ScopeGrouping::Topic) => send.kind.topic.as_ref().map(about).unwrap_or_default(),
+            Self::Only(ScopeFilter::Channel(channel)) => by(channel),
+            Self::Only(ScopeFilter::Topic(topic)) => about(topic),
         }
     }
 }
 
-/// Whether a message counts towards the caps and gaps of others: marketing always, service only if the policy says so,
-/// transactional never.
-pub(crate) fn counts(category: Category, also: &[Category]) -> bool {
+/// Returns whether messages of `category` count towards caps and gaps: marketing always, service only if the policy
+/// lists it in `extra_categories`, and transactional never.
+pub(crate) fn is_category_counted(category: Category, extra_categories: &[Category]) -> bool {
     match category {
         Category::Marketing => true,
-        Category::Service => also.contains(&Category::Service),
+        Category::Service => extra_categories.contains(&Category::Service),
         Category::Transactional => false,
     }
 }

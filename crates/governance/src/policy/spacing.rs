@@ -1,4 +1,5 @@
-//! Row 6 of the pipeline: messages keep a distance, by scope (`min_gap`) or from channel to channel (`spacing`).
+//! The `spacing` policy check, and the compiled form that it shares with `min_gap`. Both keep a minimum time between
+//! messages.
 
 use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::ChannelId;
@@ -7,7 +8,7 @@ use serde::Deserialize;
 use super::DeferOrDrop;
 use super::gap::Gap;
 use super::min_gap::MinGapDocument;
-use super::scope::{Scope, counts};
+use super::scope::{Scope, is_category_counted};
 
 /// Keeps a marketing message on one channel a minimum time after messages on certain channels.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
@@ -34,77 +35,77 @@ pub struct SpacingDocument {
     pub(crate) together: Option<bool>,
 }
 
-/// A distance that messages keep.
+/// A compiled `min_gap` or `spacing` check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Spacing {
-    between: Between,
+    between: SpacingScope,
     pub gap: Gap,
     count: Vec<Category>,
     pub action: DeferOrDrop,
-    /// The sends of one visit are one message, and keep none among themselves.
+    /// Whether one message may go out on several channels without a gap between them.
     together: bool,
 }
 
-/// Which messages keep it.
+/// The messages that a gap separates.
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Between {
-    /// Those of a scope.
+enum SpacingScope {
+    /// `min_gap`: any two messages that the scope groups together.
     Scope(Scope),
-    /// One on a channel from those on other channels.
+    /// `spacing`: a message on `channel` from earlier messages on the channels in `after`.
     Channels { channel: ChannelId, after: Vec<ChannelId> },
 }
 
 impl Spacing {
-    /// Its name in a check.
+    /// Returns the check's name in decision records.
     pub fn name(&self) -> &'static str {
         match self.between {
-            Between::Scope(_) => "min_gap",
-            Between::Channels { .. } => "spacing",
+            SpacingScope::Scope(_) => "min_gap",
+            SpacingScope::Channels { .. } => "spacing",
         }
     }
 
-    /// Whether a message keeps it at all.
-    pub fn concerns(&self, send: &OutboundMessage) -> bool {
+    /// Returns whether the check can block `send`.
+    pub fn applies_to(&self, send: &OutboundMessage) -> bool {
         match &self.between {
-            Between::Scope(scope) => scope.concerns(send),
-            Between::Channels { channel, .. } => send.kind.channel == *channel,
+            SpacingScope::Scope(scope) => scope.applies_to(send),
+            SpacingScope::Channels { channel, .. } => send.kind.channel == *channel,
         }
     }
 
-    /// Whether `send`, which is concerned, keeps it from `other`.
-    pub fn joins(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
-        let one_visit =
+    /// Returns whether `send` must keep the gap after `other`. The check must apply to `send`.
+    pub fn counts_against(&self, send: &OutboundMessage, other: &OutboundMessage) -> bool {
+        let same_visit =
             (send.enrolment, &send.kind.step, send.visit) == (other.enrolment, &other.kind.step, other.visit);
-        if (one_visit && self.together) || !counts(other.kind.category, &self.count) {
+        if (same_visit && self.together) || !is_category_counted(other.kind.category, &self.count) {
             return false;
         }
         match &self.between {
-            Between::Scope(scope) => scope.joins(send, other),
-            Between::Channels { after, .. } => after.contains(&other.kind.channel),
+            SpacingScope::Scope(scope) => scope.groups_together(send, other),
+            SpacingScope::Channels { after, .. } => after.contains(&other.kind.channel),
         }
     }
 
-    /// Whether a message can have to keep it from `other`.
-    pub fn counts(&self, other: &OutboundMessage) -> bool {
-        let joins = match &self.between {
-            Between::Scope(scope) => scope.concerns(other),
-            Between::Channels { after, .. } => after.contains(&other.kind.channel),
+    /// Returns whether `other` can start a gap for any later message.
+    pub fn can_count(&self, other: &OutboundMessage) -> bool {
+        let is_in_scope = match &self.between {
+            SpacingScope::Scope(scope) => scope.applies_to(other),
+            SpacingScope::Channels { after, .. } => after.contains(&other.kind.channel),
         };
-        joins && counts(other.kind.category, &self.count)
+        is_in_scope && is_category_counted(other.kind.category, &self.count)
     }
 }
 
 impl From<MinGapDocument> for Spacing {
     fn from(document: MinGapDocument) -> Self {
         let MinGapDocument { gap, scope, count, action, together } = document;
-        Self { between: Between::Scope(scope), gap, count, action, together: together.unwrap_or_default() }
+        Self { between: SpacingScope::Scope(scope), gap, count, action, together: together.unwrap_or_default() }
     }
 }
 
 impl From<SpacingDocument> for Spacing {
     fn from(document: SpacingDocument) -> Self {
         let SpacingDocument { channel, after, gap, count, action, together } = document;
-        let between = Between::Channels { channel, after };
+        let between = SpacingScope::Channels { channel, after };
         Self { between, gap, count, action, together: together.unwrap_or_default() }
     }
 }

@@ -1,12 +1,11 @@
-//! `suppress_while`: messages keep silent while a rule holds, such as an open ticket, and a cool-down after it. `require_before`:
-//! they keep silent until one holds, such as a first order.
+//! The `suppress_while` and `require_before` policy checks, which block marketing messages depending on a rule.
 
 use baton_model::span::CalendarSpan;
 use baton_rules::{Rule, RuleDocument};
 use serde::Deserialize;
 
 use super::exempt::Exempt;
-use crate::message::OnRefusal;
+use crate::message::RefusalAction;
 
 /// Blocks marketing messages while a rule is true, for example while a support ticket is open.
 #[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
@@ -20,7 +19,7 @@ pub struct SuppressWhileDocument {
     pub(crate) exempt: Exempt,
     /// What happens to a blocked message. Defaults to its step's `on_suppressed`.
     #[serde(default)]
-    pub(crate) action: Option<OnRefusal>,
+    pub(crate) action: Option<RefusalAction>,
     /// How long messages stay blocked after the rule was last true. Only one check in a policy can set it.
     #[serde(default)]
     pub(crate) resume: Option<CalendarSpan>,
@@ -38,42 +37,41 @@ pub struct RequireBeforeDocument {
     pub(crate) exempt: Exempt,
     /// What happens to a blocked message. Defaults to its step's `on_suppressed`.
     #[serde(default)]
-    pub(crate) action: Option<OnRefusal>,
+    pub(crate) action: Option<RefusalAction>,
 }
 
 impl RequireBeforeDocument {
-    /// Silence while the rule does not hold.
-    pub(crate) fn as_suppression(&self) -> SuppressWhileDocument {
+    /// Returns the equivalent `suppress_while` check, which has the negated rule.
+    pub(crate) fn to_suppress_while(&self) -> SuppressWhileDocument {
         let Self { rule, exempt, action } = self.clone();
         SuppressWhileDocument { when: RuleDocument::Not(Box::new(rule)), exempt, action, resume: None }
     }
 }
 
-/// Which of the two a suppression is.
+/// Which of the two checks the author wrote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Silence {
-    /// `suppress_while`.
-    While,
-    /// `require_before`.
-    Before,
+pub(crate) enum SuppressionCheckKind {
+    SuppressWhile,
+    RequireBefore,
 }
 
-impl Silence {
-    /// The name of the check.
+impl SuppressionCheckKind {
+    /// Returns the check's name in documents and decision records.
     pub fn name(self) -> &'static str {
         match self {
-            Self::While => "suppress_while",
-            Self::Before => "require_before",
+            Self::SuppressWhile => "suppress_while",
+            Self::RequireBefore => "require_before",
         }
     }
 }
 
-/// A suppression.
+/// A compiled `suppress_while` or `require_before` check. The fields have the same meaning as in
+/// [`SuppressWhileDocument`].
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct SuppressWhile {
-    pub silence: Silence,
+    pub kind: SuppressionCheckKind,
     pub when: Rule,
     pub exempt: Exempt,
-    pub action: Option<OnRefusal>,
+    pub action: Option<RefusalAction>,
     pub resume: Option<CalendarSpan>,
 }

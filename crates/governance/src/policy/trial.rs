@@ -1,4 +1,4 @@
-//! `trial`: a policy is waived for some customers, to find out what it does for a goal.
+//! A policy's `trial`: an experiment that waives the policy for some customers, to measure its effect on conversions.
 
 use baton_model::bucket::HashVersion;
 use baton_model::format::DataFormat;
@@ -8,9 +8,9 @@ use baton_rules::{Expression, Names, Referent, Rule, RuleDocument, RulePlace};
 use serde::Deserialize;
 
 use super::document::CheckDocument;
-use super::report::Report;
+use super::report::PolicyDiagnostics;
 
-/// The most bytes of a seed, which each participant stores.
+/// The maximum size of a seed, which is stored with each participant.
 const SEED_BYTES_MAX: usize = 256;
 
 /// Waives a policy for some customers, and compares them with the others. A customer takes part from the first message
@@ -25,8 +25,8 @@ pub struct TrialDocument {
     pub share: f64,
     /// What the groups are compared by.
     pub goal: TrialGoalDocument,
-    /// The seed of the hash. Change it to start the trial again with new groups. Defaults to `trial` followed by a space
-    /// and the policy's id.
+    /// The seed of the hash. Change it to start the trial again with new groups. Defaults to `trial` followed by a
+    /// space and the policy's id.
     #[serde(default)]
     #[schemars(length(min = 1, max = SEED_BYTES_MAX))]
     pub seed: Option<String>,
@@ -49,43 +49,43 @@ pub struct TrialGoalDocument {
     pub value: Option<String>,
 }
 
-/// The trial of a policy, compiled.
+/// The compiled trial of a policy.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PolicyTrial {
     /// The share of customers for whom the policy is waived.
     pub share: f64,
-    /// What the hash starts from.
+    /// The seed of the hash that assigns customers to the two groups.
     pub seed: String,
-    /// The event of the goal.
+    /// The event that counts as a conversion.
     pub event: EventName,
-    /// What must be true of it.
+    /// A rule that the event must match.
     pub filter: Option<Rule>,
     /// For how long each participant is observed.
     pub within: CalendarSpan,
-    /// What a conversion is worth.
+    /// An expression for the value of a conversion.
     pub value: Option<Expression>,
 }
 
 impl PolicyTrial {
-    /// Whether the policy is waived for a customer.
+    /// Returns whether the policy is waived for the customer.
     pub fn waives(&self, customer: &CustomerId) -> bool {
         HashVersion::V2.bucket(&self.seed, customer.as_str()) < self.share
     }
 
-    /// What identifies its results. They start again when this changes.
-    pub fn design(&self) -> String {
+    /// Returns the key that identifies the trial's results. They start again when it changes.
+    pub fn design_key(&self) -> String {
         let value = self.value.as_ref().map_or("", Expression::source);
         format!("{}\n{}\n{}\n{value}", self.seed, self.event, self.within)
     }
 }
 
 impl TrialDocument {
-    /// Compiles the trial of a policy that has these checks, and adds its faults to `report`.
+    /// Compiles the trial of a policy that has these checks, and adds any errors to `report`.
     pub(super) fn compile(
         &self,
         (policy, checks): (&PolicyId, &[CheckDocument]),
         names: &Names<'_>,
-        report: &mut Report,
+        report: &mut PolicyDiagnostics,
     ) -> PolicyTrial {
         use CheckDocument::{FrequencyCap, MinGap, Spacing, SuppressWhile};
         let Self { share, goal, seed } = self;
@@ -108,17 +108,17 @@ impl TrialDocument {
                 report.error(format!("checks[{index}]"), message);
             }
         }
-        report.refer("trial", Referent::Format(DataFormat::LEARNING));
-        report.refer("trial.goal.event", Referent::Event(goal.event.to_string()));
+        report.add_reference("trial", Referent::Format(DataFormat::LEARNING));
+        report.add_reference("trial.goal.event", Referent::Event(goal.event.to_string()));
         let filter = goal.filter.as_ref().map(|rule| Rule::compile(rule, RulePlace::ENTRY, names));
         let value = goal.value.as_ref().map(|source| Expression::compile(source, RulePlace::ENTRY));
         PolicyTrial {
             share: *share,
             seed: seed.clone().unwrap_or_else(|| format!("trial {policy}")),
             event: goal.event.clone(),
-            filter: filter.and_then(|compiled| report.compiled("trial.goal.where", compiled)),
+            filter: filter.and_then(|compiled| report.record_result("trial.goal.where", compiled)),
             within: goal.within,
-            value: value.and_then(|compiled| report.compiled("trial.goal.value", compiled)),
+            value: value.and_then(|compiled| report.record_result("trial.goal.value", compiled)),
         }
     }
 }

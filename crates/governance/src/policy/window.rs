@@ -1,4 +1,5 @@
-//! The window of a cap: a length of time that moves along, or the customer's current day, week or month.
+//! The window in which a frequency cap counts messages: a rolling duration, or the customer's current day, week or
+//! month.
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,76 +16,79 @@ use jiff::{SignedDuration, Timestamp, ToSpan};
 #[schemars(rename = "CapWindow")]
 #[schemars(with = "String", extend("pattern" = r"^\s*(rolling \s*\S|calendar \s*(day|week|month)\s*$)"))]
 #[schemars(extend("examples" = ["rolling 7d", "calendar day", "calendar week", "calendar month"]))]
-pub(crate) enum Window {
+pub(crate) enum CapWindow {
     /// `(at - span, at]`.
     Rolling(CalendarSpan),
     /// The local day, week or month that holds `at`.
-    Calendar(Unit),
+    Calendar(CalendarPeriod),
 }
 
-/// A stretch of the calendar.
+/// The period of a calendar window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Unit {
+pub(crate) enum CalendarPeriod {
     Day,
     Week,
     Month,
 }
 
-/// A text that is no window.
+/// The error for a string that is not a valid window.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "invalid window `{text}`: expected `rolling` and a positive duration, such as `rolling 7d` or `rolling 24h`, or \
      `calendar day`, `calendar week` or `calendar month`"
 )]
 pub struct ParseWindowError {
-    /// The text as it was given.
+    /// The invalid input.
     pub text: String,
 }
 
-/// After a change of zone, what was sent before it counts as today's for this long: travelling buys no second message.
-const CARRIED_OVER: SignedDuration = SignedDuration::from_hours(24);
+/// A message sent before the customer changed time zone counts for at least this long, so that travelling does not
+/// reset a calendar cap.
+const ZONE_CHANGE_CARRY_OVER: SignedDuration = SignedDuration::from_hours(24);
 
 const DAY: SignedDuration = SignedDuration::from_hours(24);
 
-/// How much longer than its nominal length a window may be, and more: months end clamped, a zone moves across the date line.
-const IRREGULARITY: SignedDuration = SignedDuration::from_hours(6 * 24);
+/// An upper bound on how far a window can exceed its nominal duration, because months differ in length and a time zone
+/// can move across the date line.
+const LOOKBACK_MARGIN: SignedDuration = SignedDuration::from_hours(6 * 24);
 
-impl Window {
-    /// What was counted at this instant or before is surely outside at `at`, and need not be looked at.
-    pub fn reach(&self, at: Timestamp) -> Timestamp {
-        let length = match self {
+impl CapWindow {
+    /// Returns a conservative cut-off: messages sent at or before it are outside the window at `at`, and need not be
+    /// read.
+    pub fn lookback_start(&self, at: Timestamp) -> Timestamp {
+        let duration = match self {
             Self::Rolling(span) => {
                 SignedDuration::try_from_secs_f64(span.nominal_seconds()).unwrap_or(SignedDuration::MAX)
             }
-            Self::Calendar(Unit::Day) => DAY,
-            Self::Calendar(Unit::Week) => DAY * 7,
-            Self::Calendar(Unit::Month) => DAY * 31,
+            Self::Calendar(CalendarPeriod::Day) => DAY,
+            Self::Calendar(CalendarPeriod::Week) => DAY * 7,
+            Self::Calendar(CalendarPeriod::Month) => DAY * 31,
         };
-        saturating_add(at, -length.saturating_add(IRREGULARITY))
+        saturating_add(at, -duration.saturating_add(LOOKBACK_MARGIN))
     }
 
-    /// The first instant from `at` on at which something counted at `counted` is outside the window; at or before `at` if it
-    /// is outside already. `zone_changed_at` is when the customer's zone changed last.
-    pub fn leaves(
+    /// Returns when a message sent at `counted_at` leaves the window. The result is at or before `at` if it has already
+    /// left. `zone_changed_at` is when the customer's time zone last changed.
+    pub fn counts_until(
         &self,
-        counted: Timestamp,
+        counted_at: Timestamp,
         at: Timestamp,
         zone: &TimeZone,
         zone_changed_at: Option<Timestamp>,
     ) -> Timestamp {
         match self {
-            Self::Rolling(span) => span.after(counted, zone),
+            Self::Rolling(span) => span.after(counted_at, zone),
             Self::Calendar(unit) => {
-                let local = unit.end(counted, at, zone);
-                let carried = zone_changed_at.is_some_and(|changed| counted < changed && changed <= at);
-                let day_later = saturating_add(counted, CARRIED_OVER);
-                if carried { local.max(day_later) } else { local }
+                let local = unit.end(counted_at, at, zone);
+                let zone_changed_since = zone_changed_at.is_some_and(|changed| counted_at < changed && changed <= at);
+                let day_later = saturating_add(counted_at, ZONE_CHANGE_CARRY_OVER);
+                if zone_changed_since { local.max(day_later) } else { local }
             }
         }
     }
 
-    /// The window that holds `at`, as people say it: `in 7 days`, `on 3 March`, `in March`.
-    pub fn words(&self, at: Timestamp, zone: &TimeZone) -> String {
+    /// Describes the window that contains `at`: `in 7 days`, `on 3 March`, `in March`.
+    pub fn describe(&self, at: Timestamp, zone: &TimeZone) -> String {
         let unit = match self {
             Self::Rolling(span) => return ["in ", &span.in_words()].concat(),
             Self::Calendar(unit) => unit,
@@ -93,20 +97,20 @@ impl Window {
         let day = first.day();
         let month = month_name(first);
         match unit {
-            Unit::Day => format!("on {day} {month}"),
-            Unit::Week => format!("in the week of {day} {month}"),
-            Unit::Month => format!("in {month}"),
+            CalendarPeriod::Day => format!("on {day} {month}"),
+            CalendarPeriod::Week => format!("in the week of {day} {month}"),
+            CalendarPeriod::Month => format!("in {month}"),
         }
     }
 }
 
-impl Unit {
-    /// The end of the stretch that holds `at`, if `counted` lies in it; else `counted` itself.
-    fn end(self, counted: Timestamp, at: Timestamp, zone: &TimeZone) -> Timestamp {
+impl CalendarPeriod {
+    /// Returns the end of the period that contains `at`, or `counted_at` itself if that is before the period.
+    fn end(self, counted_at: Timestamp, at: Timestamp, zone: &TimeZone) -> Timestamp {
         let today = zone.to_datetime(at).date();
         let first = self.first_day(today);
-        if zone.to_datetime(counted).date() < first {
-            return counted;
+        if zone.to_datetime(counted_at).date() < first {
+            return counted_at;
         }
         let next = match self {
             Self::Day => first.checked_add(1.day()),
@@ -117,7 +121,7 @@ impl Unit {
         midnight.map_or(Timestamp::MAX, |zoned| to_millis(zoned.timestamp()))
     }
 
-    /// The first day of the stretch that holds `date`.
+    /// Returns the first day of the period that contains `date`.
     fn first_day(self, date: Date) -> Date {
         match self {
             Self::Day => date,
@@ -130,37 +134,37 @@ impl Unit {
     }
 }
 
-impl FromStr for Window {
+impl FromStr for CapWindow {
     type Err = ParseWindowError;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let unknown = || ParseWindowError { text: text.to_owned() };
-        let (word, rest) = text.trim().split_once(' ').ok_or_else(unknown)?;
+        let invalid = || ParseWindowError { text: text.to_owned() };
+        let (word, rest) = text.trim().split_once(' ').ok_or_else(invalid)?;
         match (word, rest.trim()) {
-            ("calendar", "day") => Ok(Self::Calendar(Unit::Day)),
-            ("calendar", "week") => Ok(Self::Calendar(Unit::Week)),
-            ("calendar", "month") => Ok(Self::Calendar(Unit::Month)),
+            ("calendar", "day") => Ok(Self::Calendar(CalendarPeriod::Day)),
+            ("calendar", "week") => Ok(Self::Calendar(CalendarPeriod::Week)),
+            ("calendar", "month") => Ok(Self::Calendar(CalendarPeriod::Month)),
             ("rolling", span) => {
-                let span = span.parse::<CalendarSpan>().ok().filter(CalendarSpan::is_positive).ok_or_else(unknown)?;
+                let span = span.parse::<CalendarSpan>().ok().filter(CalendarSpan::is_positive).ok_or_else(invalid)?;
                 Ok(Self::Rolling(span))
             }
-            _ => Err(unknown()),
+            _ => Err(invalid()),
         }
     }
 }
 
-impl fmt::Display for Window {
+impl fmt::Display for CapWindow {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Rolling(span) => write!(f, "rolling {span}"),
-            Self::Calendar(Unit::Day) => f.write_str("calendar day"),
-            Self::Calendar(Unit::Week) => f.write_str("calendar week"),
-            Self::Calendar(Unit::Month) => f.write_str("calendar month"),
+            Self::Calendar(CalendarPeriod::Day) => f.write_str("calendar day"),
+            Self::Calendar(CalendarPeriod::Week) => f.write_str("calendar week"),
+            Self::Calendar(CalendarPeriod::Month) => f.write_str("calendar month"),
         }
     }
 }
 
-impl<'de> serde::Deserialize<'de> for Window {
+impl<'de> serde::Deserialize<'de> for CapWindow {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = std::borrow::Cow::<'de, str>::deserialize(deserializer)?;
         text.parse().map_err(serde::de::Error::custom)

@@ -1,4 +1,4 @@
-//! A message step of a test: `message promo priority=50 channels=email,push strategy=all on_capped=drop`.
+//! Parses the message steps of test scenarios, such as `message promo priority=50 channels=email,push on_capped=drop`.
 
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
@@ -6,13 +6,13 @@ use baton_model::text_id::{ChannelId, PolicyId, PurposeId, TemplateId, TopicId};
 use baton_rules::{Names, Rule, RuleDocument, RulePlace};
 use jiff::tz::TimeZone;
 
-use crate::message::{Devices, Message, OnRefusal, Strategy};
+use crate::message::{ChannelStrategy, Devices, MessageSpec, RefusalAction};
 
-/// What a [`Message`] borrows from.
+/// The settings of a message step: an owned form of [`MessageSpec`].
 #[derive(Debug, Clone)]
 pub(crate) struct TestMessage {
     pub channels: Vec<ChannelId>,
-    pub strategy: Strategy,
+    pub strategy: ChannelStrategy,
     pub devices: Devices,
     pub template: TemplateId,
     pub category: Category,
@@ -25,17 +25,17 @@ pub(crate) struct TestMessage {
     pub fallback_zone: Option<TimeZone>,
     pub max_defer: CalendarSpan,
     pub send_within: Option<CalendarSpan>,
-    pub on_capped: OnRefusal,
-    pub on_suppressed: OnRefusal,
-    pub on_unreachable: OnRefusal,
-    pub on_failed: OnRefusal,
+    pub on_capped: RefusalAction,
+    pub on_suppressed: RefusalAction,
+    pub on_unreachable: RefusalAction,
+    pub on_failed: RefusalAction,
 }
 
 impl Default for TestMessage {
     fn default() -> Self {
         Self {
             channels: vec![ChannelId::new("email").unwrap()],
-            strategy: Strategy::FirstReachable,
+            strategy: ChannelStrategy::FirstReachable,
             devices: Devices::Latest,
             template: TemplateId::new("hello").unwrap(),
             category: Category::Marketing,
@@ -48,17 +48,17 @@ impl Default for TestMessage {
             fallback_zone: None,
             max_defer: "48h".parse().unwrap(),
             send_within: None,
-            on_capped: OnRefusal::Defer,
-            on_suppressed: OnRefusal::Defer,
-            on_unreachable: OnRefusal::Drop,
-            on_failed: OnRefusal::Drop,
+            on_capped: RefusalAction::Defer,
+            on_suppressed: RefusalAction::Defer,
+            on_unreachable: RefusalAction::Drop,
+            on_failed: RefusalAction::Drop,
         }
     }
 }
 
 impl TestMessage {
-    /// Reads `name=value` words; `names` is what a guard may name.
-    pub fn with(self, words: &[&str], names: &Names<'_>) -> Self {
+    /// Applies `name=value` options. `names` has the documents that a `guard` rule may refer to.
+    pub fn with_options(self, words: &[&str], names: &Names<'_>) -> Self {
         let mut message = self;
         for word in words {
             let (name, value) = word.split_once('=').unwrap_or_else(|| panic!("`{word}` is no name=value"));
@@ -72,10 +72,10 @@ impl TestMessage {
             "channels" => self.channels = value.split(',').map(|id| ChannelId::new(id).unwrap()).collect(),
             "strategy" => {
                 self.strategy = match value {
-                    "all" => Strategy::All,
-                    "preferred" => Strategy::Preferred,
-                    "affinity" => Strategy::Affinity,
-                    _ => Strategy::FirstReachable,
+                    "all" => ChannelStrategy::All,
+                    "preferred" => ChannelStrategy::Preferred,
+                    "affinity" => ChannelStrategy::Affinity,
+                    _ => ChannelStrategy::FirstReachable,
                 };
             }
             "devices" => self.devices = serde_json::from_value(value.into()).unwrap(),
@@ -99,9 +99,8 @@ impl TestMessage {
         }
     }
 
-    /// As governance sees it.
-    pub fn view(&self) -> Message<'_> {
-        Message {
+    pub fn as_spec(&self) -> MessageSpec<'_> {
+        MessageSpec {
             channels: &self.channels,
             strategy: self.strategy,
             devices: self.devices,

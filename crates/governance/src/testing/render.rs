@@ -1,27 +1,29 @@
-//! What was decided, as a line.
+//! Formats decisions about messages as the output lines of test scenarios.
 
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use jiff::Timestamp;
 
-use crate::decided::{Decided, OutboxChange};
+use crate::send_decision::{OutboxChange, SendDecision};
 
-/// `promo/email deferred quiet_hours next 2024-03-02T08:00 -outbox`.
-pub(crate) fn render(decided: &Decided) -> String {
-    let visit = match decided.visit.0 {
+/// Formats a decision like `promo#2/email deferred quiet_hours next 2024-03-02T08:00 -outbox`: the journey, the visit
+/// to the step (unless it is the first), the channel, the outcome and reason, the next wake time, and the change to the
+/// delivery queue.
+pub(crate) fn render(decision: &SendDecision) -> String {
+    let visit = match decision.visit.0 {
         1 => String::new(),
         visit => format!("#{visit}"),
     };
-    let (journey, rest) = match &decided.verdict {
-        DecisionOutcome::Send { enrolled, channel, fate, .. } => {
-            (&enrolled.journey, format!("{visit}/{channel} {}", word(fate)))
+    let (journey, rest) = match &decision.verdict {
+        DecisionOutcome::Send { enrolled, channel, fate: outcome, .. } => {
+            (&enrolled.journey, format!("{visit}/{channel} {}", format_outcome(outcome)))
         }
         DecisionOutcome::NoSend { enrolled, reason, .. } => {
             (&enrolled.journey, format!("{visit} no_send {}", reason.name()))
         }
         other => panic!("governance never decides {other:?}"),
     };
-    let next = decided.next.map(|next| format!(" next {}", short(next))).unwrap_or_default();
-    let outbox = match decided.outbox {
+    let next = decision.next_wake.map(|next| format!(" next {}", format_instant(next))).unwrap_or_default();
+    let outbox = match decision.outbox {
         Some(OutboxChange::Release(_)) => " +outbox",
         Some(OutboxChange::Withdraw(_)) => " -outbox",
         None => "",
@@ -29,14 +31,14 @@ pub(crate) fn render(decided: &Decided) -> String {
     format!("{journey}{rest}{next}{outbox}")
 }
 
-/// An instant to the minute, or as exact as it is.
-pub(crate) fn short(instant: Timestamp) -> String {
+/// Formats an instant in UTC, and omits the seconds if they are zero.
+pub(crate) fn format_instant(instant: Timestamp) -> String {
     let text = instant.to_string();
     text.strip_suffix(":00Z").map_or(text.clone(), str::to_owned)
 }
 
-fn word(fate: &SendStatusChange) -> String {
-    match fate {
+fn format_outcome(outcome: &SendStatusChange) -> String {
+    match outcome {
         SendStatusChange::Released => "released".into(),
         SendStatusChange::Deferred(reason) => format!("deferred {}", reason.name()),
         SendStatusChange::Dropped(reason) => format!("dropped {}", reason.name()),

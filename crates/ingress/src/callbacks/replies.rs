@@ -189,7 +189,7 @@ fn sender(reply: &Reply, kind: ChannelKind) -> CanonicalAddress {
     let text = reply.from.as_str();
     match reply.from.kind() {
         AddressKind::Phone => destination::international(kind, text),
-        AddressKind::Email => destination::of(kind, text, &Fields::new(), None)
+        AddressKind::Email => destination::from_address(kind, text, &Fields::new(), None)
             .map_or(CanonicalAddress { kind, text: text.to_owned() }, |it| it.address),
     }
 }

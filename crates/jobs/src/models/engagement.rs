@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_governance::Strategy;
+use baton_governance::ChannelStrategy;
 use baton_journey::definitions::Definitions;
 use baton_journey::step::StepKind;
 use baton_learning::Fit;
@@ -39,7 +39,7 @@ pub(super) fn every() -> CalendarSpan {
 
 /// The journeys that choose a send time, or a channel by affinity.
 pub(super) fn users(definitions: &Definitions) -> impl Iterator<Item = &JourneyId> {
-    let uses = |kind: &StepKind| matches!(kind, StepKind::Message(it) if it.send_within.is_some() || it.strategy == Strategy::Affinity);
+    let uses = |kind: &StepKind| matches!(kind, StepKind::Message(it) if it.send_within.is_some() || it.strategy == ChannelStrategy::Affinity);
     let users = definitions.journeys.values().filter(move |journey| journey.steps.iter().any(|step| uses(&step.kind)));
     users.map(|journey| &journey.id)
 }

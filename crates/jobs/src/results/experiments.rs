@@ -137,7 +137,7 @@ fn adapted_periods(
 pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &Participants) -> pb::Experiment {
     let arms = vec![(HELD_OUT.to_owned(), trial.share), (String::new(), 1.0 - trial.share)];
     let stratum = Stratum { arms, has_value: trial.value.is_some(), places: vec![(DefinitionsVersion(0), None)] };
-    let design = trial.design();
+    let design = trial.design_key();
     let figures = participants.all.values().flat_map(Counts::keys);
     let is_current =
         |it: &&Arc<Weighting>| matches!(&***it, Weighting::Trial { design: known, .. } if *known == design);

@@ -31,7 +31,7 @@ pub(crate) fn check(documents: &[Document], faults: &mut Faults) {
                 continue;
             }
             for (path, text) in &texts {
-                if let Some(term) = charter.banned(text) {
+                if let Some(term) = charter.find_banned_term(text) {
                     let message =
                         format!("the term `{term}` is banned by policy `{}`: remove or replace it", policy.id);
                     reporter(document, faults).add(path, message);

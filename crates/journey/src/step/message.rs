@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
+pub use baton_governance::ChannelStrategy;
 use baton_governance::Devices;
-pub use baton_governance::Strategy;
 use baton_model::confirmation::Confirmation;
 use baton_model::money::Money;
 use baton_model::span::CalendarSpan;
@@ -20,7 +20,7 @@ pub struct Message {
     /// The channels, in the order of preference; never empty.
     pub channels: Vec<ChannelId>,
     /// Which of the channels.
-    pub strategy: Strategy,
+    pub strategy: ChannelStrategy,
     /// Which devices get it on a push channel.
     pub devices: Devices,
     /// The recipient's address, if that is not the customer.

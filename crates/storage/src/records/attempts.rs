@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_customer::{Asked, AttemptOutcome};
+use baton_customer::{AttemptOutcome, ProviderReply};
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::ids::SendId;
 use baton_model::send::OutboundMessage;
@@ -37,7 +37,7 @@ pub fn attempts<'a>(
             break;
         }
         if let Some((send, outcome, reply)) = attempt
-            && !matches!(outcome, AttemptOutcome::Prepared(_))
+            && !matches!(outcome, AttemptOutcome::ItemsFetched(_))
             && let Some(attempts) = by_send.get_mut(&send)
         {
             push_older_attempt(attempts, at, &outcome, reply);
@@ -50,8 +50,8 @@ pub fn attempts<'a>(
 }
 
 /// Appends an attempt to `newer`, which is ordered newest first and has a size limit.
-fn push_older_attempt(newer: &mut Vec<AttemptSummary>, at: Timestamp, outcome: &AttemptOutcome, reply: Asked) {
-    let answer = outcome.said(&reply);
+fn push_older_attempt(newer: &mut Vec<AttemptSummary>, at: Timestamp, outcome: &AttemptOutcome, reply: ProviderReply) {
+    let answer = outcome.detail(&reply);
     let older = AttemptSummary { at, provider: reply.provider, outcome: outcome.name(), response: answer, count: 1 };
     // Collapse identical attempts that never reached a provider. They can repeat once a minute for days.
     if let Some(next) = newer.last_mut()

@@ -5,7 +5,7 @@
 //! keeps up to 10,000 events, and the other inputs between them.
 
 use baton_customer::{EventContent, EventEntry, EventRow, HistoryInput as CustomerInput, HistoryRow, ModelChoice};
-use baton_governance::{Asked, AttemptOutcome};
+use baton_governance::{AttemptOutcome, ProviderReply};
 use baton_model::event::EventKind;
 use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::ids::{DefinitionsVersion, SendId};
@@ -47,18 +47,18 @@ layout_enum!(CustomerInput {
     20 => Absorbed { event, traits },
     21 => Merge(step),
 });
-layout_struct!(Asked { provider, answer } without { extra_parts });
+layout_struct!(ProviderReply { provider, response } without { extra_parts });
 layout_enum!(AttemptOutcome {
     1 => Accepted,
     2 => Refused(reason),
     3 => Failed(reason),
-    4 => InDoubt(reason),
-    5 => Exhausted { reason, in_doubt },
+    4 => Unknown(reason),
+    5 => Exhausted { reason, maybe_delivered },
     6 => RenderError(reason),
-    7 => NotAsked(reason),
-    8 => Answered(answer),
-    9 => Filed(message),
-    10 => Prepared(items),
+    7 => NotAttempted(reason),
+    8 => Responded(answer),
+    9 => StoredInInbox(message),
+    10 => ItemsFetched(items),
 });
 layout_struct!(InboxMessage { title, text, data });
 
@@ -93,7 +93,7 @@ const OUTCOME_NOTED: u8 = 14;
 const ATTEMPTED: u8 = 15;
 
 /// The message of a delivery attempt, the outcome, and the provider with its reply.
-type AttemptResult = (SendId, AttemptOutcome, Asked);
+type AttemptResult = (SendId, AttemptOutcome, ProviderReply);
 
 /// Decodes the time of an input and, if the input ends a delivery attempt, that attempt's result. Other inputs are not
 /// decoded further.
@@ -108,7 +108,7 @@ pub(crate) fn read_attempt(bytes: &[u8]) -> Result<(Timestamp, Option<AttemptRes
         }
         let ended = match CustomerInput::take(input)? {
             CustomerInput::Outcome { send, outcome } | CustomerInput::OutcomeNoted { send, outcome } => {
-                Some((send, outcome, Asked::default()))
+                Some((send, outcome, ProviderReply::default()))
             }
             CustomerInput::Attempted { send, outcome, asked: reply, .. } => Some((send, outcome, reply)),
             _ => None,

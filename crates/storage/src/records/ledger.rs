@@ -14,7 +14,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_governance::{Carried, Contents, Cooldown, Ledger, Resend};
+use baton_governance::{Cooldown, DetachedSend, EnrolmentData, SendContents, SendLedger};
 use baton_model::address::AddressHash;
 use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
@@ -36,12 +36,12 @@ pub(crate) const SECTION: u8 = 5;
 pub(crate) const VERSION: u8 = 4;
 
 /// Encodes the section, in a layout chosen by its content and the data format `format`.
-pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
+pub(crate) fn write(ledger: &SendLedger, format: DataFormat) -> Bytes {
     let reports = early_reports(ledger);
     // No send is counted as unknown before all nodes read version 6.
     let has_unknown = !ledger.unknown().is_empty();
     if has_unknown || !reports.is_empty() || !ledger.contents().is_empty() {
-        let Contents { items, inbox, places } = ledger.contents();
+        let SendContents { items, inbox, positions: places } = ledger.contents();
         let version = if places.is_empty() { 5 + u8::from(has_unknown) } else { 7 };
         return encode_row_with(version, |out| {
             ledger.put(out);
@@ -56,7 +56,7 @@ pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
             }
         });
     }
-    if !ledger.resends().is_empty() {
+    if !ledger.detached().is_empty() {
         // No format check is needed: resends exist only once all nodes can read them.
         return encode_row(VERSION, ledger);
     }
@@ -74,11 +74,11 @@ pub(crate) fn write(ledger: &Ledger, format: DataFormat) -> Bytes {
 }
 
 /// Decodes the section from any layout version.
-pub(crate) fn read(row: &[u8]) -> Result<Ledger, MalformedDataError> {
+pub(crate) fn read(row: &[u8]) -> Result<SendLedger, MalformedDataError> {
     match row.first() {
         Some(1) => {
             let LedgerV1 { sends, cooldowns } = decode_row(1, row)?;
-            Ok(Ledger::restore(sends.into_iter().collect(), cooldowns))
+            Ok(SendLedger::restore(sends.into_iter().collect(), cooldowns))
         }
         Some(2) => decode_row_with(2, row, |input| take_version_2(input).map(LedgerV2::into_ledger)),
         Some(3) => decode_row_with(3, row, take_version_3),
@@ -95,7 +95,7 @@ struct EarlyReports {
 
 layout_struct!(EarlyReports { undelivered, unsubscribed });
 
-fn early_reports(ledger: &Ledger) -> BTreeMap<SendId, EarlyReports> {
+fn early_reports(ledger: &SendLedger) -> BTreeMap<SendId, EarlyReports> {
     let reports = |send: &OutboundMessage| {
         let MessageEngagement { undelivered, unsubscribed, .. } = send.engagement.get();
         undelivered.or(unsubscribed).map(|_| (send.id, EarlyReports { undelivered, unsubscribed }))
@@ -103,20 +103,20 @@ fn early_reports(ledger: &Ledger) -> BTreeMap<SendId, EarlyReports> {
     ledger.pending().filter_map(reports).collect()
 }
 
-fn take_with_contents(version: u8, input: &mut ByteReader<'_>) -> Result<Ledger, MalformedDataError> {
-    let mut ledger = Ledger::take(input)?;
+fn take_with_contents(version: u8, input: &mut ByteReader<'_>) -> Result<SendLedger, MalformedDataError> {
+    let mut ledger = SendLedger::take(input)?;
     let reports: BTreeMap<SendId, EarlyReports> = Layout::take(input)?;
     for (id, EarlyReports { undelivered, unsubscribed }) in reports {
         let Some(mut send) = ledger.get(id) else { continue };
         send.engagement = MessageEngagement { undelivered, unsubscribed, ..send.engagement.get() }.into();
-        Ledger::put(&mut ledger, send);
+        SendLedger::put(&mut ledger, send);
     }
     let (items, inbox) = Layout::take(input)?;
     if version >= 6 {
         ledger = ledger.with_unknown(Layout::take(input)?);
     }
     let places = if version >= 7 { Layout::take(input)? } else { BTreeMap::new() };
-    Ok(ledger.with_contents(Contents { items, inbox, places }))
+    Ok(ledger.with_contents(SendContents { items, inbox, positions: places }))
 }
 
 layout_struct!(InboxPosition { released_at, number, expires_at });
@@ -129,28 +129,28 @@ struct LedgerV1 {
 layout_struct!(LedgerV1 { sends, cooldowns });
 
 /// Version 4: version 3, followed by the details of resends.
-impl Layout for Ledger {
+impl Layout for SendLedger {
     fn put(&self, out: &mut Vec<u8>) {
         put_version_3(self, out);
-        self.resends().put(out);
+        self.detached().put(out);
     }
 
     fn take(input: &mut ByteReader<'_>) -> Result<Self, MalformedDataError> {
-        Ok(take_version_3(input)?.with_resends(Layout::take(input)?))
+        Ok(take_version_3(input)?.with_detached(Layout::take(input)?))
     }
 }
 
-layout_struct!(Resend { of, carried });
-layout_struct!(Carried { event, context });
+layout_struct!(DetachedSend { origin, enrolment_data });
+layout_struct!(EnrolmentData { event, context });
 
 /// Encodes version 2, followed by the address hashes of pending sends. Finished sends store their own.
-fn put_version_3(ledger: &Ledger, out: &mut Vec<u8>) {
+fn put_version_3(ledger: &SendLedger, out: &mut Vec<u8>) {
     put_version_2(ledger, ledger.sends().ended(), out);
     let addresses: Vec<_> = ledger.pending().filter_map(|send| Some((send.id, send.went_to?))).collect();
     addresses.put(out);
 }
 
-fn take_version_3(input: &mut ByteReader<'_>) -> Result<Ledger, MalformedDataError> {
+fn take_version_3(input: &mut ByteReader<'_>) -> Result<SendLedger, MalformedDataError> {
     let mut ledger = take_version_2(input)?;
     let addresses: BTreeMap<SendId, AddressHash> = Layout::take(input)?;
     for send in &mut ledger.pending {
@@ -161,7 +161,7 @@ fn take_version_3(input: &mut ByteReader<'_>) -> Result<Ledger, MalformedDataErr
 
 /// Encodes the pending sends, the kinds that finished sends share, the length and bytes of the finished sends, and the
 /// cool-downs.
-fn put_version_2(ledger: &Ledger, ended: &EndedSends, out: &mut Vec<u8>) {
+fn put_version_2(ledger: &SendLedger, ended: &EndedSends, out: &mut Vec<u8>) {
     let pending = ledger.pending();
     (pending.len() as u64).put(out);
     pending.for_each(|send| send.put(out));
@@ -191,12 +191,12 @@ fn take_version_2(input: &mut ByteReader<'_>) -> Result<LedgerV2, MalformedDataE
 }
 
 impl LedgerV2 {
-    fn into_ledger(self) -> Ledger {
+    fn into_ledger(self) -> SendLedger {
         let mut sends = CustomerSends::from(self.ended);
         for send in self.pending {
             sends.insert(send);
         }
-        Ledger::restore(sends, self.cooldowns)
+        SendLedger::restore(sends, self.cooldowns)
     }
 }
 
@@ -346,4 +346,4 @@ impl From<BaseReports> for SparseBox<MessageEngagement> {
 }
 
 layout_struct!(BaseReports { delivered, opened, clicked, replied, bounced, complained });
-layout_enum!(Cooldown { 1 => Holding { next_flip }, 2 => Since(since) });
+layout_enum!(Cooldown { 1 => RuleTrue { next_flip }, 2 => RuleFalseSince(since) });

@@ -40,7 +40,7 @@ pub(super) struct Attempt {
     pub send: SendId,
     pub customer: CustomerId,
     pub epoch: Epoch,
-    pub which: baton_customer::Attempt,
+    pub which: baton_customer::AttemptId,
 }
 
 /// A said thing, by whom.

@@ -332,7 +332,7 @@ impl World {
         let trouble = if self.network.faulty { self.seeded.below(6) } else { 6 };
         let outcome = match trouble {
             0 => AttemptOutcome::Failed(reason()),
-            1 => AttemptOutcome::InDoubt(reason()),
+            1 => AttemptOutcome::Unknown(reason()),
             _ => AttemptOutcome::Accepted,
         };
         if trouble > 1 || (trouble == 1 && self.seeded.once_in(2)) {

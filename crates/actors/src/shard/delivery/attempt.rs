@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
-use baton_customer::{Asked, Attempt, DeliveryPermit};
+use baton_customer::{AttemptId, DeliveryPermit, ProviderReply};
 use baton_governance::AttemptOutcome;
 use baton_journey::definitions::Definitions;
 use baton_model::reason::{Reason, ReasonCode};
@@ -59,7 +59,7 @@ impl ShardActor {
         let context = Rc::clone(context);
         ctx.spawn(task.map(move |result, actor, ctx| {
             let (attempted, admitted) =
-                result.unwrap_or_else(|error| (AttemptOutcome::InDoubt(join_error_reason(&error)).into(), None));
+                result.unwrap_or_else(|error| (AttemptOutcome::Unknown(join_error_reason(&error)).into(), None));
             match admitted.filter(|_| actor.clock_step.is_none()) {
                 Some(admitted) if is_unrepeatable => context.admissions.mark_spent(waiting.send, admitted),
                 // After a crash this send is attempted again, so it need not keep its slot.
@@ -72,20 +72,20 @@ impl ShardActor {
 
     fn on_attempt_finished(
         &mut self,
-        attempt: Attempt,
+        attempt: AttemptId,
         mut waiting: WaitingSend,
         attempted: AttemptResult,
         ctx: &mut Context<Self>,
     ) {
         let AttemptResult { outcome, provider_reply, provider, retry_after } = attempted;
         waiting.last_provider = provider.or(waiting.last_provider);
-        let was_provider_called = !matches!(outcome, AttemptOutcome::NotAsked(_));
+        let was_provider_called = !matches!(outcome, AttemptOutcome::NotAttempted(_));
         let outcome = match outcome {
             outcome if outcome.is_over_budget() => outcome,
             // A stepped test clock waits until every send of its instant has finished, so this must count towards the
             // limit on attempts. An attempt that began before the step has no stored permit, and returns it to the
             // customer first.
-            AttemptOutcome::NotAsked(reason) if self.clock_step.is_some() && waiting.permit.is_some() => {
+            AttemptOutcome::NotAttempted(reason) if self.clock_step.is_some() && waiting.permit.is_some() => {
                 AttemptOutcome::Failed(reason)
             }
             outcome => outcome,
@@ -96,7 +96,7 @@ impl ShardActor {
         let outcome = match outcome {
             // While the test clock is stepped, only the last outcome is recorded, because the number of tries depends
             // on real time. The retry reuses the permit.
-            AttemptOutcome::Failed(_) | AttemptOutcome::InDoubt(_)
+            AttemptOutcome::Failed(_) | AttemptOutcome::Unknown(_)
                 if self.clock_step.is_some() && waiting.permit.as_deref().is_some_and(may_repeat) =>
             {
                 self.deliveries.attempts.borrow_mut().give_up(waiting.send);
@@ -105,12 +105,12 @@ impl ShardActor {
                 return;
             }
             // Only the first failure to read the items is recorded in the customer's history.
-            AttemptOutcome::NotAsked(_) if attempt.number == 0 && waiting.not_attempted_streak > 1 => {
+            AttemptOutcome::NotAttempted(_) if attempt.number == 0 && waiting.not_attempted_streak > 1 => {
                 self.deliveries.attempts.borrow_mut().give_up(waiting.send);
                 return self.retry_later(waiting, retry_after);
             }
-            AttemptOutcome::Failed(reason) | AttemptOutcome::InDoubt(reason) if is_last => {
-                AttemptOutcome::Exhausted { reason, in_doubt: waiting.maybe_delivered }
+            AttemptOutcome::Failed(reason) | AttemptOutcome::Unknown(reason) if is_last => {
+                AttemptOutcome::Exhausted { reason, maybe_delivered: waiting.maybe_delivered }
             }
             outcome => outcome,
         };
@@ -122,7 +122,7 @@ impl ShardActor {
 /// The outcome of an attempt, with the provider's response and the wait that it requested.
 struct AttemptResult {
     outcome: AttemptOutcome,
-    provider_reply: Asked,
+    provider_reply: ProviderReply,
     /// The provider that was called, or was unavailable.
     provider: Option<String>,
     retry_after: Option<Duration>,
@@ -135,10 +135,10 @@ impl AttemptResult {
             span.set("baton.provider", provider);
         }
         match &self.outcome {
-            outcome if outcome.is_taken() => {}
-            AttemptOutcome::Prepared(_) => {}
-            AttemptOutcome::NotAsked(_) => span.fail("not_attempted"),
-            AttemptOutcome::InDoubt(_) => span.fail("unknown"),
+            outcome if outcome.is_accepted() => {}
+            AttemptOutcome::ItemsFetched(_) => {}
+            AttemptOutcome::NotAttempted(_) => span.fail("not_attempted"),
+            AttemptOutcome::Unknown(_) => span.fail("unknown"),
             AttemptOutcome::Refused(_) => span.fail("refused"),
             AttemptOutcome::RenderError(_) => span.fail("render"),
             _ => span.fail("failed"),
@@ -148,7 +148,7 @@ impl AttemptResult {
 
 impl From<AttemptOutcome> for AttemptResult {
     fn from(outcome: AttemptOutcome) -> Self {
-        Self { outcome, provider_reply: Asked::default(), provider: None, retry_after: None }
+        Self { outcome, provider_reply: ProviderReply::default(), provider: None, retry_after: None }
     }
 }
 

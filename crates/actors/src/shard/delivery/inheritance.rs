@@ -12,7 +12,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
-use baton_customer::{Asked, Attempt};
+use baton_customer::{AttemptId, ProviderReply};
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
 use baton_ports::attempts::{HeldAttempt, HeldElsewhere, HeldEnd};
@@ -82,7 +82,7 @@ impl Handler<ListUnsettledAttempts> for ShardActor {
                 failed: end.attempt.failed,
                 outcome: records::encode_outcome(&end.outcome),
                 provider: end.provider_reply.provider.clone(),
-                answer: end.provider_reply.answer.clone(),
+                answer: end.provider_reply.response.clone(),
             }),
         };
         // If the caller has given up, it polls again.
@@ -187,9 +187,14 @@ impl ShardActor {
             match records::decode_outcome(&outcome) {
                 Ok(outcome) => {
                     let waiting = WaitingSend::new(send, customer, now);
-                    let provider_reply = Asked { provider, answer, extra_parts: 0 };
-                    let end =
-                        FinishedAttempt::new(Attempt { epoch, number, failed }, outcome, provider_reply, waiting, None);
+                    let provider_reply = ProviderReply { provider, response: answer, extra_parts: 0 };
+                    let end = FinishedAttempt::new(
+                        AttemptId { epoch, number, failed },
+                        outcome,
+                        provider_reply,
+                        waiting,
+                        None,
+                    );
                     if newest.get(&send).is_none_or(|known| known.rank() < end.rank()) {
                         newest.insert(send, end);
                     }

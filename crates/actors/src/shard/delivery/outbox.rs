@@ -67,11 +67,11 @@ impl WaitingSend {
 
     /// Counts a finished attempt. One that no provider considered does not add to `attempts`.
     pub(crate) fn count_attempt(&mut self, outcome: &AttemptOutcome) {
-        if let AttemptOutcome::NotAsked(_) = outcome {
+        if let AttemptOutcome::NotAttempted(_) = outcome {
             self.not_attempted_streak += 1;
         } else if !outcome.returns_permit() {
             self.attempts += 1;
-            self.maybe_delivered |= matches!(outcome, AttemptOutcome::InDoubt(_));
+            self.maybe_delivered |= matches!(outcome, AttemptOutcome::Unknown(_));
             self.not_attempted_streak = 0;
         }
     }

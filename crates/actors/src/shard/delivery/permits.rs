@@ -4,7 +4,7 @@
 use std::rc::Rc;
 
 use actix::Context;
-use baton_customer::{Asked, CommandResponse, CustomerCommand, PermitResponse};
+use baton_customer::{CommandResponse, CustomerCommand, PermitResponse, ProviderReply};
 use baton_governance::AttemptOutcome;
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -79,8 +79,8 @@ impl ShardActor {
             {
                 let reason =
                     Reason::new(ReasonCode::Internal, "the node lost leadership of the shard before the attempt began");
-                let outcome = AttemptOutcome::NotAsked(reason);
-                let end = FinishedAttempt::new(permitted.attempt, outcome, Asked::default(), waiting, None);
+                let outcome = AttemptOutcome::NotAttempted(reason);
+                let end = FinishedAttempt::new(permitted.attempt, outcome, ProviderReply::default(), waiting, None);
                 self.settle_attempt(end, ctx);
             }
             result => {

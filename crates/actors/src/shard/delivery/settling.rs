@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use actix::{AsyncContext, Context};
-use baton_customer::{Asked, Attempt, CommandResponse, CustomerCommand};
+use baton_customer::{AttemptId, CommandResponse, CustomerCommand, ProviderReply};
 use baton_governance::AttemptOutcome;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
@@ -35,9 +35,9 @@ pub(crate) type ShardAttempts = Rc<RefCell<Attempts<FinishedAttempt>>>;
 /// A finished attempt whose outcome is not applied yet.
 #[derive(Debug, Clone)]
 pub(crate) struct FinishedAttempt {
-    pub(crate) attempt: Attempt,
+    pub(crate) attempt: AttemptId,
     pub(crate) outcome: AttemptOutcome,
-    pub(crate) provider_reply: Asked,
+    pub(crate) provider_reply: ProviderReply,
     pub(crate) waiting: WaitingSend,
     /// The wait that the provider requested before another attempt.
     pub(crate) retry_after: Option<Duration>,
@@ -51,9 +51,9 @@ pub(crate) struct FinishedAttempt {
 impl FinishedAttempt {
     /// Creates a finished attempt that has not been reported yet.
     pub(crate) fn new(
-        attempt: Attempt,
+        attempt: AttemptId,
         outcome: AttemptOutcome,
-        provider_reply: Asked,
+        provider_reply: ProviderReply,
         waiting: WaitingSend,
         retry_after: Option<Duration>,
     ) -> Self {
@@ -62,13 +62,13 @@ impl FinishedAttempt {
 
     /// Returns a key that ranks the outcomes of one send: an acceptance wins, and otherwise the latest attempt.
     pub(super) fn rank(&self) -> (bool, Epoch, u32) {
-        (self.outcome.is_taken(), self.attempt.epoch, self.attempt.number)
+        (self.outcome.is_accepted(), self.attempt.epoch, self.attempt.number)
     }
 
     /// Returns whether the send needs another attempt.
     fn needs_retry(&self) -> bool {
         (self.outcome.returns_permit() && !self.outcome.is_over_budget())
-            || matches!(self.outcome, AttemptOutcome::Failed(_) | AttemptOutcome::InDoubt(_))
+            || matches!(self.outcome, AttemptOutcome::Failed(_) | AttemptOutcome::Unknown(_))
     }
 
     /// Returns whether reports have failed so often that a delivery pause should not wait for this outcome.
@@ -148,7 +148,7 @@ impl ShardActor {
                     let _ = self.deliveries.attempts.borrow_mut().begin(send, QueueId::Unnamed);
                 }
                 Some(finished) if finished.needs_retry() && *answer != CommandResponse::Unknown => {
-                    if let AttemptOutcome::Prepared(_) = finished.outcome {
+                    if let AttemptOutcome::ItemsFetched(_) = finished.outcome {
                         self.deliveries.outbox.retry_at(finished.waiting, self.ports.clock.machine_now());
                     } else {
                         self.retry_later(finished.waiting, finished.retry_after);

@@ -26,8 +26,11 @@ impl CustomerService {
         let mut destinations: Vec<(DestinationAddress, bool)> =
             found.addresses.iter().filter_map(destination).collect();
         for kind in SUPPRESSIBLE_KINDS {
-            let former =
-                destination::former(kind, &found.profile, self.customers.settings().default_country.as_deref());
+            let former = destination::from_former_addresses(
+                kind,
+                &found.profile,
+                self.customers.settings().default_country.as_deref(),
+            );
             destinations.extend(former.into_iter().map(|(destination, _)| (destination, false)));
         }
         self.list.catch_up().await?;

@@ -118,7 +118,7 @@ impl JourneyService {
     async fn prepare(&self, library: &Library, attempt: &DeliveryPermit) -> Option<AttemptOutcome> {
         let documents = library.version(attempt.version).filter(|_| attempt.lacks_items)?;
         Some(match self.items.read(documents, &attempt.template, &attempt.vars).await {
-            Ok(items) => AttemptOutcome::Prepared(items.into()),
+            Ok(items) => AttemptOutcome::ItemsFetched(items.into()),
             Err(ItemsError::Unfit(detail)) => AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, detail)),
             Err(ItemsError::Unavailable(detail)) => AttemptOutcome::Refused(Reason::new(ReasonCode::Provider, detail)),
         })

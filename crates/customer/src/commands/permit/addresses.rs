@@ -7,7 +7,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use baton_governance::{Carried, Provenance, Trust, destination};
+use baton_governance::{EnrolmentData, EventTrust, Provenance, destination};
 use baton_journey::binding::Binding;
 use baton_journey::step::message::Message;
 use baton_journey::template::Template;
@@ -28,8 +28,9 @@ pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: Eval
     let profile = &turn.state.profile;
     let country = turn.environment.settings.default_country.as_deref();
     let is_own = |channel: &Channel| {
-        let canonical =
-            |text: &str| Some(destination::of(channel.kind, text, &profile.country_traits(), country)?.address);
+        let canonical = |text: &str| {
+            Some(destination::from_address(channel.kind, text, &profile.country_traits(), country)?.address)
+        };
         channel.address(profile).is_some_and(|own| canonical(&own) == canonical(&address))
     };
     // Otherwise `to` would be a way around the customer's own opt-outs.
@@ -40,17 +41,17 @@ pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: Eval
 
 /// Returns the addresses and trust that a message inherits from its event. If an event under a visitor's alias chooses
 /// its `to`, the recipient may be anyone, so they count as a guest.
-pub(super) fn provenance(turn: &Turn<'_>, send: &OutboundMessage, carried: Option<&Carried>) -> Provenance {
-    let provenance = carried.map(|carried| Provenance::of(&carried.event)).unwrap_or_default();
+pub(super) fn provenance(turn: &Turn<'_>, send: &OutboundMessage, carried: Option<&EnrolmentData>) -> Provenance {
+    let provenance = carried.map(|carried| Provenance::from_event(&carried.event)).unwrap_or_default();
     let is_chosen = || {
         let message = turn.environment.library.message_step(send.kind.version, &send.kind.journey, &send.kind.step);
         message.and_then(|message| message.to.as_ref()?.reads()).is_some_and(|reads| reads.context)
     };
-    if provenance.trust == Trust::Browser
+    if provenance.trust == EventTrust::Browser
         && is_chosen()
         && let Some(guest) = carried.and_then(|carried| merged_from(&carried.event.context)?.parse().ok())
     {
-        return Provenance { trust: Trust::Guest(guest), ..provenance };
+        return Provenance { trust: EventTrust::Guest(guest), ..provenance };
     }
     provenance
 }
@@ -58,7 +59,7 @@ pub(super) fn provenance(turn: &Turn<'_>, send: &OutboundMessage, carried: Optio
 /// Returns the profile to render with: the customer's with the message's own addresses, or for a guest only the guest's
 /// traits.
 pub(super) fn recipient(customer: &Profile, Provenance { mut traits, trust, .. }: Provenance) -> Cow<'_, Profile> {
-    if let Trust::Guest(id) = trust {
+    if let EventTrust::Guest(id) = trust {
         traits.insert("id".to_owned(), Value::from(id.as_str()));
         return Cow::Owned(Profile { traits, ..Profile::default() });
     }
@@ -75,8 +76,8 @@ pub(super) fn recipient(customer: &Profile, Provenance { mut traits, trust, .. }
 pub(super) fn with_trusted_addresses<'t, T>(
     turn: &mut Turn<'t>,
     step: Option<(&Message, &Template)>,
-    carried: Option<&Carried>,
-    work: impl FnOnce(&mut Turn<'t>, Option<&Carried>) -> T,
+    carried: Option<&EnrolmentData>,
+    work: impl FnOnce(&mut Turn<'t>, Option<&EnrolmentData>) -> T,
 ) -> T {
     let Some((message, template)) = step else { return work(turn, carried) };
     let email = &template.texts.email;
@@ -98,14 +99,14 @@ pub(super) fn with_trusted_addresses<'t, T>(
         };
         fields.into_iter().filter_map(shown).collect()
     };
-    let carried = carried.map(|Carried { event, context }| {
-        let Provenance { trust, unsigned, .. } = Provenance::of(event);
+    let carried = carried.map(|EnrolmentData { event, context }| {
+        let Provenance { trust, unsigned, .. } = Provenance::from_event(event);
         let is_hidden = |name: &String| {
             (unsigned.contains(name) && mentions(&addresses, name))
-                || (trust == Trust::Browser && is_from_visitor(&event.context) && mentions(&copies, name))
+                || (trust == EventTrust::Browser && is_from_visitor(&event.context) && mentions(&copies, name))
         };
         let trusted = |fields: &EncodedFields| without(fields.to_fields(), &is_hidden).into();
-        Carried {
+        EnrolmentData {
             event: Arc::new(StoredEvent { properties: trusted(&event.properties), ..StoredEvent::clone(event) }),
             context: context.as_ref().map(trusted),
         }

@@ -14,7 +14,10 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let ledger = &turn.state.ledger;
     let current = &turn.current;
     let send = ledger.pending().find(|send| send.id == id && send.kind.version < current.version)?;
-    if turn.environment.settings.format < DataFormat::CAMPAIGNS || ledger.may_have_left(send) || ledger.is_resend(id) {
+    if turn.environment.settings.format < DataFormat::CAMPAIGNS
+        || ledger.may_have_been_sent(send)
+        || ledger.is_resend(id)
+    {
         return None;
     }
     let earlier = turn.environment.library.version(send.kind.version)?;
@@ -34,7 +37,7 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let ledger = Arc::make_mut(&mut turn.state.ledger);
     ledger.put(corrected);
     if !has_same_items {
-        ledger.forget_items(id);
+        ledger.clear_items(id);
     }
     Some(())
 }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_journey::step::call::CALL;
 use baton_model::decision::DecisionOutcome;
 use baton_model::money::Money;
@@ -23,7 +23,7 @@ use crate::{Decision, EnrolmentVariant, Enrolments, HistoryInput, SectionSet};
 pub(super) fn count_changes(
     facts: &mut FactCollector<'_>,
     decision: &Decision,
-    before: &Ledger,
+    before: &SendLedger,
     after: &CustomerState,
 ) {
     if !decision.sections.contains(SectionSet::LEDGER) {
@@ -71,7 +71,7 @@ pub(super) fn count_changes(
 }
 
 /// When a message began to cost money: a provider has accepted it, or may have.
-fn charged_at(send: &OutboundMessage, ledger: &Ledger) -> Option<Timestamp> {
+fn charged_at(send: &OutboundMessage, ledger: &SendLedger) -> Option<Timestamp> {
     send.counted_at().or_else(|| ledger.unknown().get(&send.id).copied())
 }
 
@@ -83,7 +83,7 @@ fn charge(
     at: Timestamp,
     send: &OutboundMessage,
     parts: u32,
-    (before, charged): (&Ledger, &mut Vec<OutboundMessage>),
+    (before, charged): (&SendLedger, &mut Vec<OutboundMessage>),
 ) -> Money {
     let (price, mut step) = facts.library.costs(&send.kind);
     let sending = price.times(parts);
@@ -174,7 +174,7 @@ fn amount_of(cost: Money) -> Amount {
 }
 
 /// Counts the pending messages of an erased customer as not sent, or as unknown if an attempt has begun.
-pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger: &Ledger, enrolments: &Enrolments) {
+pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger: &SendLedger, enrolments: &Enrolments) {
     for send in ledger.pending().filter(|send| send.kind.channel.as_str() != CALL) {
         let is_attempted = matches!(send.state, SendState::Attempting { .. });
         let end =
@@ -184,7 +184,7 @@ pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger:
 }
 
 /// Returns the outcomes that a message has reached, each with the instant under which it is counted.
-fn outcomes(send: &OutboundMessage, ledger: &Ledger) -> Vec<(Timestamp, Measure)> {
+fn outcomes(send: &OutboundMessage, ledger: &SendLedger) -> Vec<(Timestamp, Measure)> {
     let not_sent = |at, reason: &str| Some((at, Measure::NotSent(reason.to_owned())));
     let end = match &send.state {
         // `ledger.unknown()` overrides this below, except for unknown sends that an earlier format has counted as sent.
@@ -214,12 +214,12 @@ fn outcomes(send: &OutboundMessage, ledger: &Ledger) -> Vec<(Timestamp, Measure)
 /// Adds `count` to the gauge of each pending message's state, skipping messages that are unchanged in `others`.
 pub(super) fn count_gauges(
     facts: &mut FactCollector<'_>,
-    (ledger, enrolments): (&Ledger, &Enrolments),
-    others: Option<&Ledger>,
+    (ledger, enrolments): (&SendLedger, &Enrolments),
+    others: Option<&SendLedger>,
     count: i64,
 ) {
     // Both are in the order of their ids.
-    let mut others = others.into_iter().flat_map(Ledger::pending).peekable();
+    let mut others = others.into_iter().flat_map(SendLedger::pending).peekable();
     for send in ledger.pending() {
         while others.next_if(|other| other.id < send.id).is_some() {}
         if others.peek().is_some_and(|other| {

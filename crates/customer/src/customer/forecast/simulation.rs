@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use baton_governance::{Asked, AttemptOutcome};
+use baton_governance::{AttemptOutcome, ProviderReply};
 use baton_journey::journey::Journey;
 use baton_journey::step::StepKind;
 use baton_model::budget::BudgetCharge;
@@ -78,7 +78,7 @@ impl ForecastSimulation {
             simulation.entry_refusal = "already_entered";
             let ledger = &turn.state.ledger;
             let is_over = |send: OutboundMessage| {
-                step.is_none_or(|step| *step == send.kind.step) && (send.is_final() || ledger.may_have_left(&send))
+                step.is_none_or(|step| *step == send.kind.step) && (send.is_final() || ledger.may_have_been_sent(&send))
             };
             let live = turn.state.enrolments.live.values().find(|enrolment| enrolment.journey == journey.id);
             simulation.enrolment =
@@ -136,13 +136,13 @@ impl ForecastSimulation {
         outcome: AttemptOutcome,
         environment: &DecisionEnvironment<'_>,
     ) {
-        if !self.is_observing && attempt.journey == self.journey.id && outcome.is_taken() {
+        if !self.is_observing && attempt.journey == self.journey.id && outcome.is_accepted() {
             self.other_charges.extend(attempt.charge.clone().map(|charge| (attempt.at, charge)));
         }
         let send = attempt.send;
         self.decide(
             customer,
-            CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() },
+            CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() },
             environment,
         );
     }

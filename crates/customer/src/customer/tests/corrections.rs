@@ -41,10 +41,10 @@ fn permit(fixture: &mut Fixture, send: SendId) -> Option<u64> {
 fn a_retry_uses_the_new_template_only_if_earlier_attempts_certainly_failed() {
     let documents = journey("running: {policy: follow}");
     let reason = Reason::new(ReasonCode::Provider, "");
-    for (outcome, version) in [(AttemptOutcome::Failed(reason.clone()), 3), (AttemptOutcome::InDoubt(reason), 2)] {
+    for (outcome, version) in [(AttemptOutcome::Failed(reason.clone()), 3), (AttemptOutcome::Unknown(reason), 2)] {
         let (mut fixture, send) = with_pending_send(&documents);
         assert_eq!(permit(&mut fixture, send), Some(2));
-        fixture.apply(CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() });
+        fixture.apply(CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() });
         fixture.library.insert(Arc::new(publish(&documents.replace("News", "Corrected"), 3)));
         assert_eq!(permit(&mut fixture, send), Some(version));
     }

@@ -4,7 +4,7 @@
 //! An ended enrolment keeps no data, so a resend recovers the enrolment's event and context by replay. A *send* is one
 //! message to one customer on one channel.
 
-use baton_governance::Carried;
+use baton_governance::EnrolmentData;
 use baton_model::decision::SendStatusChange;
 use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
@@ -103,14 +103,14 @@ impl RecordingFixture {
             send,
             attempt: None,
             outcome: AttemptOutcome::Accepted,
-            asked: Asked::default(),
+            asked: ProviderReply::default(),
         });
         *permitted
     }
 
     /// Recovers the event and context that the send was rendered from. Returns `None` if the recorded inputs no longer
     /// have them.
-    fn recover_enrolment_data(&self, send: SendId) -> Option<Carried> {
+    fn recover_enrolment_data(&self, send: SendId) -> Option<EnrolmentData> {
         let Fixture { customer, library, settings, .. } = &self.inner;
         let recorded = RecordedHistory { customer: customer.id().clone(), inputs: self.inputs.clone() };
         let send = customer.sections().ledger.get(send).unwrap();
@@ -149,7 +149,7 @@ fn a_resend_is_rendered_from_the_data_of_its_enrolment() {
     let (third, answer) = recording.resend(again, "1");
     assert_eq!(answer, CommandResponse::Done);
     assert_eq!(render_inputs(&recording.deliver(third)), second);
-    let origin_of = |send: SendId| recording.inner.customer.sections().ledger.resends()[&send].of;
+    let origin_of = |send: SendId| recording.inner.customer.sections().ledger.detached()[&send].origin;
     assert_eq!([again, third].map(origin_of), [bills[1]; 2], "both repeat the message that the journey sent");
 }
 
@@ -161,7 +161,7 @@ fn enrolment_data_is_recovered_from_a_truncated_history() {
     let has_id = |row: &HistoryRow, id: &str| matches!(&row.input, HistoryInput::Event { event, .. } if event.message_id.as_str() == id);
     let second = recording.inputs.iter().position(|row| has_id(row, "o30")).unwrap();
     recording.inputs.drain(..second);
-    let total = |carried: Option<Carried>| carried.and_then(|carried| carried.event.properties.get("total"));
+    let total = |carried: Option<EnrolmentData>| carried.and_then(|carried| carried.event.properties.get("total"));
     assert_eq!(
         bills.map(|bill| total(recording.recover_enrolment_data(bill))),
         [None, Some(30.into()), Some(40.into())]
@@ -247,9 +247,9 @@ fn an_unknown_message_that_is_delivered_counts_once_whichever_format_counted_it_
                 facts.iter().filter(|fact| fact.figure.measure == measure).map(|fact| fact.amount.count).sum::<i64>()
             })
         };
-        let outcome = AttemptOutcome::InDoubt(Reason::new(ReasonCode::Provider, "no answer"));
+        let outcome = AttemptOutcome::Unknown(Reason::new(ReasonCode::Provider, "no answer"));
         assert_eq!(
-            sent_and_unknown(CustomerCommand::Settle { send, attempt: None, outcome, asked: Asked::default() }),
+            sent_and_unknown(CustomerCommand::Settle { send, attempt: None, outcome, asked: ProviderReply::default() }),
             at_first
         );
         let report = |status| CustomerCommand::Report {

@@ -3,7 +3,7 @@
 //! A *send* is one message to one customer on one channel. `Fixture` is one in-memory customer with published documents
 //! and a manual clock.
 
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 
 use super::*;
 
@@ -84,7 +84,7 @@ fn the_oldest_send_expires_when_the_ledger_is_full() {
     let mut fixture = with_messages("");
     let (first, _) = fixture.deliver_message("first");
     let mut expired = Vec::new();
-    for number in 0..Ledger::ENDED_MAX {
+    for number in 0..SendLedger::ENDED_MAX {
         fixture.now += SignedDuration::from_secs(1);
         expired.extend(fixture.deliver_message(&number.to_string()).1);
     }

@@ -162,8 +162,8 @@ fn has_reached_status(turn: &Turn<'_>, step_visit: StepVisit<'_>, step: StepInde
         return false;
     };
     let ledger = &turn.state.ledger;
-    let counts = |send: &OutboundMessage| !ledger.is_requested(send.id) || send.counted_at().is_some();
-    let mut sends = ledger.visit_and_resends(step_visit.id, &step.id, *visit).filter(counts);
+    let counts = |send: &OutboundMessage| !ledger.is_resend_or_retry(send.id) || send.counted_at().is_some();
+    let mut sends = ledger.visit_sends_and_resends(step_visit.id, &step.id, *visit).filter(counts);
     sends.any(|send| statuses.iter().any(|status| send.reached_at(*status).is_some()))
 }
 

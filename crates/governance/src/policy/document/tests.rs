@@ -1,9 +1,10 @@
-//! What a policy must be to be published, and what its author is told otherwise.
+//! Tests the error messages for invalid policy documents. Each case has a policy's checks as JSON, and a substring of
+//! each expected error.
 
 use crate::testing::policy_errors;
 
 #[test]
-fn a_faulty_policy_says_what_to_write_instead() {
+fn errors_in_a_policy_state_what_was_expected() {
     let check = |checks: &str, expected: &[&str]| {
         let errors = policy_errors(&format!(r#"{{"id": "p", "checks": {checks}}}"#));
         assert_eq!(errors.len(), expected.len(), "{checks}: {errors:?}");

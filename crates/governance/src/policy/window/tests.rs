@@ -1,14 +1,14 @@
-//! Windows are read, and what is counted leaves them at the right instant.
+//! Tests how the window of a frequency cap is parsed, and when a sent message stops counting in it.
 
 use jiff::Timestamp;
 
-use super::Window;
+use super::CapWindow;
 
 #[test]
-fn windows_are_read_and_printed() {
+fn windows_are_parsed_and_displayed() {
     let check = |text: &str, expected: &str| {
-        let said = text.parse::<Window>().map_or_else(|error| error.to_string(), |window| window.to_string());
-        assert!(said.starts_with(expected), "{text}: {said}");
+        let actual = text.parse::<CapWindow>().map_or_else(|error| error.to_string(), |window| window.to_string());
+        assert!(actual.starts_with(expected), "{text}: {actual}");
     };
     check("rolling 7d", "rolling P7D");
     check("rolling 24h", "rolling PT24H");
@@ -21,28 +21,29 @@ fn windows_are_read_and_printed() {
     check("7d", "invalid window `7d`");
 }
 
+/// An expected `None` means that the message has already left the window at `at`.
 #[test]
-fn what_is_counted_leaves_a_window() {
-    let check = |window: &str, zone: &str, counted: &str, at: &str, expected: Option<&str>| {
-        let counted: Timestamp = counted.parse().unwrap();
+fn a_message_stops_counting_when_it_leaves_the_window() {
+    let check = |window: &str, zone: &str, sent_at: &str, at: &str, expected: Option<&str>| {
+        let sent_at: Timestamp = sent_at.parse().unwrap();
         let at: Timestamp = at.parse().unwrap();
         let zone = baton_model::time::zone(zone).unwrap();
-        let window: Window = window.parse().unwrap();
-        let leaves = Some(window.leaves(counted, at, &zone, None)).filter(|leaves| at < *leaves);
-        assert_eq!(leaves.map(|leaves| leaves.to_string()).as_deref(), expected, "{window} {counted} {at}");
-        // Only what is surely outside is beyond its reach.
-        let from = window.reach(at);
-        assert!(leaves.is_none() || counted > from, "{window} {counted} {at}");
-        let leaves = window.leaves(from, at, &zone, Some(at));
-        assert!(leaves <= at, "{window} reaches {from} at {at}, which leaves at {leaves}");
+        let window: CapWindow = window.parse().unwrap();
+        let leaves_at = Some(window.counts_until(sent_at, at, &zone, None)).filter(|leaves_at| at < *leaves_at);
+        assert_eq!(leaves_at.map(|leaves_at| leaves_at.to_string()).as_deref(), expected, "{window} {sent_at} {at}");
+        // The look-back cut-off must exclude only messages that are outside the window.
+        let from = window.lookback_start(at);
+        assert!(leaves_at.is_none() || sent_at > from, "{window} {sent_at} {at}");
+        let leaves_at = window.counts_until(from, at, &zone, Some(at));
+        assert!(leaves_at <= at, "{window} reaches {from} at {at}, which leaves at {leaves_at}");
     };
     // A rolling window is half-open: at its very end the message is out of it.
     check("rolling 24h", "UTC", "2024-03-01T10:00:00Z", "2024-03-02T09:59:59Z", Some("2024-03-02T10:00:00Z"));
     check("rolling 24h", "UTC", "2024-03-01T10:00:00Z", "2024-03-02T10:00:00Z", None);
-    // A calendar day keeps the wall clock over the change of the clocks; 24 hours do not.
+    // Across a clock change, `1d` keeps the local time of day, and `24h` does not.
     check("rolling 1d", "Europe/Berlin", "2024-03-30T12:00:00Z", "2024-03-31T00:00:00Z", Some("2024-03-31T11:00:00Z"));
     check("rolling 24h", "Europe/Berlin", "2024-03-30T12:00:00Z", "2024-03-31T00:00:00Z", Some("2024-03-31T12:00:00Z"));
-    // The local day ends at local midnight, also where there is none on that day (Beirut began its summer at midnight).
+    // The local day ends at local midnight, even if a clock change skips it, as in Beirut.
     check("calendar day", "Asia/Tokyo", "2024-03-01T10:00:00Z", "2024-03-01T14:59:00Z", Some("2024-03-01T15:00:00Z"));
     check("calendar day", "Asia/Tokyo", "2024-03-01T14:00:00Z", "2024-03-01T15:00:00Z", None);
     check("calendar day", "Asia/Beirut", "2024-03-30T10:00:00Z", "2024-03-30T20:00:00Z", Some("2024-03-30T22:00:00Z"));

@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use baton_control::definitions::requests::DocumentView;
 use baton_customer::{
-    Asked, AttemptOutcome, CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings,
-    MergeBatch, MergeCause, MergeStep, OutboxChange,
+    AttemptOutcome, CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings, MergeBatch,
+    MergeCause, MergeStep, OutboxChange, ProviderReply,
 };
 use baton_journey::definitions::Definitions;
 use baton_journey::library::Library;
@@ -73,7 +73,12 @@ impl Cluster {
         self.apply(customer, CustomerCommand::Permit { send, epoch: Epoch(1) });
         self.apply(
             customer,
-            CustomerCommand::Settle { send, attempt: None, outcome: AttemptOutcome::Accepted, asked: Asked::default() },
+            CustomerCommand::Settle {
+                send,
+                attempt: None,
+                outcome: AttemptOutcome::Accepted,
+                asked: ProviderReply::default(),
+            },
         );
         true
     }

@@ -19,7 +19,7 @@ use crate::document::step::message::{
 use crate::nearest::one_of;
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::step::message::{Advance, Message, OnRefusal, Strategy};
+use crate::step::message::{Advance, ChannelStrategy, Message, OnRefusal};
 use crate::text::path::Path;
 
 /// A message without a fault.
@@ -62,10 +62,10 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
     Some(Message {
         channels: channels.into_iter().map(|(_, channel)| channel).collect(),
         strategy: match document.strategy {
-            None | Some(StrategyDocument::FirstReachable) => Strategy::FirstReachable,
-            Some(StrategyDocument::Preferred) => Strategy::Preferred,
-            Some(StrategyDocument::Affinity) => Strategy::Affinity,
-            Some(StrategyDocument::All) => Strategy::All,
+            None | Some(StrategyDocument::FirstReachable) => ChannelStrategy::FirstReachable,
+            Some(StrategyDocument::Preferred) => ChannelStrategy::Preferred,
+            Some(StrategyDocument::Affinity) => ChannelStrategy::Affinity,
+            Some(StrategyDocument::All) => ChannelStrategy::All,
         },
         devices: document.devices.unwrap_or_default(),
         to,

@@ -22,10 +22,10 @@ fn attempts_are_ordered_and_repeats_without_a_provider_call_are_collapsed() {
     let reason = |text: &str| Reason::new(ReasonCode::Provider, text);
     let outcome = |send, outcome| HistoryInput::Outcome { send, outcome };
     let attempted = |send, outcome, answer: &str| {
-        let reply = Asked { provider: "relay".to_owned(), answer: answer.to_owned(), extra_parts: 0 };
+        let reply = ProviderReply { provider: "relay".to_owned(), response: answer.to_owned(), extra_parts: 0 };
         HistoryInput::Attempted { send, outcome, asked: reply, only_noted: false }
     };
-    let busy = || outcome(SEND, AttemptOutcome::NotAsked(reason("busy")));
+    let busy = || outcome(SEND, AttemptOutcome::NotAttempted(reason("busy")));
     let failed = || attempted(SEND, AttemptOutcome::Failed(reason("451 later")), "");
     let inputs = [
         attempted(SEND, AttemptOutcome::Accepted, "older than the message"),

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use baton_governance::{Cooldown, Ledger};
+use baton_governance::{Cooldown, SendLedger};
 use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
 use baton_model::profile::{Profile, StatedFact, TimestampMap, UnsignedValues};
 use baton_model::reason::ReasonCode;
@@ -265,11 +265,11 @@ impl MadeUp for Profile {
     }
 }
 
-impl MadeUp for Ledger {
+impl MadeUp for SendLedger {
     fn make_up(choices: &mut Choices<'_>) -> Self {
         let sends: Vec<OutboundMessage> = MadeUp::make_up(choices);
         let cooldowns: BTreeMap<PolicyId, Cooldown> = MadeUp::make_up(choices);
-        Self::restore(sends.into_iter().collect(), cooldowns).with_resends(MadeUp::make_up(choices))
+        Self::restore(sends.into_iter().collect(), cooldowns).with_detached(MadeUp::make_up(choices))
     }
 }
 

@@ -10,8 +10,8 @@ use std::path::Path;
 use std::sync::Arc;
 
 use baton_customer::{
-    Asked, AttemptOutcome, CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings,
-    IngestVerdict, SectionSet, TimerKey,
+    AttemptOutcome, CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings,
+    IngestVerdict, ProviderReply, SectionSet, TimerKey,
 };
 use baton_journey::library::Library;
 use baton_journey::text::Source;
@@ -55,7 +55,7 @@ fn example_library() -> Library {
 
 /// Returns the command that reports the outcome of a delivery attempt.
 fn outcome_command(send: SendId, outcome: AttemptOutcome) -> CustomerCommand {
-    let reply = Asked { provider: "relay".to_owned(), answer: "250 OK".to_owned(), extra_parts: 0 };
+    let reply = ProviderReply { provider: "relay".to_owned(), response: "250 OK".to_owned(), extra_parts: 0 };
     CustomerCommand::Settle { send, attempt: None, outcome, asked: reply }
 }
 
@@ -243,7 +243,7 @@ impl Fixture {
             4 | 5 => CustomerCommand::Wake,
             6 => CustomerCommand::Permit { send, epoch: Epoch(1) },
             7 => outcome_command(send, AttemptOutcome::Accepted),
-            8 => outcome_command(send, AttemptOutcome::InDoubt(reason)),
+            8 => outcome_command(send, AttemptOutcome::Unknown(reason)),
             9 => CustomerCommand::Report {
                 send,
                 status: MessageStatus::Opened,

@@ -6,7 +6,7 @@ use baton_customer::{
     ArmedTimers, CustomerHead, DecisionFailures, DedupEntry, Enrolments, EventContent, EventEntry, HistoryInput,
     HistoryRow, RetentionMarks, SegmentMemberships,
 };
-use baton_governance::Ledger;
+use baton_governance::SendLedger;
 use baton_model::access::Role;
 use baton_model::audit::AuditRecord;
 use baton_model::decision::DecisionRecord;
@@ -41,7 +41,7 @@ proptest! {
         check::<Profile>(&choices, flip);
         check::<SegmentMemberships>(&choices, flip);
         check::<Enrolments>(&choices, flip);
-        check::<Ledger>(&choices, flip);
+        check::<SendLedger>(&choices, flip);
         check::<RetentionMarks>(&choices, flip);
         check::<ArmedTimers>(&choices, flip);
         check::<DecisionFailures>(&choices, flip);

@@ -1,6 +1,8 @@
 //! The work that a leader finds in its rows: requests, erasures, sends and timers. It repeats the logic of `actors/src/shard`.
 
-use baton_customer::{Asked, AttemptOutcome, CommandResponse, CrossCustomerRequest, CustomerCommand, PermitResponse};
+use baton_customer::{
+    AttemptOutcome, CommandResponse, CrossCustomerRequest, CustomerCommand, PermitResponse, ProviderReply,
+};
 use baton_model::erasure::Tombstone;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::reason::{Reason, ReasonCode};
@@ -156,8 +158,12 @@ impl Node {
             self.world().judge.delivered.insert(send);
             AttemptOutcome::Accepted
         };
-        let settle =
-            CustomerCommand::Settle { send, attempt: Some(permitted.attempt), outcome, asked: Asked::default() };
+        let settle = CustomerCommand::Settle {
+            send,
+            attempt: Some(permitted.attempt),
+            outcome,
+            asked: ProviderReply::default(),
+        };
         self.command(&id, settle).await.map(drop)
     }
 

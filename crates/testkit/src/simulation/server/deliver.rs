@@ -1,6 +1,6 @@
 //! The outbox: a permit, an attempt, its outcome, and again later if that is not the last word.
 
-use baton_customer::{Asked, AttemptOutcome, CommandResponse, CustomerCommand, DeliveryPermit, PermitResponse};
+use baton_customer::{AttemptOutcome, CommandResponse, CustomerCommand, DeliveryPermit, PermitResponse, ProviderReply};
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
@@ -14,7 +14,7 @@ use crate::simulation::said::{Attempt, Said};
 #[derive(Debug, Clone)]
 pub(in crate::simulation) struct Ended {
     customer: CustomerId,
-    attempt: baton_customer::Attempt,
+    attempt: baton_customer::AttemptId,
     outcome: AttemptOutcome,
 }
 
@@ -48,7 +48,8 @@ impl Server {
         let untold: Vec<SendId> = self.attempts.untold().map(|(send, _)| send).collect();
         for send in untold {
             let Some(Ended { customer, attempt, outcome }) = self.attempts.tell(send) else { continue };
-            let command = CustomerCommand::Settle { send, attempt: Some(attempt), outcome, asked: Asked::default() };
+            let command =
+                CustomerCommand::Settle { send, attempt: Some(attempt), outcome, asked: ProviderReply::default() };
             self.send(&customer, Purpose::Settle(send), command);
         }
     }
@@ -68,7 +69,7 @@ impl Server {
     pub(super) fn permit_is_late(&mut self, send: SendId, customer: &CustomerId, answer: &CommandResponse, told: Told) {
         match (told, answer) {
             (Told::Applied(_) | Told::Unknown, CommandResponse::Permit(PermitResponse::Given(permitted))) => {
-                let outcome = AttemptOutcome::NotAsked(Reason::new(ReasonCode::Internal, "the epoch is over"));
+                let outcome = AttemptOutcome::NotAttempted(Reason::new(ReasonCode::Internal, "the epoch is over"));
                 self.attempts.end(send, Ended { customer: customer.clone(), attempt: permitted.attempt, outcome });
             }
             _ => self.attempts.give_up(send),
@@ -84,5 +85,5 @@ pub(super) fn begin(permitted: &DeliveryPermit, customer: CustomerId, epoch: Epo
 
 /// Whether the sender makes another attempt after this.
 fn comes_again(outcome: &AttemptOutcome) -> bool {
-    matches!(outcome, AttemptOutcome::Failed(_) | AttemptOutcome::NotAsked(_) | AttemptOutcome::InDoubt(_))
+    matches!(outcome, AttemptOutcome::Failed(_) | AttemptOutcome::NotAttempted(_) | AttemptOutcome::Unknown(_))
 }

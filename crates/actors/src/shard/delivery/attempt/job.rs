@@ -7,7 +7,7 @@
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
-use baton_customer::{Asked, DeliveryPermit, HttpCall};
+use baton_customer::{DeliveryPermit, HttpCall, ProviderReply};
 use baton_governance::{AttemptOutcome, destination};
 use baton_journey::definitions::Definitions;
 use baton_model::ids::Epoch;
@@ -92,10 +92,10 @@ impl AttemptJob {
             Err(error) => Some(provider_reason(error.to_string())),
         };
         if let Some(reason) = refusal {
-            return AttemptOutcome::NotAsked(reason).into();
+            return AttemptOutcome::NotAttempted(reason).into();
         }
         let attempted = Box::pin(self.send(permitted, admission)).await;
-        if !attempted.outcome.is_taken() && !matches!(attempted.outcome, AttemptOutcome::InDoubt(_)) {
+        if !attempted.outcome.is_accepted() && !matches!(attempted.outcome, AttemptOutcome::Unknown(_)) {
             self.ports.budgets.refund(&charge).await;
         }
         attempted
@@ -148,7 +148,7 @@ impl AttemptJob {
                 return items_error_outcome(error, &sensitive);
             }
         }
-        AttemptOutcome::Prepared(items.into())
+        AttemptOutcome::ItemsFetched(items.into())
     }
 
     /// Adds an email's attachments, waiting only briefly. If one has left the cache, its download continues without the
@@ -175,8 +175,9 @@ impl AttemptJob {
     fn screening(&self, permitted: &DeliveryPermit) -> Screening {
         let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permitted;
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
-        let destination =
-            self.kind.and_then(|kind| destination::of(kind, address, traits, settings.default_country.as_deref()));
+        let destination = self
+            .kind
+            .and_then(|kind| destination::from_address(kind, address, traits, settings.default_country.as_deref()));
         let mut contact = ContactIntent { category: *category, purpose: None, topic: topic.clone() };
         // A message to a third party counts as transactional for the customer, but its recipient may have opted out of
         // the journey's category or topic.
@@ -235,7 +236,7 @@ impl AttemptJob {
                 let outcome = inbox_outcome(note);
                 ports.observer.attempted(
                     &channel,
-                    if outcome.is_taken() { "accepted" } else { "failed" },
+                    if outcome.is_accepted() { "accepted" } else { "failed" },
                     Duration::ZERO,
                 );
                 return Err(outcome);
@@ -243,7 +244,7 @@ impl AttemptJob {
             Ok(message) => message,
             // This is a fault of the node, not of the message, so the message waits.
             Err(error @ RenderError::UnknownVersion { .. }) => {
-                return Err(AttemptOutcome::NotAsked(provider_reason(error.to_string())));
+                return Err(AttemptOutcome::NotAttempted(provider_reason(error.to_string())));
             }
             Err(error) => {
                 return Err(AttemptOutcome::RenderError(Reason::new(
@@ -315,7 +316,7 @@ fn items_error_outcome(error: ItemsError, sensitive: &SensitiveValues) -> Attemp
         ItemsError::Unfit(reason) => {
             AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, sensitive.redact(reason)))
         }
-        ItemsError::Unavailable(reason) => AttemptOutcome::NotAsked(provider_reason(sensitive.redact(reason))),
+        ItemsError::Unavailable(reason) => AttemptOutcome::NotAttempted(provider_reason(sensitive.redact(reason))),
     }
 }
 
@@ -323,7 +324,7 @@ fn items_error_outcome(error: ItemsError, sensitive: &SensitiveValues) -> Attemp
 fn inbox_outcome(Note { title, body, data, .. }: Note) -> AttemptOutcome {
     let message = InboxMessage { title: title.unwrap_or_default(), text: body, data: data.into() };
     if message.weight() <= InboxMessage::WEIGHT_MAX {
-        return AttemptOutcome::Filed(message);
+        return AttemptOutcome::StoredInInbox(message);
     }
     let reason = format!("the message and its `vars` exceed the inbox limit of {} bytes", InboxMessage::WEIGHT_MAX);
     AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, reason))
@@ -333,36 +334,36 @@ fn inbox_outcome(Note { title, body, data, .. }: Note) -> AttemptOutcome {
 fn attempt_result(attempted: courier::Attempted) -> AttemptResult {
     let was_called = !matches!(attempted.outcome, Outcome::NotAsked { .. });
     let called_provider = attempted.provider.clone().filter(|_| was_called).unwrap_or_default();
-    let mut provider_reply = Asked { provider: called_provider, ..Asked::default() };
+    let mut provider_reply = ProviderReply { provider: called_provider, ..ProviderReply::default() };
     let mut retry_after = None;
     let outcome = match attempted.outcome {
         Outcome::Accepted { provider_message_id } => {
-            provider_reply.answer = provider_message_id.unwrap_or_default();
+            provider_reply.response = provider_message_id.unwrap_or_default();
             AttemptOutcome::Accepted
         }
         Outcome::Answered { status, body } => {
             let status = Value::from(i64::from(status));
             let response = [("status".to_owned(), status), ("body".to_owned(), body)];
-            AttemptOutcome::Answered(response.into_iter().collect())
+            AttemptOutcome::Responded(response.into_iter().collect())
         }
         Outcome::FailedForGood { reason } => AttemptOutcome::Refused(provider_reason(reason)),
         Outcome::NoAddress { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unreachable, reason)),
         Outcome::OptedOut { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unsubscribed, reason)),
         Outcome::Postponed { reason } => AttemptOutcome::Failed(provider_reason(reason)),
-        Outcome::Unknown { reason } => AttemptOutcome::InDoubt(provider_reason(reason)),
+        Outcome::Unknown { reason } => AttemptOutcome::Unknown(provider_reason(reason)),
         Outcome::RetryLater { reason, after } => {
             retry_after = after;
             AttemptOutcome::Failed(provider_reason(reason))
         }
         Outcome::NotAsked { reason, after } => {
             retry_after = after;
-            AttemptOutcome::NotAsked(provider_reason(reason))
+            AttemptOutcome::NotAttempted(provider_reason(reason))
         }
         Outcome::Throttled { reason, after } => {
             retry_after = Some(after);
-            AttemptOutcome::NotAsked(provider_reason(reason))
+            AttemptOutcome::NotAttempted(provider_reason(reason))
         }
-        Outcome::OurFault { reason } => AttemptOutcome::NotAsked(provider_reason(reason)),
+        Outcome::OurFault { reason } => AttemptOutcome::NotAttempted(provider_reason(reason)),
     };
     AttemptResult { outcome, provider_reply, provider: attempted.provider, retry_after }
 }
