@@ -5,8 +5,8 @@ pub(crate) mod keys;
 
 use std::sync::Arc;
 
-use baton_control::access::{draw_secret, draw_signing_secret};
-use baton_control::system::audit::Call;
+use baton_control::access::{generate_secret, generate_signing_secret};
+use baton_control::system::audit::AuditedCall;
 use baton_model::access::{ApiKey, BrowserKeySettings, KeyHash, Keyring, Role, WebOrigin};
 use baton_model::format::DataFormat;
 use baton_model::text_id::KeyName;
@@ -39,7 +39,7 @@ impl pb::access_service_server::AccessService for AccessService {
         by: &AuditActor,
     ) -> Result<Response<pb::IssuedKey>, Status> {
         let here = async |request: pb::CreateKeyRequest| {
-            let (secret, hash) = draw_secret();
+            let (secret, hash) = generate_secret();
             let key = new_key(&request, hash, to_millis(self.keys.system.now()))?;
             if key.roles.contains(&Role::Privacy) {
                 self.keys.system.check_format(DataFormat::ERASURES)?;
@@ -50,7 +50,7 @@ impl pb::access_service_server::AccessService for AccessService {
             if key.roles.contains(&Role::Backup) {
                 self.keys.system.check_format(DataFormat::ARCHIVES)?;
             }
-            let call = Call::new("key create", by);
+            let call = AuditedCall::new("key create", by);
             Ok(issued(self.keys.change(call, |keyring| keyring.create(key)).await?, secret))
         };
         self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::create_key)).await
@@ -73,12 +73,12 @@ impl pb::access_service_server::AccessService for AccessService {
         let here = async |request: pb::RotateKeyRequest| {
             let name = name(&request.name)?;
             let overlap = length("overlap_ms", request.overlap_ms)?;
-            let call = Call::new("key rotate", by);
+            let call = AuditedCall::new("key rotate", by);
             let reports = self.keys.reports(false).await;
-            let (secret, hash) = draw_secret();
+            let (secret, hash) = generate_secret();
             let rotate = |keyring: &mut Keyring| {
                 *keyring = with_uses(keyring, &reports);
-                keyring.rotate(&name, hash, draw_signing_secret(), overlap, to_millis(self.keys.system.now()))
+                keyring.rotate(&name, hash, generate_signing_secret(), overlap, to_millis(self.keys.system.now()))
             };
             Ok(issued(self.keys.change(call, rotate).await?, secret))
         };
@@ -92,7 +92,7 @@ impl pb::access_service_server::AccessService for AccessService {
     ) -> Result<Response<pb::RevokeKeyResponse>, Status> {
         let here = async |request: pb::RevokeKeyRequest| {
             let name = name(&request.name)?;
-            self.keys.change(Call::new("key revoke", by), |keyring| keyring.revoke(&name)).await?;
+            self.keys.change(AuditedCall::new("key revoke", by), |keyring| keyring.revoke(&name)).await?;
             Ok(pb::RevokeKeyResponse {})
         };
         self.forwarder.serve_on_system_leader(request, here, method!(AccessServiceClient::revoke_key)).await
@@ -115,7 +115,7 @@ fn new_key(request: &pb::CreateKeyRequest, hash: KeyHash, issued_at: Timestamp) 
     let lifetime = Some(length("lifetime_ms", request.lifetime_ms)?).filter(|lifetime| !lifetime.is_zero());
     let expires_at = lifetime.map(|lifetime| saturating_add(issued_at, lifetime));
     let rate = Some(request.rate).filter(|rate| *rate > 0);
-    let browser = |origins| BrowserKeySettings { origins, signing: draw_signing_secret(), previous_signing: None };
+    let browser = |origins| BrowserKeySettings { origins, signing: generate_signing_secret(), previous_signing: None };
     let browser = origins(request)?.map(browser);
     Ok(ApiKey { name, roles, hash, previous: None, issued_at, expires_at, rate, last_used: None, browser })
 }

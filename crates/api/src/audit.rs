@@ -1,7 +1,7 @@
 //! Audits what support agents do, and exports. The entry is written first, so nothing is done or returned without one.
 
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_rpc::audit_actor::AuditActor;
@@ -12,7 +12,7 @@ use tonic::Request;
 /// The customer appears by pseudonym, because an erasure does not reach the audit log.
 pub(crate) async fn audit_support(
     system: &SystemGroup,
-    call: Call,
+    call: AuditedCall,
     customer: &CustomerId,
     reason: &str,
 ) -> Result<(), RpcError> {
@@ -29,5 +29,5 @@ pub(crate) async fn audit_export<Q>(
     subject: String,
 ) -> Result<(), RpcError> {
     let Some(by) = AuditActor::from_credential(request) else { return Ok(()) };
-    Ok(system.record_paged_audit(Call::new(action, &by), subject).await?)
+    Ok(system.record_paged_audit(AuditedCall::new(action, &by), subject).await?)
 }

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_jobs::archive::BASE_REQUEST;
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, Seq, ShardId, Slot};
@@ -168,7 +168,7 @@ impl pb::backup_service_server::BackupService for BackupService {
                 is_rehearsal: rehearsal,
             };
             self.system
-                .administer(Call::new("restore", by), |placing| {
+                .administer(AuditedCall::new("restore", by), |placing| {
                     placing.begin_restore(source);
                     Ok(())
                 })
@@ -191,7 +191,7 @@ impl pb::backup_service_server::BackupService for BackupService {
                 .into());
             }
             self.system
-                .record_audit(Call::new("archive --new-base", by), "base".to_owned(), "requested".to_owned())
+                .record_audit(AuditedCall::new("archive --new-base", by), "base".to_owned(), "requested".to_owned())
                 .await?;
             self.system.record_job_run(BASE_REQUEST.0, BASE_REQUEST.1, "").await?;
             Ok(pb::RequestBaseResponse {})
@@ -214,7 +214,10 @@ impl pb::backup_service_server::BackupService for BackupService {
 impl BackupService {
     fn check_shard(&self, shard: ShardId) -> Result<(), RequestError> {
         let topology = self.system.topology();
-        if topology.shards.is_empty() || topology.shards.contains_key(&shard) || topology.split_into(shard).is_some() {
+        if topology.shards.is_empty()
+            || topology.shards.contains_key(&shard)
+            || topology.split_creating(shard).is_some()
+        {
             return Ok(());
         }
         let advice = if topology.slots.was_split() {

@@ -4,9 +4,9 @@ mod progress;
 
 use std::sync::Arc;
 
-use baton_control::definitions::requests::{ApplyRequest, BroadcastAction, Deleting};
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
+use baton_control::definitions::requests::{ApplyRequest, BroadcastAction, DeleteSelection};
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
 use baton_journey::document::DocumentKind;
 use baton_journey::journey::Journey;
 use baton_model::format::DataFormat;
@@ -165,7 +165,7 @@ impl BroadcastService {
         }
         let mut request = change(&journey.id, BroadcastAction::Cancel, by);
         if !self.is_published(&journey.id) {
-            request.delete = Deleting::Named(vec![(DocumentKind::Journey.to_string(), journey.id.to_string())]);
+            request.delete = DeleteSelection::Named(vec![(DocumentKind::Journey.to_string(), journey.id.to_string())]);
             request.exit = true;
         }
         self.0.publish(request).await?;
@@ -196,9 +196,9 @@ impl BroadcastService {
         pause: Option<SendingPause>,
         by: &AuditActor,
     ) -> Result<(), RpcError> {
-        let call = Call::new(format!("broadcast {} {id}", if pause.is_some() { "pause" } else { "resume" }), by);
+        let call = AuditedCall::new(format!("broadcast {} {id}", if pause.is_some() { "pause" } else { "resume" }), by);
         let now = self.0.clock.now();
-        let set = |placing: &mut Placing| {
+        let set = |placing: &mut TopologyUpdate| {
             placing.set_kill_switch(&KillSwitchScope::Journey(id.clone()), pause, now);
             Ok(())
         };

@@ -22,15 +22,15 @@ mod view;
 use std::sync::Arc;
 
 use baton_config::Config;
-use baton_control::access::Guard;
+use baton_control::access::NodeGatekeeper;
 use baton_control::clock::TestClock;
-use baton_control::controller::operations::Waits;
+use baton_control::controller::operations::OperationWaits;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
-use baton_control::system::placing::requests::{BalancerRequest, MoveRequest};
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
+use baton_control::system::update::requests::{BalancerRequest, MoveRequest};
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::conversations::ConversationHealth;
 use baton_jobs::embeddings::Embeddings;
@@ -69,7 +69,7 @@ pub(crate) struct ClusterService {
     pub(crate) shards: Arc<Shards>,
     pub(crate) list: Arc<SuppressionList>,
     /// What operations wait for.
-    pub(crate) waits: Arc<Waits>,
+    pub(crate) waits: Arc<OperationWaits>,
     pub(crate) syncs: Arc<SyncProgress>,
     pub(crate) feed: Arc<FeedProgress>,
     pub(crate) conversations: Arc<ConversationHealth>,
@@ -78,7 +78,7 @@ pub(crate) struct ClusterService {
     pub(crate) vitals: Arc<Vitals>,
     pub(crate) providers: Arc<ProviderHealth>,
     pub(crate) warnings: Arc<EventWarnings>,
-    pub(crate) guard: Arc<Guard>,
+    pub(crate) guard: Arc<NodeGatekeeper>,
     pub(crate) test_clock: Option<Arc<TestClock>>,
     /// Held while the test clock is stepped, so that two callers do not step it at once.
     pub(crate) stepping: Arc<tokio::sync::Mutex<()>>,
@@ -150,7 +150,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         by: &AuditActor,
     ) -> Result<Response<pb::Operations>, Status> {
         let here = async |pb::ApplyPlanRequest { version, .. }| {
-            let call = Call::new("apply-plan", by);
+            let call = AuditedCall::new("apply-plan", by);
             Ok(begun(
                 self.system
                     .administer(call, |placing| placing.apply_plan(version, self.plans.get(version), by.as_str()))
@@ -168,7 +168,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         let here = async |pb::MoveReplicaRequest { shard, from, to, .. }| {
             let from = (from != 0).then_some(NodeId(from));
             let request = MoveRequest { shard: ShardId(shard), from, to: node("to", to)?, by: by.to_string() };
-            let call = Call::new("move", by);
+            let call = AuditedCall::new("move", by);
             Ok(operation_to_pb(self.system.administer(call, |placing| placing.begin_move(&request)).await?))
         };
         self.forwarder.serve_on_system_leader(request, here, method!(ClusterServiceClient::move_replica)).await
@@ -189,7 +189,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         by: &AuditActor,
     ) -> Result<Response<pb::TransferLeaderResponse>, Status> {
         let here = async |pb::TransferLeaderRequest { shard, to, .. }| {
-            let call = Call::new("transfer", by);
+            let call = AuditedCall::new("transfer", by);
             let to = node("to", to)?;
             self.system.administer(call, |placing| placing.choose_leader(ShardId(shard), to)).await?;
             Ok(pb::TransferLeaderResponse {})
@@ -204,7 +204,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     ) -> Result<Response<pb::PinLeaderResponse>, Status> {
         let here = async |pb::PinLeaderRequest { shard, to, .. }| {
             let node = (to != 0).then_some(NodeId(to));
-            let call = Call::new(if node.is_some() { "pin" } else { "pin --off" }, by);
+            let call = AuditedCall::new(if node.is_some() { "pin" } else { "pin --off" }, by);
             self.system.administer(call, |placing| placing.pin(ShardId(shard), node)).await?;
             Ok(pb::PinLeaderResponse {})
         };
@@ -226,8 +226,8 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
         by: &AuditActor,
     ) -> Result<Response<pb::Operation>, Status> {
         let here = async |pb::CancelOperationRequest { id, .. }| {
-            let call = Call::new("cancel", by);
-            let cancel = |placing: &mut Placing| match placing.cancel_split(OperationId(id))? {
+            let call = AuditedCall::new("cancel", by);
+            let cancel = |placing: &mut TopologyUpdate| match placing.cancel_split(OperationId(id))? {
                 Some(split) => Ok(split::split_to_pb(&split)),
                 None => placing.cancel(OperationId(id)).map(operation_to_pb),
             };

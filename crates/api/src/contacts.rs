@@ -5,7 +5,7 @@ mod request;
 mod update;
 
 use baton_control::suppression::imports::ImportEffect;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::format::DataFormat;
 use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionStatement};
 use baton_model::taxonomy::ChannelKind;
@@ -72,7 +72,7 @@ impl ContactService {
             }
         }
         if !request.dry_run {
-            self.0.system.record_paged_audit(Call::new("customer import", by), request.name.clone()).await?;
+            self.0.system.record_paged_audit(AuditedCall::new("customer import", by), request.name.clone()).await?;
         }
         // First, so that no contact is ever subscribed without their opt-out.
         let causes = valid.iter().flat_map(|(_, contact)| contact.opt_outs.iter().map(move |cause| (contact, *cause)));

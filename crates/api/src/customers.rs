@@ -21,7 +21,7 @@ use baton_actors::WaitingSends;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_customer::CustomerCommand;
 use baton_model::profile::SendingPause;
 use baton_model::redaction::SignedLinks;
@@ -130,7 +130,7 @@ impl pb::customer_service_server::CustomerService for CustomerService {
     ) -> Result<Response<pb::ExportCustomerResponse>, Status> {
         let here = |pb::StartExportRequest { reason, .. }, customer: CustomerId| async move {
             let first = self.export_here(pb::ExportCustomerRequest::default(), customer.clone()).await?;
-            audit_support(&self.system, Call::new("customer export", by), &customer, &reason).await?;
+            audit_support(&self.system, AuditedCall::new("customer export", by), &customer, &reason).await?;
             Ok(first)
         };
         self.forwarder.serve_for_customer(request, here, method!(CustomerServiceClient::start_export)).await

@@ -11,7 +11,8 @@ use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::{
-    ApplyReport, ApplyRequest, Consequences, Deleting, DocumentChange, DocumentView, change_to_pb, document_to_pb,
+    ApplyReport, ApplyRequest, DeleteSelection, DocumentChange, DocumentView, PublishConsequences, change_to_pb,
+    document_to_pb,
 };
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
@@ -231,8 +232,8 @@ fn parse_apply(request: pb::ApplyRequest, by: &AuditActor) -> Result<ApplyReques
         dry_run,
         wait: !no_wait,
         by: by.clone(),
-        edited: edited_version.map(DefinitionsVersion),
-        delete: if prune { Deleting::Others } else { Deleting::Nothing },
+        base_version: edited_version.map(DefinitionsVersion),
+        delete: if prune { DeleteSelection::Prune } else { DeleteSelection::Nothing },
         exit,
         let_finish: running == i32::from(pb::Running::Pin),
         ..ApplyRequest::default()
@@ -278,11 +279,11 @@ fn report_to_pb(report: ApplyReport) -> pb::ApplyResponse {
     }
 }
 
-pub(crate) fn warning_texts(consequences: &Consequences) -> Vec<String> {
+pub(crate) fn warning_texts(consequences: &PublishConsequences) -> Vec<String> {
     consequences.warnings.iter().map(ToString::to_string).collect()
 }
 
-pub(crate) fn warning_details(consequences: &Consequences) -> Vec<pb::DocumentError> {
+pub(crate) fn warning_details(consequences: &PublishConsequences) -> Vec<pb::DocumentError> {
     consequences.warnings.iter().map(document_error_to_pb).collect()
 }
 

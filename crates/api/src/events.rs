@@ -152,7 +152,7 @@ impl LocalEvents {
             Box::pin(self.add_labels(&mut events, is_embedded)).await;
         }
         let odd = self.odd(&events);
-        let watched = self.list.watch(&events);
+        let watched = self.list.relevant_events(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut answers = served.handle.ingest(events, parked).await;
         let accepted = names.into_iter().zip(&answers).filter(|(_, answer)| matches!(answer, EventAnswer::Accepted(_)));

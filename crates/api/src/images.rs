@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_journey::definitions::Definitions;
 use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
@@ -111,7 +111,7 @@ impl ImageService {
         }
         self.0
             .system
-            .note(Call::new(format!("image delete {}", image.id), by), Vec::new())
+            .write_audit_entry(AuditedCall::new(format!("image delete {}", image.id), by), Vec::new())
             .await
             .map_err(ClusterError::unavailable)?;
         let mut writer = self.0.system.writer().await.map_err(ClusterError::unavailable)?;

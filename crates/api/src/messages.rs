@@ -21,7 +21,7 @@ use baton_config::Config;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
 use baton_delivery::provider_health::ProviderHealth;
@@ -154,8 +154,13 @@ impl pb::message_service_server::MessageService for MessageService {
             let send = send_id(&request.message_id)?;
             if !request.reason.is_empty() && self.system.format() >= DataFormat::SUPPORT_AUDIT {
                 self.customers.customer(&customer).await?;
-                audit_support(&self.system, Call::new(format!("message retry {send}"), by), &customer, &request.reason)
-                    .await?;
+                audit_support(
+                    &self.system,
+                    AuditedCall::new(format!("message retry {send}"), by),
+                    &customer,
+                    &request.reason,
+                )
+                .await?;
             }
             Ok(self.redeliver(customer, send, true, by.owner()?).await?)
         };

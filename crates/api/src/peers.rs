@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use baton_consensus::network::transport::RaftInbox;
 use baton_control::budgets::NodeBudgets;
-use baton_control::controller::operations::Steer;
-use baton_control::membership::incarnations::Incarnations;
-use baton_control::system::audit::Call;
+use baton_control::controller::operations::MembershipExecutor;
+use baton_control::membership::incarnations::IncarnationTracker;
+use baton_control::system::audit::AuditedCall;
 use baton_delivery::provider_health::ProviderHealth;
 use baton_jobs::archive::Archiver;
 use baton_model::format::DataFormat;
@@ -42,7 +42,7 @@ pub(crate) struct PeerService {
     pub(crate) customers: Arc<LocalCustomers>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) readiness: Arc<NodeReadiness>,
-    pub(crate) incarnations: Arc<Incarnations>,
+    pub(crate) incarnations: Arc<IncarnationTracker>,
     pub(crate) scrubber: Arc<Scrubber>,
     pub(crate) archiver: Option<Arc<Archiver>>,
     pub(crate) budgets: Arc<NodeBudgets>,
@@ -105,7 +105,7 @@ impl pb::peer_service_server::PeerService for PeerService {
     }
 
     async fn recall(&self, request: Request<pb::RecallRequest>) -> Result<Response<pb::RecallResponse>, Status> {
-        let recalled = self.incarnations.recall(recall::request_from_pb(request.into_inner()));
+        let recalled = self.incarnations.handle_request(recall::request_from_pb(request.into_inner()));
         Ok(Response::new(recall::response_to_pb(recalled)))
     }
 
@@ -152,7 +152,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         grpc_response(async {
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             let (shard, step) = membership_step::from_pb(request.into_inner());
-            let steered = deadline.run(self.leadership.steer(shard, step)).await??;
+            let steered = deadline.run(self.leadership.execute_step(shard, step)).await??;
             Ok(membership_step::report_to_pb(steered))
         })
         .await
@@ -249,7 +249,7 @@ impl pb::peer_service_server::PeerService for PeerService {
         grpc_response(async {
             self.leadership
                 .system
-                .note(Call::new(action, by), vec![change])
+                .write_audit_entry(AuditedCall::new(action, by), vec![change])
                 .await
                 .map_err(ClusterError::unavailable)?;
             Ok(pb::AuditResponse {})
@@ -260,7 +260,7 @@ impl pb::peer_service_server::PeerService for PeerService {
     async fn record(&self, request: Request<pb::RecordRequest>) -> Result<Response<pb::RecordResponse>, Status> {
         grpc_response(async {
             let record = request.into_inner().record.ok_or_else(|| invalid_field("record", "is required"))?;
-            self.leadership.system.record_here(record).await?;
+            self.leadership.system.record_as_leader(record).await?;
             Ok(pb::RecordResponse {})
         })
         .await
@@ -294,7 +294,7 @@ impl pb::peer_service_server::PeerService for PeerService {
 impl PeerService {
     fn note_caller(&self, caller: Option<NodeId>) {
         if let Some(caller) = caller {
-            self.leadership.peers.called_by(caller);
+            self.leadership.peers.record_call(caller);
         }
     }
 
@@ -304,7 +304,7 @@ impl PeerService {
         let peers = &self.leadership.peers;
         match topology.nodes.get(&node).and_then(|old| topology.replacement_of(old)) {
             // It still runs somewhere, and its address leads to the new node.
-            Some(new) => peers.of(new.node).is_some_and(|peer| peer.away.is_none()),
+            Some(new) => peers.get(new.node).is_some_and(|peer| peer.outage.is_none()),
             None => peers.cannot_reach(node),
         }
     }

@@ -176,7 +176,7 @@ impl ProposalService {
         let is_fit = is_fit(&proposal);
         let details = proposal.details.get_or_insert_default();
         if proposal.state == OPEN && !proposal.is_note && !is_fit {
-            let sources = self.store().files_of(&details.changes).await?;
+            let sources = self.store().files_for_changes(&details.changes).await?;
             match self.insights.0.dry_run(ApplyRequest { sources, ..ApplyRequest::default() }).await {
                 Ok(report) => {
                     details.warnings = warning_texts(&report.consequences);

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use baton_actors::MergeWork;
 use baton_config::Config;
 use baton_consensus::network::transport::RaftInbox;
-use baton_control::access::{Guard, signed_links};
+use baton_control::access::{NodeGatekeeper, signed_links};
 use baton_control::budgets::NodeBudgets;
 use baton_control::clock::TestClock;
-use baton_control::controller::operations::Waits;
+use baton_control::controller::operations::OperationWaits;
 use baton_control::definitions::DefinitionStore;
-use baton_control::membership::incarnations::Incarnations;
+use baton_control::membership::incarnations::IncarnationTracker;
 use baton_control::source_credentials::SourceCredentials;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
@@ -79,7 +79,7 @@ use crate::suppressions::SuppressionService;
 pub struct Api {
     pub config: Arc<Config>,
     pub configured: AdvertisedConfig,
-    pub guard: Arc<Guard>,
+    pub guard: Arc<NodeGatekeeper>,
     pub routing: Arc<dyn Routing>,
     pub peers: PeerChannels,
     pub inbox: Arc<dyn RaftInbox>,
@@ -90,8 +90,8 @@ pub struct Api {
     pub shards: Arc<Shards>,
     pub customers: Arc<LocalCustomers>,
     pub vitals: Arc<Vitals>,
-    pub incarnations: Arc<Incarnations>,
-    pub waits: Arc<Waits>,
+    pub incarnations: Arc<IncarnationTracker>,
+    pub waits: Arc<OperationWaits>,
     /// The plans that operators have seen.
     pub plans: Arc<crate::cluster::plans::ShownPlans>,
     pub scrubber: Arc<Scrubber>,

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use baton_control::definitions::DefinitionStore;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::audit::AuditChange;
 use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
@@ -149,7 +149,7 @@ impl SuppressionService {
     }
 
     async fn audit_list(&self, verb: &str, by: &AuditActor, changes: Vec<AuditChange>) -> Result<(), ClusterError> {
-        let noted = self.system.note(audited_call(verb, by), changes).await;
+        let noted = self.system.write_audit_entry(audited_call(verb, by), changes).await;
         noted.map_err(ClusterError::unavailable)
     }
 }
@@ -248,6 +248,6 @@ fn parse_scope(written: &str) -> Result<Option<SuppressionScope>, RequestError> 
     }))
 }
 
-fn audited_call(verb: &str, by: &AuditActor) -> Call {
-    Call::new(format!("suppression {verb}"), by)
+fn audited_call(verb: &str, by: &AuditActor) -> AuditedCall {
+    AuditedCall::new(format!("suppression {verb}"), by)
 }

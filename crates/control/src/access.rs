@@ -1,6 +1,9 @@
-//! Whom this node lets in: it gives the decision of `baton_model::access` the keys, the time and their age, and notes who came.
+//! Authenticates and authorises this node's callers.
+//!
+//! The rules are in `baton_model::access`. This module supplies their inputs (the API keys, the age of this node's copy
+//! of them, and the time) and records usage. A *secured* cluster requires TLS and an API key.
 
-mod following;
+mod background;
 mod usage;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,65 +31,65 @@ use sha2::{Digest, Sha256};
 use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 
-use self::usage::Usage;
+use self::usage::CallerUsage;
 use crate::system::SystemGroup;
 use crate::system::topology::Topology;
 
-/// In the data folder: serves the API without a key.
+/// The Unix socket in the data directory that serves the API without a key.
 pub const SOCKET_FILE: &str = "admin.sock";
 
-/// The gatekeeper of a node.
-pub struct Guard {
+/// Decides which clients and nodes may call this node.
+pub struct NodeGatekeeper {
     /// The TLS certificates, if any are configured.
     pub certificates: Option<Arc<Certificates>>,
     /// The node's metrics.
     pub metrics: Arc<Metrics>,
     /// The keys of this node's configuration. The cluster does not store them.
-    configured: Keyring,
+    configured_keys: Keyring,
     clock: Arc<dyn Clock>,
-    /// Shared with those who dial other nodes.
-    is_closed: Arc<AtomicBool>,
-    /// Set once the rows of the system group are read.
+    /// Whether the cluster is secured. Shared with outgoing peer connections, which then require TLS.
+    is_secured: Arc<AtomicBool>,
+    /// The replicated cluster state, which includes the stored keys. Set once the system group has been read.
     topology: OnceLock<watch::Receiver<Arc<Topology>>>,
-    /// Everything that the system group acknowledged before is in those rows.
+    /// `topology` includes every write that the system group acknowledged before this instant.
     fresh_as_of: watch::Sender<Option<Instant>>,
-    /// The node tables of other nodes, for as long as the own one is behind.
-    vouched: watch::Sender<BTreeMap<NodeId, String>>,
-    /// Somebody with a good certificate has called who is in neither.
-    stranger: Notify,
-    usage: Mutex<Usage>,
+    /// The peer addresses of members as other nodes report them, for use while `topology` is behind.
+    reported_nodes: watch::Sender<BTreeMap<NodeId, String>>,
+    /// Notified when a node with a valid certificate calls, but is in neither `topology` nor `reported_nodes`.
+    unknown_node_called: Notify,
+    usage: Mutex<CallerUsage>,
 }
 
-impl Guard {
-    /// One that knows only the configured keys, and no node yet.
+impl NodeGatekeeper {
+    /// Creates a gatekeeper that knows only the configured keys, and no nodes yet.
     pub fn new(
         keys: &BTreeMap<String, KeyConfig>,
         certificates: Option<Arc<Certificates>>,
-        is_closed: bool,
+        is_secured: bool,
         clock: Arc<dyn Clock>,
         metrics: Arc<Metrics>,
     ) -> Arc<Self> {
         Arc::new(Self {
             certificates,
             metrics,
-            configured: configured(keys),
+            configured_keys: configured_keyring(keys),
             clock,
-            is_closed: Arc::new(is_closed.into()),
+            is_secured: Arc::new(is_secured.into()),
             topology: OnceLock::new(),
             fresh_as_of: watch::Sender::default(),
-            vouched: watch::Sender::default(),
-            stranger: Notify::new(),
+            reported_nodes: watch::Sender::default(),
+            unknown_node_called: Notify::new(),
             usage: Mutex::default(),
         })
     }
 
-    /// From now on it knows what the rows of the system group say.
-    pub fn read_from(&self, system: &SystemGroup) {
+    /// Starts using the keys and nodes that the system group stores.
+    pub fn follow_topology(&self, system: &SystemGroup) {
         self.topology.get_or_init(|| system.watch_topology());
     }
 
-    /// For the gRPC servers.
-    pub fn entrance(self: &Arc<Self>, config: &Config) -> ServerOptions {
+    /// Returns the access control settings and limits for the gRPC servers.
+    pub fn server_access(self: &Arc<Self>, config: &Config) -> ServerOptions {
         ServerOptions {
             gatekeeper: Arc::clone(self) as _,
             certificates: self.certificates.clone(),
@@ -98,9 +101,9 @@ impl Guard {
         }
     }
 
-    /// For calls to other nodes.
+    /// Returns the TLS settings for calls to other nodes, or `None` without certificates.
     pub fn peer_tls(&self) -> Option<PeerTls> {
-        Some(PeerTls { certificates: self.certificates.clone()?, is_required: Arc::clone(&self.is_closed) })
+        Some(PeerTls { certificates: self.certificates.clone()?, is_required: Arc::clone(&self.is_secured) })
     }
 
     /// A node's current peer address, if this node knows it.
@@ -108,12 +111,12 @@ impl Guard {
         self.topology().nodes.get(&node).map(|record| record.peer_address.clone())
     }
 
-    /// Who has called.
-    pub fn usage(&self) -> MutexGuard<'_, Usage> {
+    /// Locks and returns the record of this node's callers.
+    pub fn usage(&self) -> MutexGuard<'_, CallerUsage> {
         self.usage.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Checks the secret that issued an inbox key, as if its holder called now.
+    /// Checks that the API key which issued a key to a customer's in-app inbox would still be admitted.
     pub fn admit_issuer(&self, secret: KeyHash) -> Result<Principal, AccessError> {
         self.decide(&self.attempt(AccessRequirement::AnyKey, CallerTransport::Tls, Some(secret)))
     }
@@ -121,16 +124,16 @@ impl Guard {
     /// The stored keys together with the configured ones.
     pub fn all_keys(&self, topology: &Topology) -> Keyring {
         let mut all = topology.keyring.clone();
-        all.keys.extend(self.configured.keys.clone());
+        all.keys.extend(self.configured_keys.keys.clone());
         all
     }
 
     fn decide(&self, attempt: &AccessRequest) -> Result<Principal, AccessError> {
-        if attempt.key.as_ref().is_none_or(|hash| self.configured.find(hash).is_none()) {
+        if attempt.key.as_ref().is_none_or(|hash| self.configured_keys.find(hash).is_none()) {
             return self.topology().keyring.admit(attempt);
         }
         // The cluster cannot revoke a configured key, so it works even on a node that has lost contact.
-        self.configured.admit(&AccessRequest {
+        self.configured_keys.admit(&AccessRequest {
             is_secured: self.is_closed(),
             keyring_age: Duration::ZERO,
             ..attempt.clone()
@@ -143,7 +146,7 @@ impl Guard {
             transport,
             key,
             now: self.clock.wall_now(),
-            is_secured: self.is_closed.load(Ordering::Relaxed),
+            is_secured: self.is_secured.load(Ordering::Relaxed),
             keyring_age: self.fresh_as_of.borrow().map_or(Duration::MAX, |as_of| as_of.elapsed()),
         }
     }
@@ -153,7 +156,7 @@ impl Guard {
     }
 }
 
-impl Gatekeeper for Guard {
+impl Gatekeeper for NodeGatekeeper {
     fn admit(&self, visit: &Visit) -> Result<Principal, AccessError> {
         if let Some(person) = &visit.person {
             return person.admit(visit.method.requirement, visit.transport, self.is_closed());
@@ -161,10 +164,10 @@ impl Gatekeeper for Guard {
         let attempt = self.attempt(visit.method.requirement, visit.transport, visit.key.as_deref().map(hash));
         let admitted = self.decide(&attempt);
         match (&admitted, visit.from) {
-            (Ok(principal), _) => self.usage().served(visit, principal, attempt.now),
+            (Ok(principal), _) => self.usage().record_call(visit, principal, attempt.now),
             (Err(AccessError::UnknownKey), Some(caller)) => {
                 tracing::warn!(%caller, "rejected a call with an unknown API key");
-                if self.usage().fails_often(caller, Instant::now()) {
+                if self.usage().record_failure(caller, Instant::now()) {
                     return Err(AccessError::ManyFailures);
                 }
             }
@@ -176,7 +179,7 @@ impl Gatekeeper for Guard {
     fn pace(&self, principal: &Principal) -> Result<(), AccessError> {
         let Principal::Key(key) = principal else { return Ok(()) };
         let Some(rate) = key.rate else { return Ok(()) };
-        let paced = self.usage().pace(&key.name, rate, Instant::now());
+        let paced = self.usage().check_rate(&key.name, rate, Instant::now());
         paced.map_err(|after| AccessError::Rate { key: key.name.clone(), rate, after })
     }
 
@@ -185,7 +188,7 @@ impl Gatekeeper for Guard {
     }
 
     fn is_closed(&self) -> bool {
-        self.is_closed.load(Ordering::Relaxed) || self.topology().keyring.is_secured
+        self.is_secured.load(Ordering::Relaxed) || self.topology().keyring.is_secured
     }
 
     fn knows_origin(&self, origin: &str) -> bool {
@@ -198,16 +201,16 @@ impl Gatekeeper for Guard {
             return Listed::Removed;
         }
         let own = topology.nodes.get(&node).map(|record| record.peer_address.clone());
-        let Some(address) = own.or_else(|| self.vouched.borrow().get(&node).cloned()) else {
-            self.stranger.notify_one();
+        let Some(address) = own.or_else(|| self.reported_nodes.borrow().get(&node).cloned()) else {
+            self.unknown_node_called.notify_one();
             return Listed::Unknown;
         };
         Listed::At(address)
     }
 }
 
-/// The keyring of a configuration that has been checked.
-fn configured(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
+/// Builds a keyring from the keys of a validated configuration.
+fn configured_keyring(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
     let keys = keys.iter().filter_map(|(name, key)| {
         let roles: BTreeSet<_> = key.roles.iter().flat_map(|role| role.parse()).collect();
         let key = ApiKey {
@@ -226,30 +229,31 @@ fn configured(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
     Keyring { keys: keys.collect(), ..Keyring::default() }
 }
 
-/// The links whose holder can act as a customer: unsubscribe, or count as an open or a click.
+/// Returns the set of public links whose holder can act as a customer, for example to unsubscribe or to record a click.
 pub fn signed_links(config: &Config) -> SignedLinks {
     config.public.url.as_ref().map(|url| SignedLinks::new(url, &[CONFIRM, LINKS, SURVEY, TRACK])).unwrap_or_default()
 }
 
-/// A new secret, and what is kept of it.
-pub fn draw_secret() -> (String, KeyHash) {
-    let secret = draw(KEY_PREFIX);
+/// Generates the secret of an API key, and returns it with the hash to store.
+pub fn generate_secret() -> (String, KeyHash) {
+    let secret = random_secret(KEY_PREFIX);
     let hash = hash(&secret);
     (secret, hash)
 }
 
-/// A new secret for the site of a browser key. It does not begin as a key does, so that nobody takes it for one.
-pub fn draw_signing_secret() -> SigningSecret {
-    SigningSecret(draw("batonsig_"))
+/// Generates the signing secret for the website of a browser key. Its prefix differs from that of API keys, so that
+/// users do not confuse the two.
+pub fn generate_signing_secret() -> SigningSecret {
+    SigningSecret(random_secret("batonsig_"))
 }
 
-fn draw(prefix: &str) -> String {
+fn random_secret(prefix: &str) -> String {
     let mut bits = [0; 32];
     SystemRandom::new().fill(&mut bits).expect("the system has random numbers once it runs");
     format!("{prefix}{}", BASE64_URL_SAFE_NO_PAD.encode(bits))
 }
 
-/// What is kept of a secret.
+/// Returns the hash that is stored instead of a secret.
 pub fn hash(secret: &str) -> KeyHash {
     KeyHash(Sha256::digest(secret).to_vec())
 }

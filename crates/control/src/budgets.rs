@@ -1,9 +1,11 @@
-//! Budgets that are never exceeded. The system group records how much of each has been drawn. A node draws a portion, pays for its attempts
-//! from that, and returns the rest within a second.
+//! Enforces the spending budgets of journeys across nodes.
 //!
-//! Invariant: money is recorded as drawn before it is spent, and a node forgets it before it returns it. So a crash or a lost response
-//! can leave part of a budget unspent, but cannot overspend it. A node's portions begin at one message and double while it is busy, and
-//! none is more than an eighth of what is left.
+//! The system group (the Raft group for cluster-wide state) records how much of each budget has been *drawn*, that is,
+//! reserved. A node draws a *portion*, pays for its delivery attempts from it, and returns the rest within a second.
+//!
+//! Invariant: money is recorded as drawn before it is spent, and a node gives it up locally before returning it. So a
+//! crash or a lost response can leave part of a budget unspent, but cannot overspend it. A node's portions start at one
+//! message and double while it is busy, up to an eighth of the remaining budget.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError};
@@ -21,55 +23,55 @@ use futures::future::BoxFuture;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::suppression::writing::Leader;
+use crate::suppression::writing::LeaderLocation;
 use crate::system::SystemGroup;
 
 /// How often a node returns what it has not spent.
-const RETURN_EVERY: Duration = Duration::from_secs(1);
+const RETURN_INTERVAL: Duration = Duration::from_secs(1);
 
-/// For how long after a node drew a portion others wait for its rest, before they take the budget for used up.
-const HELD_MAX: Duration = Duration::from_secs(3);
+/// How long other nodes wait for a node to return the rest of its portion, before they consider the budget used up.
+const RETURN_WAIT_MAX: Duration = Duration::from_secs(3);
 
-/// How long a draw may take.
-const DRAW_MAX: Duration = Duration::from_secs(2);
+const DRAW_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The wait before a node draws again while others hold the rest.
-const DRAW_AGAIN_AFTER: Duration = Duration::from_millis(100);
+/// The delay before a node draws again while other nodes hold the rest of the budget.
+const DRAW_RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// The most messages of one portion, which is the most that a crash leaves unspent.
-const MESSAGES_MAX: u32 = 256;
+/// The most messages that one portion pays for. This bounds the amount that a crash leaves unspent.
+const PORTION_MESSAGES_MAX: u32 = 256;
 
-/// The largest part of the rest of a budget that one portion takes, unless one message needs more.
-const PARTS: u64 = 8;
+/// A portion is at most the remaining budget divided by this, rounded up to whole messages.
+const PORTION_DIVISOR: u64 = 8;
 
-/// This node's portions and, while it leads the system group, the drawing of all nodes.
+/// Holds this node's portions. On the leader of the system group, it also grants portions to all nodes.
 pub struct NodeBudgets {
     system: Arc<SystemGroup>,
     peers: PeerChannels,
     portions: std::sync::Mutex<BTreeMap<BudgetAccount, Arc<Mutex<Portion>>>>,
-    /// When each node last drew for more than one message, unless it has returned the rest.
+    /// When a node last drew for more than one message, by account and node id. Removed when the node returns the rest.
     holders: std::sync::Mutex<BTreeMap<(BudgetAccount, u64), Instant>>,
 }
 
+/// The money that this node has drawn from one budget.
 #[derive(Default)]
 struct Portion {
     left: Money,
-    /// The messages of the last draw since money was last returned.
+    /// The number of messages that the last draw requested. Reset at every `RETURN_INTERVAL`.
     messages: u32,
-    /// The last draw that failed since then. Those that wait behind it need not ask again.
-    refused: Option<(BudgetCharge, BudgetError)>,
+    /// The last draw, if it failed. Until the reset, charges of at least the same cost fail without another request.
+    last_failure: Option<(BudgetCharge, BudgetError)>,
 }
 
 impl NodeBudgets {
-    /// Budgets that are recorded in that group.
+    /// Creates the budgets of a node that holds no portions yet.
     pub fn new(system: Arc<SystemGroup>, peers: PeerChannels) -> Arc<Self> {
         Arc::new(Self { system, peers, portions: std::sync::Mutex::default(), holders: std::sync::Mutex::default() })
     }
 
-    /// Returns unspent money, until the node stops.
-    pub async fn keep_returning(self: Arc<Self>) {
+    /// Periodically gives unspent money back, until the node stops.
+    pub async fn run_returns(self: Arc<Self>) {
         loop {
-            sleep(RETURN_EVERY).await;
+            sleep(RETURN_INTERVAL).await;
             let portions = self.portions.lock().unwrap_or_else(PoisonError::into_inner).clone();
             for (account, portion) in portions {
                 let Portion { left, .. } = std::mem::take(&mut *portion.lock().await);
@@ -86,24 +88,25 @@ impl NodeBudgets {
         }
     }
 
-    /// Takes money back and grants a portion. Only the leader of the system group can. The error is for people.
+    /// Credits the returned money and grants a new portion. Fails with a human-readable message, for example if this
+    /// node does not lead the system group.
     pub async fn grant(&self, draw: BudgetDraw) -> Result<BudgetGrant, String> {
         let BudgetDraw { journey, period, limit, cost, messages, returned, node } = draw;
         let account = BudgetAccount { journey: journey.parse().map_err(|error| format!("{error}"))?, period };
         let mut writer = self.system.writer().await.map_err(|error| error.to_string())?;
-        let asked = account.clone();
+        let account_copy = account.clone();
         let read = self.system.read(move |records| {
-            let before = drawn_amount(records, &asked)?.minus(Money(returned));
+            let before = drawn_amount(records, &account_copy)?.minus(Money(returned));
             let affordable = Money(limit).minus(before).0.checked_div(cost).unwrap_or(0);
-            let amount = cost * affordable.div_ceil(PARTS).min(messages.into());
-            Ok((amount, drawn_write(records, &asked, before.plus(Money(amount)))?))
+            let amount = cost * affordable.div_ceil(PORTION_DIVISOR).min(messages.into());
+            Ok((amount, drawn_write(records, &account_copy, before.plus(Money(amount)))?))
         });
         let (amount, row) = read.await.map_err(|error| error.to_string())?;
         if amount > 0 || returned > 0 {
             writer.write(vec![row], writer.version()).await.map_err(|error| error.to_string())?;
         }
         let mut holders = self.holders.lock().unwrap_or_else(PoisonError::into_inner);
-        holders.retain(|holder, since| since.elapsed() < HELD_MAX && (&holder.0, holder.1) != (&account, node));
+        holders.retain(|holder, since| since.elapsed() < RETURN_WAIT_MAX && (&holder.0, holder.1) != (&account, node));
         let others_hold = holders.keys().any(|(held, _)| *held == account);
         if amount > cost {
             holders.insert((account, node), Instant::now());
@@ -117,16 +120,18 @@ impl NodeBudgets {
 
     /// Draws a portion that covers the charge, in exchange for what is left of the last one.
     async fn refill(&self, portion: &mut Portion, charge: &BudgetCharge) -> Result<(), BudgetError> {
-        portion.messages = (portion.messages * 2).clamp(1, MESSAGES_MAX);
+        portion.messages = (portion.messages * 2).clamp(1, PORTION_MESSAGES_MAX);
         let limit = charge.budget.amount.0;
         let cost = charge.cost.0;
-        let end = Instant::now() + HELD_MAX;
+        let deadline = Instant::now() + RETURN_WAIT_MAX;
         loop {
             let messages = portion.messages;
             let Money(returned) = std::mem::take(&mut portion.left);
             let draw = BudgetDraw { limit, cost, messages, returned, ..self.request(&charge.account) };
             match self.draw(draw).await.map_err(BudgetError::Unavailable)? {
-                BudgetGrant { amount: 0, others_hold: true } if Instant::now() < end => sleep(DRAW_AGAIN_AFTER).await,
+                BudgetGrant { amount: 0, others_hold: true } if Instant::now() < deadline => {
+                    sleep(DRAW_RETRY_DELAY).await
+                }
                 BudgetGrant { amount: 0, .. } => return Err(BudgetError::UsedUp),
                 BudgetGrant { amount, .. } => {
                     portion.left = Money(amount);
@@ -146,14 +151,14 @@ impl NodeBudgets {
     }
 
     async fn draw(&self, draw: BudgetDraw) -> Result<BudgetGrant, String> {
-        let asked = async {
-            match Leader::of(self.system.group()) {
-                Leader::Here => self.grant(draw).await,
-                Leader::At(address) => draw_budget(&self.peers, &address, draw).await,
-                Leader::Unknown => Err("the system group has no leader".to_owned()),
+        let response = async {
+            match LeaderLocation::for_group(self.system.group()) {
+                LeaderLocation::Local => self.grant(draw).await,
+                LeaderLocation::Remote(address) => draw_budget(&self.peers, &address, draw).await,
+                LeaderLocation::Unknown => Err("the system group has no leader".to_owned()),
             }
         };
-        timeout(DRAW_MAX, asked)
+        timeout(DRAW_TIMEOUT, response)
             .await
             .unwrap_or_else(|_| Err("the leader of the system group is not responding".to_owned()))
     }
@@ -166,11 +171,11 @@ impl Budgets for NodeBudgets {
             let mut portion = portion.lock().await;
             if portion.left < charge.cost {
                 let is_like = |refused: &BudgetCharge| refused.budget == charge.budget && refused.cost <= charge.cost;
-                if let Some((_, error)) = portion.refused.as_ref().filter(|(refused, _)| is_like(refused)) {
+                if let Some((_, error)) = portion.last_failure.as_ref().filter(|(refused, _)| is_like(refused)) {
                     return Err(error.clone());
                 }
                 let refilled = self.refill(&mut portion, charge).await;
-                portion.refused = refilled.clone().err().map(|error| (charge.clone(), error));
+                portion.last_failure = refilled.clone().err().map(|error| (charge.clone(), error));
                 refilled?;
             }
             portion.left = portion.left.minus(charge.cost);

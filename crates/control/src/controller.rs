@@ -1,8 +1,9 @@
-//! What the leader of the system group does by itself: it moves replicas, splits shards, balances nodes, schedules scrubs and raises the format.
+//! Background tasks on the leader of the system group (the Raft group for cluster-wide state). They move replicas,
+//! split shards, balance nodes, schedule scrubs (the removal of erased data from disk) and upgrade the data format.
 
 pub mod balancer;
+pub mod node_config;
 pub mod operations;
-pub mod places;
 pub mod scrub;
 mod splits;
 pub mod upgrade;

@@ -1,7 +1,8 @@
-//! The documents of the cluster: rows of the system group, compiled on this node.
+//! Publishes and loads documents (journeys, segments, templates and so on).
 //!
-//! A publish is one batch of the system group that makes the next version, whole or not at all. Only the newest version is compiled at
-//! start. Older ones are compiled when they are needed, and leave memory when they are idle.
+//! Documents are stored in the system group (the Raft group for cluster-wide state) and compiled on each node. A
+//! publish is one atomic batch that creates the next version. Only the newest version is compiled at start. Older ones
+//! are compiled on demand, and unloaded when they are idle.
 
 use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
@@ -25,69 +26,70 @@ use baton_wire::pb::v1::{DeletedDefinition, DocumentFile};
 use tokio::sync::{Mutex, Notify};
 use tokio::time::sleep;
 
-use self::requests::{ApplyReport, ApplyRequest, Deleting, DocumentView};
-use crate::definitions::checked::Checked;
+use self::requests::{ApplyReport, ApplyRequest, DeleteSelection, DocumentView};
 use crate::definitions::requests::{BroadcastAction, DocumentChange};
-use crate::settings::{SettingsKeeper, history};
-use crate::sole_writer::Writer;
+use crate::definitions::validation::ValidatedPublish;
+use crate::settings::{SettingsUpdater, history_retention};
+use crate::sole_writer::GroupWriter;
 use crate::source_credentials::SourceCredentials;
-use crate::system::audit::Call;
-use crate::system::{SystemGroup, SystemRowsError};
-use archive::{StoredVersions, Unusable};
-use changes::for_audit;
-use guarded::guarded;
-use renderer::Templates;
+use crate::system::audit::AuditedCall;
+use crate::system::{SystemGroup, SystemReadError};
+use archive::{StoredDocumentsError, StoredVersions};
+use changes::audit_change;
+use panic_guard::catch_parser_panic;
+use renderer::VersionedRenderer;
 use template_sources::template_sources;
 
-pub use checked::{check_offline, check_set, source_ids};
 pub use template_sources::template_source;
+pub use validation::{check_offline, check_set, source_ids};
 
 mod archive;
 mod changes;
-mod checked;
 mod configuration;
 mod consequences;
-mod deleting;
+mod deletion;
 mod draft_cache;
 mod fit_tables;
 mod fits;
-mod guarded;
+mod panic_guard;
 mod proposals;
 mod renderer;
 pub mod requests;
 mod states;
 mod template_faults;
 mod template_sources;
+mod validation;
 
 /// How often idle versions are unloaded.
-const SWEEP_EVERY: Duration = Duration::from_secs(10);
+const UNLOAD_INTERVAL: Duration = Duration::from_secs(10);
 
-/// The documents as this node knows them, and the way to publish more.
+/// Holds this node's compiled documents, and publishes new versions.
 pub struct DefinitionStore {
     system: Arc<SystemGroup>,
     clock: Arc<dyn Clock>,
-    /// Whether messages have links, as this node is configured.
+    /// Whether this node is configured with a public URL for links in messages.
     has_links: bool,
     providers: Vec<String>,
-    /// What this node has for sources.
+    /// This node's secrets and broker connections for event sources.
     credentials: Arc<SourceCredentials>,
     library: Arc<RwLock<Arc<Library>>>,
     archive: Arc<StoredVersions>,
-    templates: Arc<Templates>,
-    /// Held to replace the library.
+    templates: Arc<VersionedRenderer>,
+    /// Locked while the library is replaced.
     loading: Mutex<()>,
-    /// Held to check a request, so that the memory for compiling is taken by one request at a time.
+    /// Locked while a request is validated, so that only one request at a time uses memory for compiling.
     checking: Arc<Mutex<()>>,
-    /// Held while a draft is looked up or compiled, so that the shards of a count share one compilation.
+    /// Locked while a draft (unpublished changes) is looked up or compiled, so that the shards that count an audience
+    /// share one compilation.
     drafting: Mutex<()>,
-    /// Told when there is something new.
+    /// Notified after each load.
     loaded: Notify,
-    settings: OnceLock<Arc<SettingsKeeper>>,
-    tables: fit_tables::Tables,
+    settings: OnceLock<Arc<SettingsUpdater>>,
+    tables: fit_tables::FitTables,
     drafts: draft_cache::DraftCache,
 }
 
-/// Why the documents of the disk cannot be used.
+/// Why the stored documents cannot be loaded.
 #[derive(Debug, thiserror::Error)]
 pub enum LoadDefinitionsError {
     /// The rows cannot be read.
@@ -101,14 +103,14 @@ pub enum LoadDefinitionsError {
     Version(#[from] LoadError),
 }
 
-impl From<Unusable> for LoadDefinitionsError {
-    fn from(error: Unusable) -> Self {
+impl From<StoredDocumentsError> for LoadDefinitionsError {
+    fn from(error: StoredDocumentsError) -> Self {
         Self::Rows { reason: error.to_string() }
     }
 }
 
 impl DefinitionStore {
-    /// A store over the system group.
+    /// Creates a store with no documents loaded.
     pub fn new(
         system: Arc<SystemGroup>,
         clock: Arc<dyn Clock>,
@@ -119,7 +121,7 @@ impl DefinitionStore {
         let library = Arc::new(RwLock::new(Arc::new(Library::new())));
         Arc::new(Self {
             archive: Arc::new(StoredVersions(Arc::clone(&system))),
-            templates: Arc::new(Templates::new(Arc::clone(&library))),
+            templates: Arc::new(VersionedRenderer::new(Arc::clone(&library))),
             system,
             clock,
             has_links,
@@ -132,27 +134,29 @@ impl DefinitionStore {
             drafts: draft_cache::DraftCache::default(),
             loaded: Notify::new(),
             settings: OnceLock::new(),
-            tables: fit_tables::Tables::default(),
+            tables: fit_tables::FitTables::default(),
         })
     }
 
-    /// The compiled documents; replaced as a whole at each publish.
+    /// Returns the shared library of compiled versions, whose content is replaced at each publish.
     pub fn library(&self) -> Arc<RwLock<Arc<Library>>> {
         Arc::clone(&self.library)
     }
 
-    /// Keeps the settings of decisions at least as new as the documents. Restored shards begin to decide when the documents appear, and
-    /// must know by then whose send ids they continue and whether they catch up.
-    pub fn update_before_loading(&self, settings: &Arc<SettingsKeeper>) {
+    /// Registers `settings` to be updated before each load, so that they are never older than the documents.
+    ///
+    /// Restored shards start deciding when the documents appear. By then they must know which cluster's send ids they
+    /// continue, and whether they must first catch up on the time since the backup.
+    pub fn update_before_loading(&self, settings: &Arc<SettingsUpdater>) {
         self.settings.get_or_init(|| Arc::clone(settings)).update();
     }
 
-    /// Renders the templates of any version.
+    /// Returns a renderer for the templates of any version.
     pub fn templates(&self) -> Arc<dyn Renderer> {
         Arc::clone(&self.templates) as _
     }
 
-    /// The compiled documents as of now.
+    /// Returns a snapshot of the library.
     pub fn newest(&self) -> Arc<Library> {
         Arc::clone(&self.library.read().unwrap_or_else(PoisonError::into_inner))
     }
@@ -165,7 +169,7 @@ impl DefinitionStore {
     /// Compiles the newest version in the rows, unless it is compiled already.
     pub async fn load(&self) -> Result<(), LoadDefinitionsError> {
         let _loading = self.loading.lock().await;
-        // Read first: rows may be there of a version that is still being restored.
+        // Read the newest complete version first, because there may be rows of a version that is still being restored.
         let whole = self.system.group().gate().definitions_version;
         self.system.refresh().await.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?;
         if let Some(settings) = self.settings.get() {
@@ -181,14 +185,14 @@ impl DefinitionStore {
                 }
                 Ok(advanced)
             };
-            self.replace(self.blocking(advance).await?);
+            self.replace(self.run_blocking(advance).await?);
         }
         self.loaded.notify_waiters();
         Ok(())
     }
 
     /// Runs a job that may load old versions, on a thread that may block.
-    pub async fn blocking<T: Send + 'static>(
+    pub async fn run_blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce(&Library, &Arc<StoredVersions>) -> Result<T, LoadDefinitionsError> + Send + 'static,
     ) -> Result<T, LoadDefinitionsError> {
@@ -207,24 +211,24 @@ impl DefinitionStore {
     /// Unloads idle versions, until the node stops.
     pub async fn unload_idle(self: Arc<Self>) {
         loop {
-            sleep(SWEEP_EVERY).await;
+            sleep(UNLOAD_INTERVAL).await;
             self.drafts.clear();
             let _loading = self.loading.lock().await;
             self.replace(self.newest().swept());
         }
     }
 
-    /// Ends when documents are next loaded.
+    /// Waits for the next load.
     pub async fn next_load(&self) {
         self.loaded.notified().await;
     }
 
-    /// Compiles what any node publishes, as this node's replica applies it, until the replica stops.
+    /// Compiles each new version as this node's replica applies it, until the replica stops.
     pub async fn follow(self: Arc<Self>) {
         let mut applied = self.system.group().applied();
         loop {
-            // Asked before the first wait: after a crash the log may bring documents that the rows did not have at the start,
-            // and may have done so before anybody looked.
+            // Check before the first wait: after a crash, log replay may have added documents between the initial load
+            // and the start of this task.
             if self.system.group().gate().definitions_version > self.version()
                 && let Err(error) = self.load().await
             {
@@ -239,38 +243,39 @@ impl DefinitionStore {
         }
     }
 
-    /// Validates a set over what is published; publishes it unless it is a dry run or changes nothing.
+    /// Validates a request against the published documents, and publishes it unless it is a dry run or changes nothing.
     pub async fn apply(&self, request: &ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
-        // A dry run asks this node; only what is written needs the leader, and the newest of it. The dry run of a deletion decides what
-        // is checked against running enrolments, so it must not be stale either.
-        let is_local = request.dry_run && request.delete == Deleting::Nothing;
+        // A dry run uses this node's copy. A write needs the leader and its latest state. So does the dry run of a
+        // deletion, because its result is checked against running enrolments and must not be stale.
+        let is_local = request.dry_run && request.delete == DeleteSelection::Nothing;
         let mut writer = if is_local { None } else { Some(self.writer().await?) };
         let verb = match (&request.delete, &request.broadcast) {
             (_, Some((id, BroadcastAction::Cancel))) => &format!("broadcast cancel {id}"),
             (_, Some((id, BroadcastAction::Resume))) => &format!("broadcast resume {id}"),
-            (Deleting::Named(_), _) => "delete",
+            (DeleteSelection::Named(_), _) => "delete",
             _ if request.is_fit => "publish fit",
             _ => "apply",
         };
-        self.apply_as(writer.as_mut(), request, verb, Vec::new()).await
+        self.apply_with_writer(writer.as_mut(), request, verb, Vec::new()).await
     }
 
-    /// The same for whoever is the writer already. `verb` is for the audit log, and `more` is written in the same batch.
-    async fn apply_as(
+    /// Like `apply`, with the writer already acquired (`None` for a local dry run). `verb` names the action in the
+    /// audit log, and `extra_rows` are written in the same batch.
+    async fn apply_with_writer(
         &self,
-        writer: Option<&mut Writer<'_>>,
+        writer: Option<&mut GroupWriter<'_>>,
         request: &ApplyRequest,
         verb: &str,
-        more: Vec<RowWrite>,
+        extra_rows: Vec<RowWrite>,
     ) -> Result<ApplyReport, DefinitionsError> {
         let version = self.version();
         let checked = self.check(version, request).await?;
-        let [changed, deleted] = self.changes(&checked, request.edited).await?;
+        let [changed, deleted] = self.changes(&checked, request.base_version).await?;
         let next = checked.next;
-        let mut rows = self.rows(&checked);
+        let mut rows = self.publish_rows(&checked);
         let exits = |name: &str| name.strip_prefix("Journey/").is_some_and(|id| checked.exited.contains(id));
         let changes =
-            changed.iter().chain(&deleted).map(|change| for_audit(change, next, exits(&change.name))).collect();
+            changed.iter().chain(&deleted).map(|change| audit_change(change, next, exits(&change.name))).collect();
         let deleted = deleted
             .into_iter()
             .map(|DocumentChange { name, .. }| DeletedDefinition {
@@ -279,25 +284,26 @@ impl DefinitionStore {
                 enrolment_count: 0,
             })
             .collect();
-        let Checked { unchanged, consequences, .. } = checked;
+        let ValidatedPublish { unchanged, consequences, .. } = checked;
         let report = |version| ApplyReport { version, changed, deleted, unchanged, pending: Vec::new(), consequences };
         let Some(writer) = writer.filter(|_| !request.dry_run) else { return Ok(report(version)) };
-        // A catalog that is published again must not get the items that an interrupted deletion left.
+        // A recreated catalog must not inherit items that an interrupted deletion left behind.
         self.remove_items(writer).await?;
         if rows.is_empty() {
             return Ok(report(version));
         }
-        let entry = self.system.entry(Call::new(verb, &request.by), changes).await;
+        let entry = self.system.next_audit_entry(AuditedCall::new(verb, &request.by), changes).await;
         rows.push(audit_write(&entry.map_err(|error| unavailable(&error))?));
-        rows.extend(more);
+        rows.extend(extra_rows);
         writer.write(rows, next).await.map_err(|error| unavailable(&error))?;
         self.load().await.map_err(|error| unavailable(&error))?;
         self.remove_items(writer).await?;
         Ok(report(next))
     }
 
-    /// A published version with changes that are not published. What could not be published is refused.
-    pub async fn changed(
+    /// Compiles unpublished `changes` on top of `version` (`None` for the newest). Fails if a publish would reject
+    /// them.
+    pub async fn compile_with_changes(
         &self,
         version: Option<DefinitionsVersion>,
         changes: &[DocumentFile],
@@ -307,15 +313,16 @@ impl DefinitionStore {
         Ok(self.check(version, &request).await?.compiled.definitions)
     }
 
-    /// Like [`Self::changed`] for the newest version, but cached, because each page of a count needs it again.
+    /// Like [`Self::compile_with_changes`] for the newest version, but cached, because each page of an audience count
+    /// needs the result again.
     pub async fn draft(&self, changes: &[DocumentFile]) -> Result<Arc<Definitions>, DefinitionsError> {
-        let _turn = self.drafting.lock().await;
+        let _guard = self.drafting.lock().await;
         let version = self.version();
         let now = self.clock.now();
         if let Some(cached) = self.drafts.get(version, changes, now) {
             return Ok(cached);
         }
-        let mut compiled = self.changed(Some(version), changes).await?;
+        let mut compiled = self.compile_with_changes(Some(version), changes).await?;
         // A caller who may only preview must not make the cluster call a URL of their choice.
         let published = self.newest();
         for (id, catalog) in &mut Arc::make_mut(&mut compiled).catalogs {
@@ -332,9 +339,9 @@ impl DefinitionStore {
         Ok(documents.map_err(|error| unavailable(&error))?.into_iter().map(view).collect())
     }
 
-    /// The documents of the newest version that refer to one.
+    /// Returns the documents of the newest version that refer directly to `used`.
     pub async fn users(&self, used: Name) -> Result<Vec<Name>, DefinitionsError> {
-        let find = self.blocking(move |library, _| {
+        let find = self.run_blocking(move |library, _| {
             let mut references = library.current().references.clone();
             if used.0 == DocumentKind::Template {
                 TemplateSet::parse(template_sources(library.current())).report_references(&mut references);
@@ -344,7 +351,7 @@ impl DefinitionStore {
         find.await.map_err(|error| unavailable(&error))
     }
 
-    /// One document of a version, or of the newest.
+    /// Returns one document as of `version` (`None` for the newest).
     pub async fn view(
         &self,
         kind: String,
@@ -352,7 +359,7 @@ impl DefinitionStore {
         version: Option<DefinitionsVersion>,
     ) -> Result<DocumentView, DefinitionsError> {
         let name = (kind.clone(), id.clone());
-        let version = version.map_or(self.version(), |asked| asked.min(self.version()));
+        let version = version.map_or(self.version(), |requested| requested.min(self.version()));
         let row = self.system.read(move |records| revision_at(records, &name.0, &name.1, version)).await;
         match row.map_err(|error| unavailable(&error))? {
             Some(row) if row.is_deletion() => Err(DefinitionsError::Deleted { kind, id, version: row.version }),
@@ -361,7 +368,7 @@ impl DefinitionStore {
         }
     }
 
-    /// Whether the newest documents look back no further than that. Blocks.
+    /// Checks that no rule in the newest documents needs events older than `history`. Blocks the thread.
     pub fn check_history(&self, history: CalendarSpan) -> Result<(), LoadDefinitionsError> {
         let version = self.version();
         match Self::compile(&self.archive.documents(version)?, version, history).err().as_deref() {
@@ -373,12 +380,12 @@ impl DefinitionStore {
     }
 
     /// How long the cluster keeps events. Read from the rows: the topology may not have caught up with them yet.
-    async fn history(&self) -> Result<CalendarSpan, SystemRowsError> {
-        self.system.read(|records| Ok(history(cluster(records)?.as_ref()))).await
+    async fn history_retention(&self) -> Result<CalendarSpan, SystemReadError> {
+        self.system.read(|records| Ok(history_retention(cluster(records)?.as_ref()))).await
     }
 
-    /// What all nodes read.
-    async fn format(&self) -> Result<DataFormat, SystemRowsError> {
+    /// Reads the cluster's data format, which all nodes support.
+    async fn format(&self) -> Result<DataFormat, SystemReadError> {
         self.system
             .read(|records| Ok(cluster(records)?.map_or(DataFormat::OLDEST, |cluster| DataFormat(cluster.format))))
             .await
@@ -388,21 +395,21 @@ impl DefinitionStore {
         documents: &[Document],
         version: DefinitionsVersion,
         history: CalendarSpan,
-    ) -> Result<Compiled, Vec<DocumentFault>> {
-        let published =
-            guarded(documents, |documents| publish(documents, version, history)).map_err(|fault| vec![fault])?;
+    ) -> Result<CompiledDocuments, Vec<DocumentFault>> {
+        let published = catch_parser_panic(documents, |documents| publish(documents, version, history))
+            .map_err(|fault| vec![fault])?;
         let mut definitions = published.map_err(|errors| errors.iter().map(fault).collect::<Vec<_>>())?;
         let templates = TemplateSet::compile(template_sources(&definitions));
         templates.report_references(&mut definitions.references);
-        Ok(Compiled {
+        Ok(CompiledDocuments {
             users: definitions.references.users(),
             definitions: Arc::new(definitions),
             templates: Arc::new(templates),
         })
     }
 
-    /// The right to publish, with everything that was published before compiled here.
-    async fn writer(&self) -> Result<Writer<'_>, DefinitionsError> {
+    /// Acquires the system group's exclusive writer, and compiles the newest version if this node has not done so yet.
+    async fn writer(&self) -> Result<GroupWriter<'_>, DefinitionsError> {
         let writer = self.system.writer().await.map_err(|error| unavailable(&error))?;
         if writer.version() > self.version() {
             self.load().await.map_err(|error| unavailable(&error))?;
@@ -415,8 +422,8 @@ fn unavailable(error: &dyn std::fmt::Display) -> DefinitionsError {
     DefinitionsError::Unavailable { reason: error.to_string() }
 }
 
-/// A set that compiled. Its references include those of the texts of its templates.
-struct Compiled {
+/// A compiled set of documents. Its references between documents include those inside template texts.
+struct CompiledDocuments {
     definitions: Arc<Definitions>,
     templates: Arc<TemplateSet>,
     users: Users,

@@ -3,7 +3,7 @@
 //! * [`system::SystemGroup`] is the Raft group that stores the topology, cluster settings, API keys and documents.
 //! * [`definitions::DefinitionStore`] publishes and loads documents.
 //! * [`suppression::SuppressionList`] is a second Raft group, which also has a replica on every node.
-//! * [`access::Guard`] authenticates and authorises callers.
+//! * [`access::NodeGatekeeper`] authenticates and authorises callers.
 //! * [`membership`] initialises and joins clusters, and [`controller`] moves replicas between nodes.
 //!
 //! This crate must not depend on the shard actors or the API services, and it never sends a message to a customer.

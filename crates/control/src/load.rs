@@ -1,4 +1,5 @@
-//! How much time each shard spends on decisions on this node, and whether one customer causes most of it.
+//! Measures how much time each shard on this node spends on customers' decisions, and whether one *hot* customer causes
+//! most of it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -8,43 +9,44 @@ use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
 use tokio::time::Instant;
 
-/// The time constant of the average.
-const AVERAGE_OVER: Duration = Duration::from_mins(10);
+/// The time constant of the exponential moving average.
+const AVERAGE_TIME_CONSTANT: Duration = Duration::from_mins(10);
 
 const WINDOW: Duration = Duration::from_secs(10);
 
-/// A customer is hot if their lead over all others together is at least one part in so many of the window.
-const HOT_PARTS: u32 = 50;
+/// A customer is hot if their time exceeds that of all others together by at least the window divided by this.
+const HOT_DIVISOR: u32 = 50;
 
 /// The meters of the shards that have a replica here.
 #[derive(Default)]
 pub struct LoadMeters(Mutex<BTreeMap<ShardId, Weak<LoadMeter>>>);
 
 /// The meter of one shard.
-pub struct LoadMeter(Mutex<Window>);
+pub struct LoadMeter(Mutex<LoadWindow>);
 
-/// What a meter shows.
+/// The measured load of a shard.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Load {
-    /// The time per second.
+pub struct ShardLoad {
+    /// The average time spent on decisions per second.
     pub average: Duration,
-    /// As of the last window.
+    /// The customer who caused most of the load in the last window, if any.
     pub hot_customer: Option<CustomerId>,
 }
 
-struct Window {
+/// The measurements of the current window, and the load as of the previous one.
+struct LoadWindow {
     began: Instant,
     busy: Duration,
     /// The candidate of a weighted Boyer-Moore majority vote, and their lead.
     candidate: Option<CustomerId>,
     lead: Duration,
-    before: Load,
+    before: ShardLoad,
 }
 
 impl LoadMeters {
-    /// A new meter, which counts until it is dropped.
+    /// Creates a shard's meter, which stays registered until it is dropped.
     pub fn register(&self, shard: ShardId) -> Arc<LoadMeter> {
-        let meter = Arc::new(LoadMeter(Mutex::new(Window::after(Load::default()))));
+        let meter = Arc::new(LoadMeter(Mutex::new(LoadWindow::after(ShardLoad::default()))));
         let mut meters = lock(&self.0);
         meters.retain(|_, meter| meter.strong_count() > 0);
         meters.insert(shard, Arc::downgrade(&meter));
@@ -52,16 +54,16 @@ impl LoadMeters {
     }
 
     /// Reads a meter. That also ends its window when it is due, so that decisions need not look at the clock.
-    pub fn read(&self, shard: ShardId) -> Load {
-        let Some(meter) = lock(&self.0).get(&shard).and_then(Weak::upgrade) else { return Load::default() };
+    pub fn read(&self, shard: ShardId) -> ShardLoad {
+        let Some(meter) = lock(&self.0).get(&shard).and_then(Weak::upgrade) else { return ShardLoad::default() };
         let mut window = lock(&meter.0);
         let elapsed = window.began.elapsed();
         if elapsed >= WINDOW {
-            let kept = (-elapsed.div_duration_f64(AVERAGE_OVER)).exp();
+            let decay = (-elapsed.div_duration_f64(AVERAGE_TIME_CONSTANT)).exp();
             let average =
-                window.before.average.mul_f64(kept) + window.busy.mul_f64((1.0 - kept) / elapsed.as_secs_f64());
-            let hot_customer = window.candidate.take().filter(|_| window.lead >= elapsed / HOT_PARTS);
-            *window = Window::after(Load { average, hot_customer });
+                window.before.average.mul_f64(decay) + window.busy.mul_f64((1.0 - decay) / elapsed.as_secs_f64());
+            let hot_customer = window.candidate.take().filter(|_| window.lead >= elapsed / HOT_DIVISOR);
+            *window = LoadWindow::after(ShardLoad { average, hot_customer });
         }
         window.before.clone()
     }
@@ -83,8 +85,8 @@ impl LoadMeter {
     }
 }
 
-impl Window {
-    fn after(before: Load) -> Self {
+impl LoadWindow {
+    fn after(before: ShardLoad) -> Self {
         Self { began: Instant::now(), busy: Duration::ZERO, candidate: None, lead: Duration::ZERO, before }
     }
 }

@@ -1,4 +1,5 @@
-//! Which cluster a node and its disk belong to, and what a node proves when it joins.
+//! Cluster membership: initialising or joining a cluster, the identity of a node's disk, and the detection of stale
+//! disks.
 
 pub(crate) mod address_proof;
 pub mod bootstrap;

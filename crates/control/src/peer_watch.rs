@@ -1,8 +1,7 @@
-//! Which of the other nodes answer this one, since when one does not, and how far its clock is off. One that goes, and one that is back,
-//! is a line in the log.
+//! Tracks which peers respond to this node, and their clock offsets. Logs when a peer becomes unreachable or recovers.
 //!
-//! Nodes also tell a caller if they cannot connect to it. A leader would not notice otherwise: Raft runs over the connections that the leader
-//! opens, so it keeps its followers while no call can be forwarded to it.
+//! Peers also report if they cannot connect to this node. A leader would not notice otherwise: Raft runs over the
+//! connections that the leader opens, so it keeps its followers although no call can be forwarded to it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -17,48 +16,49 @@ use jiff::{SignedDuration, Timestamp};
 use crate::system::topology::Topology;
 
 /// A node that has not called for this long may be unable to connect to this one.
-const CALLS_WITHIN: Duration = Duration::from_secs(5);
+const CALL_AGE_MAX: Duration = Duration::from_secs(5);
 
-/// A node that is silent for so long is told of: a busy one may miss an answer or two.
-const TOLD_AFTER: Duration = Duration::from_secs(3);
+/// An outage is logged only after this long, because a busy peer may miss a poll or two.
+const LOG_OUTAGE_AFTER: Duration = Duration::from_secs(3);
 
-/// A node must say for so long that it cannot connect to this one. What it says first may be from before this one started.
+/// How long a peer must keep reporting that it cannot connect to this node. Its first report may predate this node's
+/// start.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 
-/// What is known of the other nodes.
+/// The reachability and latest status of the other nodes.
 pub struct PeerWatch {
     clock: Arc<dyn Clock>,
-    peers: Mutex<BTreeMap<NodeId, Peer>>,
+    peers: Mutex<BTreeMap<NodeId, PeerHealth>>,
     statuses: Mutex<BTreeMap<NodeId, NodeStatus>>,
     /// When each node last called this one.
     calls: Mutex<BTreeMap<NodeId, MachineTime>>,
 }
 
-/// Another node, as it was seen last.
+/// The last observed health of a peer.
 #[derive(Debug, Clone, Copy, PartialEq, Default)]
-pub struct Peer {
-    /// Since when it does not answer; `None` if it does.
-    pub away: Option<Away>,
-    /// By how much its clock is ahead of this one's.
+pub struct PeerHealth {
+    /// `None` while the peer responds.
+    pub outage: Option<PeerOutage>,
+    /// How far its clock is ahead of this node's, if known.
     pub clock_offset: Option<SignedDuration>,
-    /// The first and the last of its answers in a row that said that it cannot connect to this node.
-    complaints: Option<(MachineTime, MachineTime)>,
+    /// The times of its first and last consecutive reports that it cannot connect to this node.
+    failure_reports: Option<(MachineTime, MachineTime)>,
 }
 
-impl Peer {
-    /// Whether it has kept saying that it cannot connect to this node.
-    fn complains(&self) -> bool {
-        self.complaints.is_some_and(|(first, last)| last.since(first) >= UNREACHABLE_AFTER)
+impl PeerHealth {
+    /// Returns whether the peer has reported for `UNREACHABLE_AFTER` that it cannot connect to this node.
+    fn cannot_connect_here(&self) -> bool {
+        self.failure_reports.is_some_and(|(first, last)| last.since(first) >= UNREACHABLE_AFTER)
     }
 }
 
-/// Since when a node does not answer.
+/// An ongoing period in which a peer does not respond.
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Away {
-    /// When it first did not answer.
+pub struct PeerOutage {
+    /// The wall time of the first failed poll.
     pub since: Timestamp,
     missed_at: MachineTime,
-    is_told: bool,
+    is_logged: bool,
 }
 
 impl PeerWatch {
@@ -67,25 +67,25 @@ impl PeerWatch {
         Arc::new(Self { clock, peers: Mutex::default(), statuses: Mutex::default(), calls: Mutex::default() })
     }
 
-    /// A node as it was seen last; `None` if it was not asked yet.
-    pub fn of(&self, node: NodeId) -> Option<Peer> {
+    /// Returns a peer's health, or `None` if it has not been polled yet.
+    pub fn get(&self, node: NodeId) -> Option<PeerHealth> {
         self.peers().get(&node).copied()
     }
 
-    /// A node answered. Its clock is ahead of this one's by so much, if that can be told.
-    pub fn answered(&self, node: NodeId, clock_offset: Option<SignedDuration>, cannot_reach_this: bool) {
+    /// Records a successful poll. A `clock_offset` of `None` keeps the previous measurement.
+    pub fn record_response(&self, node: NodeId, clock_offset: Option<SignedDuration>, cannot_reach_this: bool) {
         let now = self.clock.machine_now();
         let mut peers = self.peers();
         let peer = peers.entry(node).or_default();
-        let complained = peer.complains();
-        peer.complaints = cannot_reach_this.then(|| (peer.complaints.map_or(now, |(first, _)| first), now));
-        if peer.complains() && !complained {
+        let was_failing = peer.cannot_connect_here();
+        peer.failure_reports = cannot_reach_this.then(|| (peer.failure_reports.map_or(now, |(first, _)| first), now));
+        if peer.cannot_connect_here() && !was_failing {
             tracing::warn!(%node, "a node cannot connect to this node: check firewalls, DNS and node.peer");
         }
         peer.clock_offset = clock_offset.or(peer.clock_offset);
-        if let Some(away) = peer.away.take().filter(|away| away.is_told) {
-            let seconds = self.clock.machine_now().since(away.missed_at).as_secs();
-            tracing::info!(%node, away_since = %away.since, seconds, "a node is reachable again");
+        if let Some(outage) = peer.outage.take().filter(|outage| outage.is_logged) {
+            let seconds = self.clock.machine_now().since(outage.missed_at).as_secs();
+            tracing::info!(%node, away_since = %outage.since, seconds, "a node is reachable again");
         }
     }
 
@@ -101,18 +101,18 @@ impl PeerWatch {
         lock(&self.statuses).clone()
     }
 
-    /// A node has called this one.
-    pub fn called_by(&self, node: NodeId) {
+    /// Records that a peer has called this node.
+    pub fn record_call(&self, node: NodeId) {
         lock(&self.calls).insert(node, self.clock.machine_now());
     }
 
     /// Whether a node has recently shown that it can connect to this one.
     pub fn is_reached_by(&self, node: NodeId) -> bool {
-        lock(&self.calls).get(&node).is_some_and(|at| self.clock.machine_now().since(*at) < CALLS_WITHIN)
+        lock(&self.calls).get(&node).is_some_and(|at| self.clock.machine_now().since(*at) < CALL_AGE_MAX)
     }
 
-    /// A node did not answer. Its replicas count as behind until it reports again.
-    pub fn missed(&self, node: NodeId, reason: &dyn Display) {
+    /// Records a failed poll. The peer's replicas count as behind until it reports again.
+    pub fn record_failure(&self, node: NodeId, reason: &dyn Display) {
         for replica in lock(&self.statuses).get_mut(&node).into_iter().flat_map(|status| status.replicas.values_mut()) {
             replica.lag = None;
         }
@@ -120,47 +120,50 @@ impl PeerWatch {
         let mut peers = self.peers();
         let peer = peers.entry(node).or_default();
         peer.clock_offset = None;
-        peer.complaints = None;
-        let since = || Away { since: self.clock.wall_now(), missed_at: now, is_told: false };
-        let away = peer.away.get_or_insert_with(since);
-        if !away.is_told && now.since(away.missed_at) >= TOLD_AFTER {
-            away.is_told = true;
-            tracing::warn!(%node, since = %away.since, %reason, "a node is unreachable");
+        peer.failure_reports = None;
+        let since = || PeerOutage { since: self.clock.wall_now(), missed_at: now, is_logged: false };
+        let outage = peer.outage.get_or_insert_with(since);
+        if !outage.is_logged && now.since(outage.missed_at) >= LOG_OUTAGE_AFTER {
+            outage.is_logged = true;
+            tracing::warn!(%node, since = %outage.since, %reason, "a node is unreachable");
         }
     }
 
     /// Forgets the nodes that were removed or replaced.
-    pub fn forget_gone(&self, topology: &Topology) {
+    pub fn forget_removed(&self, topology: &Topology) {
         let is_current = |node: &NodeId| topology.current_nodes().any(|current| current.node == *node);
         self.peers().retain(|node, _| is_current(node));
         lock(&self.statuses).retain(|node, _| is_current(node));
         lock(&self.calls).retain(|node, _| is_current(node));
     }
 
-    /// Whether a node does not answer although a majority does. Without a majority the fault is probably this node's.
+    /// Returns whether a peer is unreachable although a majority responds. Without a majority, the fault is probably
+    /// this node's.
     pub fn cannot_reach(&self, node: NodeId) -> bool {
         let peers = self.peers();
-        let reached = 1 + peers.values().filter(|peer| peer.away.is_none()).count();
-        2 * reached > 1 + peers.len() && peers.get(&node).is_some_and(|peer| peer.away.is_some())
+        let reached = 1 + peers.values().filter(|peer| peer.outage.is_none()).count();
+        2 * reached > 1 + peers.len() && peers.get(&node).is_some_and(|peer| peer.outage.is_some())
     }
 
-    /// The nodes that cannot connect to this one, if another node would be a better leader for it: most of the others cannot, or this node
-    /// itself reaches all. So nodes that cannot connect to each other in a circle do not all give up.
+    /// Returns the peers that cannot connect to this node, but only if that makes another node a better leader: either
+    /// they are most of the peers, or this node reaches all peers. So nodes whose connections fail in a cycle do not
+    /// all give up leadership.
     pub fn unreachable_from(&self) -> BTreeSet<NodeId> {
         let peers = self.peers();
         let nodes: BTreeSet<NodeId> =
-            peers.iter().filter(|(_, peer)| peer.complains()).map(|(node, _)| *node).collect();
-        let counts = 2 * nodes.len() > peers.len() || peers.values().all(|peer| peer.away.is_none());
+            peers.iter().filter(|(_, peer)| peer.cannot_connect_here()).map(|(node, _)| *node).collect();
+        let counts = 2 * nodes.len() > peers.len() || peers.values().all(|peer| peer.outage.is_none());
         if counts { nodes } else { BTreeSet::new() }
     }
 
-    /// Whether most of the other nodes cannot connect to this one. If only a minority cannot, the fault may well be theirs.
+    /// Whether most of the other nodes cannot connect to this one. If only a minority cannot, the fault may well be
+    /// theirs.
     pub fn is_unreachable_for_most(&self) -> bool {
         let peers = self.peers();
-        2 * peers.values().filter(|peer| peer.complains()).count() > peers.len()
+        2 * peers.values().filter(|peer| peer.cannot_connect_here()).count() > peers.len()
     }
 
-    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Peer>> {
+    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, PeerHealth>> {
         lock(&self.peers)
     }
 }

@@ -1,4 +1,5 @@
-//! The documents whose rules were too expensive on this node: for `baton cluster health`, the metrics and the log.
+//! Tracks the documents whose rules exceeded their evaluation budget on this node, for `baton cluster health`, the
+//! metrics and the log.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -11,11 +12,11 @@ use baton_telemetry::Metrics;
 
 use crate::definitions::DefinitionStore;
 
-/// A document is reported for so long after its last failure, or until the next publish.
+/// A document is reported for this long after its last failure, or until the next publish.
 const REPORTED_FOR: Duration = Duration::from_hours(1);
 
-/// Between two log lines about one document.
-const LOG_EVERY: Duration = Duration::from_mins(1);
+/// The minimum time between two log lines about one document.
+const LOG_INTERVAL: Duration = Duration::from_mins(1);
 
 /// The most documents that are reported at once. Further ones are reported once others have been fixed.
 const DOCUMENTS_MAX: usize = 100;
@@ -25,10 +26,10 @@ pub struct FailingRules {
     definitions: Arc<DefinitionStore>,
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
-    by_document: Mutex<BTreeMap<String, Failing>>,
+    by_document: Mutex<BTreeMap<String, DocumentFailures>>,
 }
 
-struct Failing {
+struct DocumentFailures {
     decisions: u64,
     version: DefinitionsVersion,
     last: MachineTime,
@@ -41,20 +42,24 @@ impl FailingRules {
         Self { definitions, clock, metrics, by_document: Mutex::default() }
     }
 
-    /// Notes that a rule of a document, such as `segment buyers`, had no value in one decision.
-    pub fn note(&self, document: &str, customer: &CustomerId) {
+    /// Records that a rule of a document, such as `segment buyers`, was too expensive to evaluate in one decision.
+    pub fn record_failure(&self, document: &str, customer: &CustomerId) {
         let now = self.clock.machine_now();
         let version = self.definitions.version();
         let mut all = self.recent();
         if all.len() >= DOCUMENTS_MAX && !all.contains_key(document) {
             return;
         }
-        let failing =
-            all.entry(document.to_owned()).or_insert(Failing { decisions: 0, version, last: now, logged: now });
+        let failing = all.entry(document.to_owned()).or_insert(DocumentFailures {
+            decisions: 0,
+            version,
+            last: now,
+            logged: now,
+        });
         failing.decisions = failing.decisions + 1;
         failing.last = now;
         self.metrics.rules.set_failing(document, true);
-        if failing.decisions == 1 || now.since(failing.logged) >= LOG_EVERY {
+        if failing.decisions == 1 || now.since(failing.logged) >= LOG_INTERVAL {
             failing.logged = now;
             tracing::error!(document, customer = %customer.pseudonym(), decisions = failing.decisions, "a rule is too expensive");
         }
@@ -62,7 +67,7 @@ impl FailingRules {
 
     /// One line for each failing document.
     pub fn problems(&self) -> Vec<String> {
-        let line = |(document, failing): (&String, &Failing)| {
+        let line = |(document, failing): (&String, &DocumentFailures)| {
             format!(
                 "{document}: a rule is too expensive, so messages that depend on it are withheld (decisions: {}); \
                  simplify its filter or shorten its window",
@@ -77,7 +82,7 @@ impl FailingRules {
         drop(self.recent());
     }
 
-    fn recent(&self) -> MutexGuard<'_, BTreeMap<String, Failing>> {
+    fn recent(&self) -> MutexGuard<'_, BTreeMap<String, DocumentFailures>> {
         let now = self.clock.machine_now();
         let version = self.definitions.version();
         let mut all = self.by_document.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,8 @@
-//! What is equal on every node, as the core takes it.
+//! Derives the settings for customers' decisions from the topology (the replicated cluster state), and keeps them
+//! current.
+//!
+//! A *catch-up* follows a restore or the rebuild of a shard: events are only stored, and later decided as of their own
+//! time.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -18,10 +22,10 @@ use jiff::SignedDuration;
 use crate::system::SystemGroup;
 use crate::system::topology::Topology;
 
-/// The settings of decisions, as a shard reads them.
+/// A shard's handle to its current decision settings.
 pub type SharedSettings = Arc<RwLock<Arc<DecisionSettings>>>;
 
-/// The settings of decisions; the defaults while the cluster is not known.
+/// Builds the decision settings. Returns defaults until the cluster is initialised.
 pub(crate) fn decision_settings(
     topology: &Topology,
     capabilities: &Capabilities,
@@ -47,7 +51,7 @@ pub(crate) fn decision_settings(
         format: DataFormat(cluster.format),
         ..DecisionSettings::default()
     };
-    // The zone was checked when the cluster was founded; a later time zone database may still have lost it.
+    // The time zone was validated when it was set, but a later time zone database may lack it.
     if let Some(zone) = zone {
         settings.fallback_zone = zone;
         settings.fallback_zone_name = cluster.fallback_zone.clone();
@@ -66,41 +70,41 @@ pub(crate) fn decision_settings(
     settings
 }
 
-/// Keeps the settings of decisions as the cluster has them.
-pub struct SettingsKeeper {
+/// Keeps each shard's decision settings in line with the topology.
+pub struct SettingsUpdater {
     /// The settings that the decisions of each shard read. They differ only in the catch-up after a rebuild.
     shards: Mutex<BTreeMap<ShardId, SharedSettings>>,
     system: Arc<SystemGroup>,
     capabilities: Capabilities,
     default_country: Option<String>,
-    /// What they were made from.
-    known: Mutex<Arc<Topology>>,
+    /// The topology from which the shards' settings were built.
+    built_from: Mutex<Arc<Topology>>,
 }
 
-impl SettingsKeeper {
+impl SettingsUpdater {
     /// Starts with the settings in the current topology.
     pub fn new(system: Arc<SystemGroup>, capabilities: Capabilities, default_country: Option<String>) -> Self {
         let known = system.topology();
 
-        Self { shards: Mutex::default(), system, capabilities, default_country, known: Mutex::new(known) }
+        Self { shards: Mutex::default(), system, capabilities, default_country, built_from: Mutex::new(known) }
     }
 
-    /// The settings as the topology says at this moment.
+    /// Builds the settings from the current topology.
     pub fn current(&self) -> DecisionSettings {
         decision_settings(&self.system.topology(), &self.capabilities, self.default_country.as_deref())
     }
 
     /// The settings of a shard, which are kept up to date from now on.
-    pub fn of_shard(&self, shard: ShardId) -> SharedSettings {
+    pub fn for_shard(&self, shard: ShardId) -> SharedSettings {
         self.update();
-        let known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = self.built_from.lock().unwrap_or_else(PoisonError::into_inner);
         let mut shards = self.shards.lock().unwrap_or_else(PoisonError::into_inner);
         Arc::clone(shards.entry(shard).or_insert_with(|| Arc::new(RwLock::new(self.build(&known, shard)))))
     }
 
-    /// Brings them up to date with the topology.
+    /// Rebuilds the shards' settings if a relevant part of the topology has changed.
     pub fn update(&self) {
-        let mut known = self.known.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.built_from.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.system.topology();
         if (&now.cluster, &now.kill_switches, now.restoration, &now.merge, &now.rebuilds)
             != (&known.cluster, &known.kill_switches, known.restoration, &known.merge, &known.rebuilds)
@@ -118,7 +122,7 @@ impl SettingsKeeper {
         Arc::new(settings)
     }
 
-    /// Updates them until the system group's replica stops.
+    /// Updates the settings at each topology change, until the system group's replica stops.
     pub async fn run(self: Arc<Self>) {
         let mut topology = self.system.watch_topology();
         self.update();
@@ -128,44 +132,46 @@ impl SettingsKeeper {
     }
 }
 
-/// How long events are kept, for the rules of documents.
-pub(crate) fn history(cluster: Option<&ClusterRecord>) -> CalendarSpan {
+/// Returns how long events are retained, which limits how far rules can look back.
+pub(crate) fn history_retention(cluster: Option<&ClusterRecord>) -> CalendarSpan {
     days(cluster.map_or_else(|| ClusterConfig::default().history_days, |cluster| cluster.history_days))
 }
 
-/// So many days.
+/// Converts a number of days to a span.
 pub fn days(days: u32) -> CalendarSpan {
     format!("{days}d").parse().expect("a number of days is a span")
 }
 
-/// Keeps snapshots at the rate that operators say, or at the configured one, in MiB a second; and in the format of the cluster.
-pub async fn keep_snapshots(system: Arc<SystemGroup>, groups: RaftGroups, configured: u64) {
+/// Keeps the rate limit and the compression of Raft snapshots in line with the topology. `configured` is the rate in
+/// MiB/s that applies unless an operator has set one for the cluster.
+pub async fn sync_snapshot_settings(system: Arc<SystemGroup>, groups: RaftGroups, configured: u64) {
     let mut topology = system.watch_topology();
     loop {
         let now = Arc::clone(&topology.borrow_and_update());
-        let said = now.balancer.snapshot_mib_per_second;
+        let cluster_rate = now.balancer.snapshot_mib_per_second;
         let compressed = now.format() >= Some(DataFormat::COMPRESSED_SNAPSHOTS);
-        groups.configure_snapshot_transfers(said.map_or(configured, u64::from) << 20, compressed);
+        groups.configure_snapshot_transfers(cluster_rate.map_or(configured, u64::from) << 20, compressed);
         if topology.changed().await.is_err() {
             return;
         }
     }
 }
 
-/// Tells the log of settings that were changed in the configuration after the cluster was born: they change nothing.
-pub async fn tell_what_is_ignored(system: Arc<SystemGroup>, configured: ClusterConfig) {
+/// Warns about configured values that differ from the cluster's stored settings. They have no effect once the cluster
+/// is initialised.
+pub async fn warn_about_ignored_settings(system: Arc<SystemGroup>, configured: ClusterConfig) {
     let mut topology = system.watch_topology();
     let Ok(known) = topology.wait_for(|topology| topology.cluster.is_some()).await.map(|known| Arc::clone(&known))
     else {
         return;
     };
-    let merge = (![MergeMode::Off, known.merge.mode].contains(&configured.merge)).then(|| Ignored {
+    let merge = (![MergeMode::Off, known.merge.mode].contains(&configured.merge)).then(|| IgnoredSetting {
         setting: "cluster.merge",
         configured: configured.merge.to_string(),
         cluster: known.merge.mode.to_string(),
     });
-    for Ignored { setting, configured, cluster } in
-        known.cluster.iter().flat_map(|cluster| ignored(&configured, cluster)).chain(merge)
+    for IgnoredSetting { setting, configured, cluster } in
+        known.cluster.iter().flat_map(|cluster| ignored_settings(&configured, cluster)).chain(merge)
     {
         tracing::warn!(
             setting,
@@ -176,15 +182,15 @@ pub async fn tell_what_is_ignored(system: Arc<SystemGroup>, configured: ClusterC
     }
 }
 
-/// A setting that says something else than the cluster.
+/// A setting whose configured value differs from the cluster's.
 #[derive(Debug, PartialEq, Eq)]
-struct Ignored {
+struct IgnoredSetting {
     setting: &'static str,
     configured: String,
     cluster: String,
 }
 
-fn ignored(configured: &ClusterConfig, cluster: &ClusterRecord) -> Vec<Ignored> {
+fn ignored_settings(configured: &ClusterConfig, cluster: &ClusterRecord) -> Vec<IgnoredSetting> {
     let default = ClusterConfig::default();
     let numbers = |numbers: [u32; 3]| numbers.map(|number| number.to_string());
     let settings = [
@@ -200,9 +206,10 @@ fn ignored(configured: &ClusterConfig, cluster: &ClusterRecord) -> Vec<Ignored> 
         ("cluster.history_days", numbers([configured.history_days, default.history_days, cluster.history_days])),
         ("cluster.records_days", numbers([configured.records_days, default.records_days, cluster.records_days])),
     ];
-    // A node that joined takes them from the cluster, whatever its file leaves at the default.
-    let says = |configured_value: &str, default: &str| configured.join_token.is_none() || configured_value != default;
+    // A node that joined takes its settings from the cluster, so values left at their defaults need no warning.
+    let is_explicit =
+        |configured_value: &str, default: &str| configured.join_token.is_none() || configured_value != default;
     let differing =
-        settings.into_iter().filter(|(_, [value, default, cluster])| value != cluster && says(value, default));
-    differing.map(|(setting, [configured, _, cluster])| Ignored { setting, configured, cluster }).collect()
+        settings.into_iter().filter(|(_, [value, default, cluster])| value != cluster && is_explicit(value, default));
+    differing.map(|(setting, [configured, _, cluster])| IgnoredSetting { setting, configured, cluster }).collect()
 }

@@ -1,4 +1,7 @@
-//! Writing to a Raft group that has no actor: its leader writes one batch at a time, and each follows from rows that it has applied.
+//! Serialises writes to the Raft groups that have no shard actor: the system group and the suppression list.
+//!
+//! The leader writes one batch at a time, each based on rows that it has applied. It first commits an `Activate` entry,
+//! which starts an *epoch*. From then on, replicas reject batches of earlier epochs.
 
 use std::sync::Arc;
 
@@ -9,29 +12,29 @@ use baton_ports::replica::Replica;
 use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
 use tokio::sync::{Mutex, MutexGuard};
 
-/// Gives out the one [`Writer`] of a group.
+/// A lock that hands out the only [`GroupWriter`] of a group.
 pub(crate) struct SoleWriter {
     replica: Arc<dyn Replica>,
     clock: Arc<dyn Clock>,
     node: NodeId,
-    /// What errors call the group.
+    /// The group's name in error messages.
     name: &'static str,
-    /// The last batch of this node's epoch; `None` while it does not lead the group. Held while writing.
+    /// The last batch of this node's epoch, or `None` if it must start a new epoch. Locked while a writer exists.
     last_batch: Mutex<Option<(Epoch, Seq)>>,
 }
 
-/// Why nothing was written. Nothing of it is applied, unless it says otherwise.
+/// Why a write failed. Except with `OutcomeUnknown`, nothing was applied.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum WriteError {
-    /// Another node writes.
+pub enum GroupWriteError {
+    /// This node does not lead the named group.
     #[error("this node is not the leader of {0}")]
     NotLeading(&'static str),
-    /// The batch was overtaken.
+    /// The batch was rejected, because another leader has started an epoch.
     #[error("another node took over as leader of {0}")]
-    Overtaken(&'static str),
-    /// It may be applied.
+    Superseded(&'static str),
+    /// The batch may or may not be applied.
     #[error("{reason} (repeating the write is safe)")]
-    Unknown {
+    OutcomeUnknown {
         /// What happened.
         reason: String,
     },
@@ -42,8 +45,8 @@ impl SoleWriter {
         Self { replica, clock, node, name, last_batch: Mutex::new(None) }
     }
 
-    /// Becomes the writer, if this node leads: everything that was written before is applied here.
-    pub(crate) async fn lock(&self) -> Result<Writer<'_>, WriteError> {
+    /// Acquires the writer, if this node leads. On return, all earlier writes are applied on this node.
+    pub(crate) async fn lock(&self) -> Result<GroupWriter<'_>, GroupWriteError> {
         let mut last_batch = self.last_batch.lock().await;
         let gate = self.replica.gate();
         // Another node's activation, or a batch that is not ours, ends the epoch.
@@ -54,27 +57,27 @@ impl SoleWriter {
                 Ok(Applied::Activated(epoch)) => Some((epoch, Seq(0))),
                 other => {
                     tracing::debug!(?other, "{} could not be activated", self.name);
-                    return Err(WriteError::NotLeading(self.name));
+                    return Err(GroupWriteError::NotLeading(self.name));
                 }
             };
         }
-        Ok(Writer { of: self, last_batch })
+        Ok(GroupWriter { owner: self, last_batch })
     }
 }
 
-/// The only one who writes, in an epoch of its own.
-pub struct Writer<'a> {
-    of: &'a SoleWriter,
+/// Exclusive write access to a group.
+pub struct GroupWriter<'a> {
+    owner: &'a SoleWriter,
     last_batch: MutexGuard<'a, Option<(Epoch, Seq)>>,
 }
 
-impl Writer<'_> {
-    /// The version of the documents as of what is applied.
+impl GroupWriter<'_> {
+    /// Returns the version of the documents as of the last applied batch.
     pub fn version(&self) -> DefinitionsVersion {
-        self.of.replica.gate().definitions_version
+        self.owner.replica.gate().definitions_version
     }
 
-    /// Where the next batch has its entries in the change feed.
+    /// Returns the position that the next batch's entries get in the change feed.
     pub(crate) fn feed_position(&self) -> FeedPosition {
         self.last_batch.map(|(epoch, seq)| FeedPosition::batch_start(epoch, seq).next_batch()).unwrap_or_default()
     }
@@ -84,18 +87,20 @@ impl Writer<'_> {
         &mut self,
         writes: Vec<RowWrite>,
         definitions_version: DefinitionsVersion,
-    ) -> Result<(), WriteError> {
-        // Whatever goes wrong ends this epoch: the next writer opens a new one.
-        let Some((epoch, seq)) = self.last_batch.take() else { return Err(WriteError::NotLeading(self.of.name)) };
+    ) -> Result<(), GroupWriteError> {
+        // Taking the value makes any failure end this epoch. The next writer starts a new one.
+        let Some((epoch, seq)) = self.last_batch.take() else {
+            return Err(GroupWriteError::NotLeading(self.owner.name));
+        };
         let seq = Seq(seq.0 + 1);
-        let batch = Batch { epoch, seq, definitions_version, at: self.of.clock.now(), writes };
-        match self.of.replica.propose(Entry::Batch(batch)).await {
+        let batch = Batch { epoch, seq, definitions_version, at: self.owner.clock.now(), writes };
+        match self.owner.replica.propose(Entry::Batch(batch)).await {
             Ok(Applied::Taken) => {
                 *self.last_batch = Some((epoch, seq));
                 Ok(())
             }
-            Ok(_) => Err(WriteError::Overtaken(self.of.name)),
-            Err(error) => Err(WriteError::Unknown { reason: error.to_string() }),
+            Ok(_) => Err(GroupWriteError::Superseded(self.owner.name)),
+            Err(error) => Err(GroupWriteError::OutcomeUnknown { reason: error.to_string() }),
         }
     }
 }

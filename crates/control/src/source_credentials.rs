@@ -1,4 +1,4 @@
-//! What a node has for sources: its secrets, its connections, and whether the world reaches it.
+//! A node's configuration for event sources: webhook secrets, broker connections, and whether it has a public listener.
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -11,10 +11,10 @@ use baton_source::{BrokerKind, Origin, Signature, Source, Topic};
 /// A connection to a broker cannot be used.
 #[derive(Debug, thiserror::Error)]
 #[error("sources.connections.{name}: {reason}")]
-pub struct ConnectionError {
-    /// As configured.
+pub struct SourceConnectionError {
+    /// The connection's name in the configuration.
     pub name: String,
-    /// Why, and what to do.
+    /// What is wrong, and how to fix it.
     pub reason: String,
 }
 
@@ -27,14 +27,15 @@ pub struct SourceCredentials {
 }
 
 impl SourceCredentials {
-    /// Reads them from the configuration. `client` creates the client of a broker, which does not connect yet.
-    pub fn of(
+    /// Reads the credentials from the configuration. `client` creates the client of a broker, which does not connect
+    /// yet.
+    pub fn from_config(
         config: &Config,
         client: fn(BrokerKind, Connection) -> Result<Arc<dyn Broker>, BrokerError>,
-    ) -> Result<Arc<Self>, ConnectionError> {
+    ) -> Result<Arc<Self>, SourceConnectionError> {
         let mut brokers = BTreeMap::new();
         for (name, configured) in &config.sources.connections {
-            let unusable = |reason| ConnectionError { name: name.clone(), reason };
+            let unusable = |reason| SourceConnectionError { name: name.clone(), reason };
             for (key, file) in configured.files() {
                 File::open(file)
                     .map_err(|error| unusable(format!("`{key}`: cannot open {}: {error}", file.display())))?;
@@ -49,7 +50,7 @@ impl SourceCredentials {
         }))
     }
 
-    /// The secrets that may have signed, or what is wrong with the configuration.
+    /// Returns the secrets that a webhook may be signed with. The error describes a configuration problem.
     pub fn secrets(&self, Signature { scheme, secret }: &Signature) -> Result<Vec<&str>, String> {
         let key = format!("`sources.secrets.{secret}`");
         let valid = self.secrets.get(secret).ok_or_else(|| format!("{key} is not configured"))?.valid();
@@ -60,7 +61,7 @@ impl SourceCredentials {
         }
     }
 
-    /// The broker of a topic, or what is wrong with the configuration.
+    /// Returns the broker of a topic. The error describes a configuration problem.
     pub fn broker(&self, Topic { kind, connection, .. }: &Topic) -> Result<&Arc<dyn Broker>, String> {
         match self.brokers.get(connection) {
             Some((configured, broker)) if configured == kind => Ok(broker),
@@ -69,8 +70,8 @@ impl SourceCredentials {
         }
     }
 
-    /// What keeps a source from working here. A node that the world does not reach needs no secret.
-    pub fn lacks(&self, source: &Source) -> Option<String> {
+    /// Returns why a source cannot work on this node, if so. A node without a public listener needs no webhook secret.
+    pub fn configuration_problem(&self, source: &Source) -> Option<String> {
         match &source.origin {
             _ if source.is_paused => None,
             Origin::Webhook(signature) => self.secrets(signature.as_ref().filter(|_| self.serves_webhooks)?).err(),
@@ -78,11 +79,12 @@ impl SourceCredentials {
         }
     }
 
-    /// What whoever publishes a source should know.
+    /// Returns a publish warning if a source cannot receive events on this node.
     pub(crate) fn warning(&self, source: &Source) -> Option<String> {
         let is_unserved = matches!(source.origin, Origin::Webhook(_)) && !self.serves_webhooks;
-        let lacks =
-            self.lacks(source).or_else(|| is_unserved.then(|| "`public.listen` is not configured".to_owned()))?;
+        let lacks = self
+            .configuration_problem(source)
+            .or_else(|| is_unserved.then(|| "`public.listen` is not configured".to_owned()))?;
         Some(format!("source `{}` cannot receive events on this node: {lacks}", source.id))
     }
 }

@@ -1,9 +1,12 @@
-//! The suppression list: a Raft group of its own, with a replica on every node, so that neither catalog uploads nor a parked customer can
-//! delay an opt-out.
+//! The suppression list: the addresses that must not get messages. It is a Raft group of its own, with a replica on
+//! every node, so that neither a catalog upload nor a customer whose decisions fail can delay an opt-out.
 //!
-//! Any node writes through the group's leader ([`writing`]). Every node reads its own copy right before each attempt ([`screening`]), and
-//! keeps confirming that the copy is current ([`freshness`]). Below format 8 there is no group, and the system group holds the numbers that
-//! replied STOP ([`migration`]).
+//! A *statement* adds or lifts an *entry* (a bounce, complaint or opt-out) in the *record* of an address. Any node
+//! writes through the group's leader ([`writing`]). Every node reads its own copy right before each delivery attempt
+//! ([`screening`]), and keeps confirming that the copy is current ([`freshness`]).
+//!
+//! Below data format 8 the group does not exist, and the system group stores the phone numbers that replied STOP
+//! ([`migration`]).
 
 pub mod audit;
 mod erasure;
@@ -42,61 +45,62 @@ use jiff::Timestamp;
 use ring::hmac;
 use tokio::sync::{Mutex, mpsc, watch};
 
-use self::freshness::Freshness;
-use self::lookups::Lookup;
-use self::notices::Notice;
-use self::writing::Write;
+use self::freshness::ListFreshness;
+use self::lookups::QueuedLookup;
+use self::notices::QueuedNotice;
+use self::writing::QueuedWrite;
 use crate::system::SystemGroup;
 
 pub use self::group::LIST_GROUP;
-pub use self::migration::statement_of_opt_out;
+pub use self::migration::statement_from_opt_out;
 pub use self::notices::CustomerNotice;
-pub use self::screening::Refusal;
+pub use self::screening::ScreeningRefusal;
 
-/// Writes that wait for the leader's next batch, lookups that wait for a storage thread, and notices that wait for their customers. Further ones wait with their callers.
+/// The capacity of each queue of writes, lookups and notices. Callers wait while it is full.
 const QUEUED_MAX: usize = 1_024;
 
-/// The `source` of a statement that a mail program made.
+/// The `source` of a one-click unsubscribe from an email client.
 pub const BY_LINK: &str = "unsubscribe link";
 
 /// The `source` of a statement that was made on the preference page.
 pub const BY_PAGE: &str = "preference page";
 
-/// Who states the entries that a tombstone adds.
+/// The author of entries that are restored from an erased customer's tombstone.
 pub const BY_ERASURE: &str = "erasure";
 
-/// This node's part in the suppression list.
+/// This node's handle to the suppression list.
 pub struct SuppressionList {
     system: Arc<SystemGroup>,
     peers: PeerChannels,
     clock: Arc<dyn Clock>,
     default_country: Option<String>,
-    /// The replica here, once it runs.
+    /// The local replica, once it has started.
     group: watch::Sender<Option<GroupHandle>>,
-    freshness: watch::Sender<Freshness>,
-    /// What the leaders of the system group and of the list last said of themselves.
+    freshness: watch::Sender<ListFreshness>,
+    /// Whether the leader last reported that it has no quorum, for `[system group, list]`.
     leader_lacks_quorum: [AtomicBool; 2],
-    writes: Queue<Write>,
-    notices: Queue<Notice>,
-    lookups: Queue<Lookup>,
+    writes: TaskQueue<QueuedWrite>,
+    notices: TaskQueue<QueuedNotice>,
+    lookups: TaskQueue<QueuedLookup>,
 }
 
 /// The replicas of the shards that this node leads.
 pub type LedReplicas = BTreeMap<ShardId, Arc<dyn Replica>>;
 
-/// The addresses whose entries can apply to one recipient.
-pub struct Addresses {
+/// The addresses whose entries can apply to one recipient: the current one, and former ones with the time until which
+/// the recipient had them.
+pub struct RecipientAddresses {
     own: Option<DestinationAddress>,
     former: Vec<(DestinationAddress, Timestamp)>,
 }
 
-/// Work for a background task.
-struct Queue<T> {
+/// A bounded queue of work for a background task.
+struct TaskQueue<T> {
     sender: mpsc::Sender<T>,
     receiver: Mutex<mpsc::Receiver<T>>,
 }
 
-impl<T> Default for Queue<T> {
+impl<T> Default for TaskQueue<T> {
     fn default() -> Self {
         let (sender, receiver) = mpsc::channel(QUEUED_MAX);
         Self { sender, receiver: Mutex::new(receiver) }
@@ -106,32 +110,33 @@ impl<T> Default for Queue<T> {
 /// Why the list cannot be read or written now. A write may have been applied; repeating it changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the suppression list is not available: {0}")]
-pub struct ListError(String);
+pub struct SuppressionError(String);
 
-impl ListError {
-    fn of(cause: impl std::fmt::Display) -> Self {
+impl SuppressionError {
+    fn new(cause: impl std::fmt::Display) -> Self {
         Self(format!("{cause}"))
     }
 }
 
-impl From<ListError> for ClusterError {
-    fn from(error: ListError) -> Self {
+impl From<SuppressionError> for ClusterError {
+    fn from(error: SuppressionError) -> Self {
         Self::Unavailable { reason: error.to_string() }
     }
 }
 
-/// Makes the keys of the list's rows. Its secret is derived from the cluster's key of links, which every backup has.
+/// Computes the keys of the list's rows as HMACs. Its secret is derived from the cluster's link signing key, which
+/// every backup includes.
 #[derive(Clone)]
-pub struct Hasher(hmac::Key);
+pub struct ListHasher(hmac::Key);
 
-impl Hasher {
+impl ListHasher {
     /// Derives the hash key from the cluster's link key.
     pub fn new(key: &LinkKey) -> Self {
         let root = hmac::Key::new(hmac::HMAC_SHA256, &key.secret);
         Self(hmac::Key::new(hmac::HMAC_SHA256, hmac::sign(&root, b"suppression list").as_ref()))
     }
 
-    /// A phone number has the same key with and without its `+`.
+    /// Returns the key of an address. A phone number has the same key with and without its `+`.
     pub fn address(&self, kind: ChannelKind, text: &str) -> ListKey {
         let is_number = matches!(kind, ChannelKind::Sms | ChannelKind::Whatsapp);
         self.hash(&[kind.name(), if is_number { text.trim_start_matches('+') } else { text }])
@@ -159,11 +164,11 @@ impl Hasher {
         keys.into_iter().filter_map(|key| rows::record(records, key).transpose()).collect()
     }
 
-    /// What the list has about an address, and about the former addresses of the same person.
+    /// Reads the records of a recipient's current and former addresses.
     pub fn listed(
         &self,
         records: &dyn Records,
-        Addresses { own, former }: &Addresses,
+        RecipientAddresses { own, former }: &RecipientAddresses,
     ) -> Result<RecipientSuppressions, ReadRowError> {
         let mut listed = RecipientSuppressions::default();
         if let Some(own) = own {
@@ -175,8 +180,12 @@ impl Hasher {
         Ok(listed)
     }
 
-    /// The [tags](ListKey::tag) of all rows whose change can alter what is [listed](Self::listed) for these addresses.
-    pub fn tags(&self, records: &dyn Records, Addresses { own, former }: &Addresses) -> Result<Vec<u32>, ReadRowError> {
+    /// Returns the [tags](ListKey::tag) (shortened keys) of all rows that can affect the result of [`Self::listed`].
+    pub fn tags(
+        &self,
+        records: &dyn Records,
+        RecipientAddresses { own, former }: &RecipientAddresses,
+    ) -> Result<Vec<u32>, ReadRowError> {
         let mut keys = Vec::new();
         for destination in own.iter().chain(former.iter().map(|(destination, _)| destination)) {
             keys.extend(self.keys(records, destination)?);
@@ -233,80 +242,89 @@ impl SuppressionList {
         })
     }
 
-    /// Whether the cluster has the list, or is about to found it.
+    /// Returns whether the cluster's data format has the list. Its Raft group may not have been created yet.
     pub fn exists(&self) -> bool {
         self.system.topology().format() >= Some(DataFormat::SUPPRESSION_LIST)
     }
 
-    /// The replica here, if it runs.
+    /// Returns the local replica, if it has started.
     pub fn group(&self) -> Option<GroupHandle> {
         self.group.borrow().clone()
     }
 
-    /// Fails until the cluster has a link key.
-    pub fn hasher(&self) -> Result<Hasher, ListError> {
+    /// Returns the hasher for row keys. Fails until the cluster has a link signing key.
+    pub fn hasher(&self) -> Result<ListHasher, SuppressionError> {
         self.system
             .topology()
             .link_key
             .as_ref()
-            .map(Hasher::new)
-            .ok_or_else(|| ListError::of("the cluster has no signing key yet"))
+            .map(ListHasher::new)
+            .ok_or_else(|| SuppressionError::new("the cluster has no signing key yet"))
     }
 
-    /// Where a message to that address goes, for a customer with those traits.
-    pub fn destination(&self, kind: ChannelKind, written: &str, traits: &Fields) -> Option<DestinationAddress> {
-        destination::from_address(kind, written, traits, self.default_country.as_deref())
+    /// Normalises an address for a customer with these traits. Returns `None` if it is not a valid address.
+    pub fn destination(&self, kind: ChannelKind, address: &str, traits: &Fields) -> Option<DestinationAddress> {
+        destination::from_address(kind, address, traits, self.default_country.as_deref())
     }
 
-    /// An address on a type of channel, with the other addresses that its holder has had.
-    pub fn addresses(&self, kind: ChannelKind, own: Option<DestinationAddress>, holder: Option<&Profile>) -> Addresses {
+    /// Combines the address `own` with the former addresses that `holder` has had on this type of channel.
+    pub fn addresses(
+        &self,
+        kind: ChannelKind,
+        own: Option<DestinationAddress>,
+        holder: Option<&Profile>,
+    ) -> RecipientAddresses {
         let mut former = holder.map_or_else(Vec::new, |profile| {
             destination::from_former_addresses(kind, profile, self.default_country.as_deref())
         });
         former.retain(|(former, _)| own.as_ref().is_none_or(|own| own.address != former.address));
-        Addresses { own, former }
+        RecipientAddresses { own, former }
     }
 
-    /// The same for a customer's address on a channel.
-    pub fn addresses_of(&self, channel: &Channel, profile: &Profile) -> Addresses {
+    /// Returns a customer's current and former addresses on a channel.
+    pub fn addresses_of(&self, channel: &Channel, profile: &Profile) -> RecipientAddresses {
         self.addresses(channel.kind, self.destination_of(channel, profile), Some(profile))
     }
 
-    /// Where a channel reaches a customer.
+    /// Returns a customer's normalised address on a channel.
     pub fn destination_of(&self, channel: &Channel, profile: &Profile) -> Option<DestinationAddress> {
         destination::from_profile(channel, profile, self.default_country.as_deref())
     }
 
-    /// What this node's copy has about each recipient.
-    pub async fn listed(&self, recipients: Vec<Addresses>) -> Result<Vec<RecipientSuppressions>, ListError> {
+    /// Reads each recipient's records from the local copy.
+    pub async fn listed(
+        &self,
+        recipients: Vec<RecipientAddresses>,
+    ) -> Result<Vec<RecipientSuppressions>, SuppressionError> {
         if !self.exists() || recipients.is_empty() {
             return Ok(vec![RecipientSuppressions::default(); recipients.len()]);
         }
-        self.read(move |records, hasher| recipients.iter().map(|one| hasher.listed(records, one)).collect()).await
+        self.read(move |records, hasher| recipients.iter().map(|addresses| hasher.listed(records, addresses)).collect())
+            .await
     }
 
-    /// Reads this node's copy as it is. For everything that was acknowledged, [catch up](Self::catch_up) first.
+    /// Reads the local copy, which may be stale. To see all acknowledged writes, [catch up](Self::catch_up) first.
     pub async fn read<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records, &Hasher) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<T, ListError> {
-        let group = self.running().await?;
+        read: impl FnOnce(&dyn Records, &ListHasher) -> Result<T, ReadRowError> + Send + 'static,
+    ) -> Result<T, SuppressionError> {
+        let group = self.wait_for_group().await?;
         let hasher = self.hasher()?;
         read_rows(Arc::new(group), move |records| read(records, &hasher))
             .await
-            .map_err(ListError::of)?
-            .map_err(ListError::of)
+            .map_err(SuppressionError::new)?
+            .map_err(SuppressionError::new)
     }
 
-    /// What this node's copy holds for an address in its canonical form.
-    pub async fn record(&self, address: CanonicalAddress) -> Result<SuppressionRecord, ListError> {
+    /// Reads an address's record from the local copy. The record is empty if the address is not listed.
+    pub async fn record(&self, address: CanonicalAddress) -> Result<SuppressionRecord, SuppressionError> {
         let record =
             self.read(move |records, hasher| rows::record(records, hasher.address(address.kind, &address.text)));
         Ok(record.await?.unwrap_or_default())
     }
 }
 
-/// The id of a statement that cannot be delivered again.
-pub fn new_id() -> String {
+/// Generates a random id, for a statement that is never redelivered and so needs no deduplication.
+pub fn new_statement_id() -> String {
     uuid::Uuid::new_v4().simple().to_string()
 }

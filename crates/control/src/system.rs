@@ -1,18 +1,18 @@
-//! The system group: who the cluster is, where its shards are, and its documents.
+//! The system group: the Raft group that stores the cluster's identity, members, shard placement and documents.
 //!
-//! Every node holds a replica of it and reads its own rows. Only its leader writes, one batch at a time, and each batch
-//! follows from rows that the leader has applied: there is one [`Writer`].
+//! Every node has a replica and reads from it locally. Only the leader writes, through a single [`GroupWriter`], so
+//! each batch is based on rows that the leader has applied.
 
 mod addresses;
 pub mod audit;
-pub mod founding;
+pub mod initialisation;
 pub(crate) mod joining;
 pub mod observing;
-pub mod placing;
 pub mod reconcile;
 mod recording;
-mod seats;
+mod replicas;
 pub mod topology;
+pub mod update;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -35,11 +35,11 @@ use tokio::time::Instant;
 use self::observing::LocalNode;
 use self::topology::Topology;
 use crate::peer_watch::PeerWatch;
-use crate::sole_writer::{SoleWriter, Writer};
+use crate::sole_writer::{GroupWriter, SoleWriter};
 
-pub use crate::sole_writer::WriteError;
+pub use crate::sole_writer::GroupWriteError;
 
-/// This node's part in the system group.
+/// This node's handle to the system group.
 pub struct SystemGroup {
     group: GroupHandle,
     replica: Arc<dyn Replica>,
@@ -48,28 +48,28 @@ pub struct SystemGroup {
     local: LocalNode,
     peers: Arc<PeerWatch>,
     topology: watch::Sender<Arc<Topology>>,
-    /// Held from reading the topology to telling it, so that an older one never follows a newer one.
+    /// Locked from reading the topology until publishing it, so that an older one never replaces a newer one.
     refreshing: Mutex<()>,
     writer: SoleWriter,
     /// The last term in which this node led.
-    term: std::sync::Mutex<Option<Term>>,
-    /// Another node said that this one was removed: its own rows end before that if it was away.
+    term: std::sync::Mutex<Option<LeaderTerm>>,
+    /// Whether a peer has reported that this node was removed. A node that was down never replicates its own removal.
     removed: AtomicBool,
-    /// When this node last audited each paged action.
+    /// When this node last audited each paginated export, by `[caller, action, subject]`.
     paged_actions: std::sync::Mutex<BTreeMap<[String; 3], Instant>>,
 }
 
 /// A term in which this node leads the group.
 #[derive(Debug, Clone, Copy)]
-struct Term {
+struct LeaderTerm {
     number: u64,
     since: Instant,
 }
 
-impl Term {
-    /// The term with this number. Each begins anew, also if leadership was lost and won again between two looks: no node was heard in it
-    /// yet.
-    fn numbered(before: Option<Self>, number: u64) -> Self {
+impl LeaderTerm {
+    /// Returns `before` if it has this number, and otherwise a term that starts now. The time restarts even if
+    /// leadership was lost and regained between two calls, because no peer has responded in the new term yet.
+    fn continue_or_start(before: Option<Self>, number: u64) -> Self {
         before.filter(|term| term.number == number).unwrap_or_else(|| Self { number, since: Instant::now() })
     }
 }
@@ -77,8 +77,8 @@ impl Term {
 /// The rows of the system group cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot read the system group's data: {reason}")]
-pub struct SystemRowsError {
-    /// Why.
+pub struct SystemReadError {
+    /// The underlying error.
     pub(crate) reason: String,
 }
 
@@ -105,12 +105,12 @@ impl SystemGroup {
         })
     }
 
-    /// The group itself.
+    /// Returns the underlying Raft group.
     pub fn group(&self) -> &GroupHandle {
         &self.group
     }
 
-    /// Its replica here.
+    /// Returns the local replica.
     pub fn replica(&self) -> Arc<dyn Replica> {
         Arc::clone(&self.replica)
     }
@@ -120,19 +120,19 @@ impl SystemGroup {
         self.node
     }
 
-    /// Notes that this node belongs to the cluster no more.
-    pub fn note_removed(&self) {
+    /// Records that this node was removed from the cluster.
+    pub fn mark_removed(&self) {
         if !self.removed.swap(true, Ordering::Relaxed) {
             tracing::error!("this node was removed from the cluster: stop it");
         }
     }
 
-    /// Whether this node was removed from the cluster: nobody tells it any more what happens there.
+    /// Returns whether this node was removed from the cluster, and so no longer receives updates.
     pub fn is_removed(&self) -> bool {
         self.removed.load(Ordering::Relaxed) || self.topology.borrow().was_removed(self.node)
     }
 
-    /// The node that leads the group, if one is heard here.
+    /// Returns the group's leader, if this node is in contact with one.
     pub fn leader(&self) -> Option<NodeId> {
         if !self.group.has_quorum() {
             return None;
@@ -144,63 +144,65 @@ impl SystemGroup {
         }
     }
 
-    /// The term in which this node leads, and for how long it has.
-    pub fn led(&self) -> Option<(u64, Duration)> {
+    /// Returns the Raft term and how long this node has led in it, or `None` if it is not the leader.
+    pub fn leader_term(&self) -> Option<(u64, Duration)> {
         let GroupLeadership::Leading { term: number } = *self.group.leadership().borrow() else { return None };
         let mut last = self.term.lock().unwrap_or_else(PoisonError::into_inner);
-        let term = Term::numbered(last.take(), number);
+        let term = LeaderTerm::continue_or_start(last.take(), number);
         *last = Some(term);
         Some((number, term.since.elapsed()))
     }
 
-    /// For how long this leader has not heard each other node. One that it never heard has been silent since it leads, or since that
-    /// node joined.
+    /// Returns the time since each peer last responded to this leader. For a peer that never has, counts from the start
+    /// of the term or from its join, whichever is later. Empty on a follower.
     pub(crate) fn silence(&self, topology: &Topology) -> BTreeMap<NodeId, Duration> {
-        let Some((_, led_for)) = self.led() else { return BTreeMap::new() };
+        let Some((_, led_for)) = self.leader_term() else { return BTreeMap::new() };
         let silence = self.group.time_since_contact();
         let now = self.now();
         let silence_of = |node: &NodeRecord| {
-            let heard = silence.get(&node.system_replica).copied().flatten();
-            heard.unwrap_or_else(|| led_for.min(now.duration_since(node.joined_at).unsigned_abs()))
+            let since_response = silence.get(&node.system_replica).copied().flatten();
+            since_response.unwrap_or_else(|| led_for.min(now.duration_since(node.joined_at).unsigned_abs()))
         };
         let others = topology.nodes.values().filter(|node| node.node != self.node);
         others.map(|node| (node.node, silence_of(node))).collect()
     }
 
-    /// The nodes that are away, as far as this leader hears: others have been elected for what they led, or could have been.
-    pub fn away(&self, topology: &Topology) -> BTreeSet<NodeId> {
+    /// Returns the peers that have not responded to this leader for two election timeouts, which is long enough for
+    /// their shards to elect other leaders. Empty on a follower.
+    pub fn silent_nodes(&self, topology: &Topology) -> BTreeSet<NodeId> {
         let allowed = 2 * self.group.election_timeout();
         self.silence(topology).into_iter().filter(|(_, silence)| *silence >= allowed).map(|(node, _)| node).collect()
     }
 
-    /// The instant with which changes of places are written.
+    /// Returns the wall time, with which cluster changes are timestamped.
     pub fn now(&self) -> Timestamp {
         self.clock.wall_now()
     }
 
-    /// Becomes the writer, if this node leads: everything that was written before is applied here.
-    pub async fn writer(&self) -> Result<Writer<'_>, WriteError> {
+    /// Acquires the writer, if this node leads. On return, all earlier writes are applied on this node.
+    pub async fn writer(&self) -> Result<GroupWriter<'_>, GroupWriteError> {
         self.writer.lock().await
     }
 
-    /// Reads rows as they are applied here.
+    /// Reads the local replica, which may be stale.
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn baton_ports::record_store::Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<T, SystemRowsError> {
-        let failed = |reason: String| SystemRowsError { reason };
-        let found = read_rows(self.replica(), read).await.map_err(|error| failed(error.to_string()))?;
-        found.map_err(|error| failed(error.to_string()))
+    ) -> Result<T, SystemReadError> {
+        let failed = |reason: String| SystemReadError { reason };
+        let result = read_rows(self.replica(), read).await.map_err(|error| failed(error.to_string()))?;
+        result.map_err(|error| failed(error.to_string()))
     }
 }
 
 impl SystemGroup {
-    /// What all nodes read.
+    /// Returns the cluster's data format, which all nodes support.
     pub fn format(&self) -> DataFormat {
         self.topology().format().unwrap_or(DataFormat::OLDEST)
     }
 
-    /// Whether all nodes read what is about to be written.
+    /// Checks that the cluster's data format is at least `needed`, so that all nodes can read what is about to be
+    /// written.
     pub fn check_format(&self, needed: DataFormat) -> Result<(), AskError> {
         if self.topology().format().is_some_and(|format| format >= needed) {
             return Ok(());
@@ -222,10 +224,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leadership_that_was_lost_and_won_again_begins_anew() {
+    fn new_term_resets_the_leadership_start_time() {
         let long_ago = Instant::now().checked_sub(Duration::from_mins(1)).unwrap();
-        let term = Some(Term { number: 4, since: long_ago });
-        assert_eq!(Term::numbered(term, 4).since, long_ago);
-        assert!(Term::numbered(term, 6).since > long_ago);
+        let term = Some(LeaderTerm { number: 4, since: long_ago });
+        assert_eq!(LeaderTerm::continue_or_start(term, 4).since, long_ago);
+        assert!(LeaderTerm::continue_or_start(term, 6).since > long_ago);
     }
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_control::definitions::DefinitionStore;
-use baton_control::suppression::{ListError, Refusal, SuppressionList};
+use baton_control::suppression::{ScreeningRefusal, SuppressionError, SuppressionList};
 use baton_model::queue::DeliveryRoute;
 use baton_model::reason::Reason;
 use baton_model::send::MessageStatus;
@@ -67,7 +67,7 @@ impl Courier for NodeCourier {
         let this = self.clone();
         let admit = async move {
             let CourierParts { providers, list, .. } = &*this.0;
-            if timeout(patience, list.until_allows(route.category)).await.is_err() {
+            if timeout(patience, list.wait_until_allowed(route.category)).await.is_err() {
                 return Vec::new();
             }
             if this.0.kind(&route.channel) == Some(ChannelKind::Inbox) {
@@ -85,7 +85,7 @@ impl Courier for NodeCourier {
         if list.allows(route.category) {
             obstacle
         } else {
-            Obstacle { reason: list.why_not_current().to_owned(), ..obstacle }
+            Obstacle { reason: list.staleness_reason().to_owned(), ..obstacle }
         }
     }
 
@@ -121,8 +121,8 @@ impl Admission for NodeAdmission {
             let library = parts.definitions.newest();
             match parts.list.screen(&mut delivery, screening, &library.current().taxonomy).await {
                 Ok(()) => {}
-                Err(Refusal::Later(reason)) => return later(reason),
-                Err(Refusal::Never(reason)) => return Err(reason),
+                Err(ScreeningRefusal::Later(reason)) => return later(reason),
+                Err(ScreeningRefusal::Never(reason)) => return Err(reason),
             }
             if address.as_ref().is_some_and(is_national) {
                 parts.providers.national_numbers.note(parts.providers.clock.machine_now());
@@ -178,7 +178,7 @@ impl CourierParts {
         &self,
         bounce: Option<SuppressionStatement>,
         token: Option<String>,
-    ) -> Result<(), ListError> {
+    ) -> Result<(), SuppressionError> {
         let hasher = self.list.hasher()?;
         let forgotten = token.map(|token| token_deletion(hasher.token(&token)).into());
         self.list

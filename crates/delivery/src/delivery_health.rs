@@ -39,7 +39,7 @@ impl ProviderHealth {
     /// What makes this node unhealthy.
     pub fn problems(&self, list: &SuppressionList) -> Vec<String> {
         let age = list.age();
-        let unconfirmed = (age > UNCONFIRMED_MAX).then(|| format!("{} (for {})", list.why_not_current(), words(age)));
+        let unconfirmed = (age > UNCONFIRMED_MAX).then(|| format!("{} (for {})", list.staleness_reason(), words(age)));
         let refusing = self.refusing().into_iter().map(|(provider, (answer, count))| {
             format!(
                 "provider {provider} has refused {count} messages in a row and accepted none; last response: {answer}"

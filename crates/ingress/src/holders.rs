@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_api::customers::addresses::Holders;
 use baton_api::own_calls::{KnownCustomer, OwnCallError, OwnCalls};
 use baton_control::definitions::DefinitionStore;
-use baton_control::suppression::{CustomerNotice, ListError, SuppressionList};
+use baton_control::suppression::{CustomerNotice, SuppressionError, SuppressionList};
 use baton_governance::destination;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::event::{Event, EventKind};
@@ -25,7 +25,7 @@ const CALL_MAX: Duration = Duration::from_secs(3);
 
 /// Tells customers of the changes that concern them, until the node stops.
 pub async fn keep_telling(list: Arc<SuppressionList>, calls: OwnCalls, definitions: Arc<DefinitionStore>) {
-    list.keep_telling(|notice| deliver(&list, notice, &calls, &definitions)).await;
+    list.run_notices(|notice| deliver(&list, notice, &calls, &definitions)).await;
 }
 
 /// Who loses a token that was registered at `at`, and when. The list knows only when its owner first registered it, so a late event of
@@ -39,7 +39,7 @@ async fn loser(
 ) -> Result<(CustomerId, Timestamp), OwnCallError> {
     let KnownCustomer { devices, .. } = retry(|| calls.customer(&former, CALL_MAX)).await?;
     let Some(&seen_at) = devices.get(token).filter(|seen_at| **seen_at > at) else { return Ok((former, at)) };
-    let failed = |error: ListError| OwnCallError { reason: error.to_string() };
+    let failed = |error: SuppressionError| OwnCallError { reason: error.to_string() };
     let claim = SuppressionChange::Claim(
         list.hasher().map_err(failed)?.token(token),
         TokenOwner { customer: former.clone(), at: seen_at },

@@ -84,8 +84,9 @@ async fn question_of(
     message: &SentMessage,
 ) -> Result<Option<SurveyQuestion>, OwnCallError> {
     let SentMessage { version, journey, step, .. } = message.clone();
-    let found = definitions
-        .blocking(move |library, _| Ok(library.message_step(version, &journey, &step).and_then(|it| it.ask.clone())));
+    let found = definitions.run_blocking(move |library, _| {
+        Ok(library.message_step(version, &journey, &step).and_then(|it| it.ask.clone()))
+    });
     found.await.map_err(|error| OwnCallError { reason: error.to_string() })
 }
 

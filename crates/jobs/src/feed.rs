@@ -93,7 +93,7 @@ impl Feed {
 
     async fn write_list(&self, writes: Vec<RowWrite>) -> Result<(), ClusterError> {
         if !writes.is_empty() {
-            self.list.write_here(writes.into_iter().map(Into::into).collect()).await?;
+            self.list.write_as_leader(writes.into_iter().map(Into::into).collect()).await?;
         }
         Ok(())
     }

@@ -13,8 +13,8 @@ mod waiting;
 use std::sync::Arc;
 
 use baton_config::Config;
-use baton_control::membership::bootstrap::{advice, check_joining, found, join};
-use baton_control::membership::identity::Identity;
+use baton_control::membership::bootstrap::{advice, check_join_config, initialise, join};
+use baton_control::membership::identity::NodeIdentity;
 use baton_model::format::DataFormat;
 use baton_net::Certificates;
 use baton_ports::readiness::Obstacle;
@@ -39,8 +39,8 @@ pub(crate) async fn identity(
     config: &Config,
     birth: Birth,
     certificates: Option<&Arc<Certificates>>,
-) -> Result<Identity, StartError> {
-    if let Some(identity) = Identity::read(&config.storage.dir)? {
+) -> Result<NodeIdentity, StartError> {
+    if let Some(identity) = NodeIdentity::read(&config.storage.dir)? {
         check_born(config, &identity)?;
         return Ok(identity);
     }
@@ -48,7 +48,9 @@ pub(crate) async fn identity(
         check_founding(config)?;
     }
     match birth {
-        Birth::Alone => Ok(found(config, &BootstrapRequest { nodes: 1, cluster: None, by: BY_ITSELF.to_owned() })?.0),
+        Birth::Alone => {
+            Ok(initialise(config, &BootstrapRequest { nodes: 1, cluster: None, by: BY_ITSELF.to_owned() })?.0)
+        }
         Birth::AsConfigured if config.cluster.join_token.is_some() => {
             let detail = format!(
                 "this node is joining its cluster, but no seed has accepted it yet: {} (cluster.seeds). {}",
@@ -65,16 +67,16 @@ pub(crate) async fn identity(
 
 /// Refuses what [`identity`] would refuse of a configuration.
 pub(crate) fn check(config: &Config) -> Result<(), StartError> {
-    match Identity::read(&config.storage.dir) {
+    match NodeIdentity::read(&config.storage.dir) {
         Ok(Some(identity)) => check_born(config, &identity),
         // Whether a disk can be used shows where the node runs, which may be elsewhere.
-        Ok(None) | Err(_) if config.cluster.join_token.is_some() => Ok(check_joining(&config.cluster)?),
+        Ok(None) | Err(_) if config.cluster.join_token.is_some() => Ok(check_join_config(&config.cluster)?),
         Ok(None) => check_founding(config),
         Err(_) => Ok(()),
     }
 }
 
-fn check_born(config: &Config, identity: &Identity) -> Result<(), StartError> {
+fn check_born(config: &Config, identity: &NodeIdentity) -> Result<(), StartError> {
     identity.check(&config.cluster)?;
     if identity.closed && !config.tls.is_on() { Err(StartError::NoCertificate) } else { Ok(()) }
 }

@@ -14,7 +14,7 @@ mod timed_disk;
 
 use std::sync::Arc;
 
-use baton_control::access::Guard;
+use baton_control::access::NodeGatekeeper;
 use baton_http::HttpEntrance;
 
 pub use birth::Birth;
@@ -22,6 +22,6 @@ pub use node::Node;
 pub use start_error::StartError;
 
 /// Has the HTTP servers admit callers as the gRPC server does.
-fn http_entrance(guard: &Arc<Guard>) -> HttpEntrance {
+fn http_entrance(guard: &Arc<NodeGatekeeper>) -> HttpEntrance {
     HttpEntrance { gatekeeper: Arc::clone(guard) as _, certificates: guard.certificates.clone() }
 }

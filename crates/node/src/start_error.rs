@@ -26,10 +26,10 @@ pub enum StartError {
     },
     /// The disk is older than others remember it.
     #[error(transparent)]
-    Incarnations(#[from] baton_control::membership::incarnations::BeginError),
+    Incarnations(#[from] baton_control::membership::incarnations::IncarnationError),
     /// The other nodes write what this one does not read.
     #[error(transparent)]
-    Format(#[from] baton_control::controller::upgrade::FormatError),
+    Format(#[from] baton_control::controller::upgrade::UnsupportedFormatError),
     /// The section `archive` is invalid.
     #[error("{0}")]
     Archive(String),
@@ -91,7 +91,7 @@ pub enum StartError {
     Provider(#[from] ProviderError),
     /// A connection to a broker cannot be used.
     #[error(transparent)]
-    Connection(#[from] baton_control::source_credentials::ConnectionError),
+    Connection(#[from] baton_control::source_credentials::SourceConnectionError),
     /// The gRPC address cannot be used.
     #[error(transparent)]
     Rpc(#[from] baton_rpc::server::RpcServerError),
@@ -124,16 +124,16 @@ pub enum StartError {
     Join(BootstrapError),
     /// What the disk says of the cluster cannot be read.
     #[error(transparent)]
-    System(#[from] baton_control::system::SystemRowsError),
+    System(#[from] baton_control::system::SystemReadError),
 }
 
 impl From<BootstrapError> for StartError {
     /// Problems with the disk get the same advice whenever they occur.
     fn from(error: BootstrapError) -> Self {
         match error {
-            BootstrapError::Folder { folder, source } => Self::Folder { folder, source },
+            BootstrapError::Directory { folder, source } => Self::Folder { folder, source },
             BootstrapError::Identity(error) => Self::Identity(error),
-            BootstrapError::Unfit { .. } | BootstrapError::Refused { .. } => Self::Join(error),
+            BootstrapError::InvalidConfig { .. } | BootstrapError::Refused { .. } => Self::Join(error),
         }
     }
 }

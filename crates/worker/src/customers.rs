@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_actors::CommandError;
 use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::definitions::DefinitionStore;
-use baton_control::settings::SettingsKeeper;
+use baton_control::settings::SettingsUpdater;
 use baton_control::system::SystemGroup;
 use baton_customer::{CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings};
 use baton_journey::library::Library;
@@ -87,7 +87,7 @@ pub struct LocalCustomers {
     /// The documents under which they decide.
     pub definitions: Arc<DefinitionStore>,
     /// The settings under which they decide.
-    pub settings: Arc<SettingsKeeper>,
+    pub settings: Arc<SettingsUpdater>,
     /// The clock by which they decide.
     pub clock: Arc<dyn Clock>,
     /// Commands are refused while the disk is almost full.

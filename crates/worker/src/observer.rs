@@ -81,7 +81,7 @@ impl ActorObserver for ShardObserver {
     }
 
     fn rule_failed(&self, document: &str, customer: &CustomerId) {
-        self.rules.note(document, customer);
+        self.rules.record_failure(document, customer);
     }
 
     fn erased(&self, is_expiry: bool) {

@@ -153,7 +153,8 @@ impl Scrubber {
         {
             return;
         }
-        let is_here = |shard: &ShardId| topology.replica_on(*shard, node).or(topology.joining(*shard, node)).is_some();
+        let is_here =
+            |shard: &ShardId| topology.replica_on(*shard, node).or(topology.incoming_replica(*shard, node)).is_some();
         let applied = self.has_applied(scrub.id, topology.shards.keys().copied().filter(is_here).collect()).await;
         self.progress().obstacle = applied.clone().err();
         if applied.is_err() {
@@ -178,7 +179,7 @@ impl Scrubber {
         let on_disk = spawn_blocking(move || records.active_generations()).await.map_err(|error| error.to_string())?;
         here.extend(on_disk.map_err(|error| error.to_string())?.iter().filter_map(|taken| shard_of(taken.group)));
         for shard in here {
-            if let Some(split) = self.customers.system.topology().split_into(shard) {
+            if let Some(split) = self.customers.system.topology().split_creating(shard) {
                 return Err(format!("waiting for the split of shard {} to end", split.shard));
             }
             let behind = || format!("waiting for its replica of shard {shard} to catch up");

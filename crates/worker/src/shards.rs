@@ -18,7 +18,7 @@ use baton_control::load::LoadMeters;
 use baton_control::rule_health::FailingRules;
 use baton_control::suppression::LedReplicas;
 use baton_control::system::SystemGroup;
-use baton_control::system::reconcile::member_of;
+use baton_control::system::reconcile::raft_member;
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::observed::RaftGroup;
@@ -214,7 +214,7 @@ impl Shards {
         for record in topology.shards.values().chain(topology.running_splits().flat_map(SplitRecord::children)) {
             let shard = record.shard;
             let node = self.node;
-            let replica = topology.replica_on(shard, node).or_else(|| topology.joining(shard, node));
+            let replica = topology.replica_on(shard, node).or_else(|| topology.incoming_replica(shard, node));
             // After a crash, the topology can be older than the replica on disk.
             let is_superseded =
                 taken.iter().any(|stored| stored.group == group_of(shard) && Some(stored.replica) > replica);
@@ -246,7 +246,7 @@ impl Shards {
         if let Some(rebuild) = topology.rebuilds.get(&shard).filter(|rebuild| rebuild.survivor.replica == replica)
             && let Some(node) = topology.nodes.get(&self.node)
         {
-            self.groups.rebuild(group_of(shard), rebuild.replica, member_of(node), &self.records).await?;
+            self.groups.rebuild(group_of(shard), rebuild.replica, raft_member(node), &self.records).await?;
             tracing::warn!(%shard, %replica, "rebuilt a shard from this node's replica");
             return Ok(());
         }
@@ -261,11 +261,11 @@ impl Shards {
 
     async fn start(&self, record: &ShardRecord, replica: ReplicaId, topology: &Topology) -> Result<(), ReplicaError> {
         let shard = record.shard;
-        let member = |node| topology.nodes.get(&node).map(member_of);
+        let member = |node| topology.nodes.get(&node).map(raft_member);
         let members =
             record.replicas.iter().filter_map(|placed| Some((placed.replica, member(placed.node)?))).collect();
         let first = record.replicas.first().map_or(replica, |placed| placed.replica);
-        let founds = topology.is_as_born(shard) && topology.replica_on(shard, self.node) == Some(replica);
+        let founds = topology.has_initial_replicas(shard) && topology.replica_on(shard, self.node) == Some(replica);
         let beginning = if founds {
             ReplicaStartMode::Bootstrap { members, first_candidate: first }
         } else {

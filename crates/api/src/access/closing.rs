@@ -4,10 +4,10 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::access::Guard;
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
+use baton_control::access::NodeGatekeeper;
+use baton_control::system::audit::AuditedCall;
 use baton_control::system::topology::Topology;
+use baton_control::system::update::TopologyUpdate;
 use baton_model::access::Role;
 use baton_model::format::DataFormat;
 use baton_net::PeerTls;
@@ -56,7 +56,7 @@ impl KeyStore {
         if request.dry_run || !found.is_empty() {
             return Ok(pb::Closing { closed: false, obstacles: found, callers });
         }
-        let close = |placing: &mut Placing| {
+        let close = |placing: &mut TopologyUpdate| {
             // A node may have joined meanwhile, or the admin's key be gone.
             if let Some(reason) = obstacles(&self.guard, &placing.topology, &reports, now).into_iter().next() {
                 return Err(ClusterError::Refused { reason });
@@ -66,7 +66,7 @@ impl KeyStore {
                 Ok(())
             })
         };
-        self.system.administer(Call::new("close", by), close).await?;
+        self.system.administer(AuditedCall::new("close", by), close).await?;
         self.spread().await;
         Ok(pb::Closing { closed: true, obstacles: Vec::new(), callers })
     }
@@ -91,7 +91,7 @@ impl KeyStore {
 }
 
 /// What would lock a node or the admins out.
-fn obstacles(guard: &Guard, topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<String> {
+fn obstacles(guard: &NodeGatekeeper, topology: &Topology, reports: &Reports, now: Timestamp) -> Vec<String> {
     let mut found = Vec::new();
     if topology.format() < Some(DataFormat::KEYS) {
         found.push(format!(

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::access::Guard;
+use baton_control::access::NodeGatekeeper;
 use baton_control::system::SystemGroup;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::access::{Keyring, KeyringError};
 use baton_model::ids::NodeId;
 use baton_model::time::to_millis;
@@ -33,7 +33,7 @@ pub(super) type Reports = BTreeMap<NodeId, Result<AccessReport, String>>;
 /// Changes the keyring, and knows how it is used.
 pub(crate) struct KeyStore {
     pub(crate) system: Arc<SystemGroup>,
-    pub(crate) guard: Arc<Guard>,
+    pub(crate) guard: Arc<NodeGatekeeper>,
     pub(crate) peers: PeerChannels,
 }
 
@@ -45,8 +45,8 @@ impl KeyStore {
         let mut usage = self.guard.usage();
         AccessReport {
             keyring_version: topology.keyring.version,
-            keys_last_used: usage.uses(&self.guard.all_keys(&topology)),
-            callers: usage.open_callers(self.system.node()),
+            keys_last_used: usage.last_used(&self.guard.all_keys(&topology)),
+            callers: usage.unsecured_callers(self.system.node()),
             nodes: topology.nodes.values().map(|node| (node.node, node.peer_address.clone())).collect(),
             obstacles,
         }
@@ -98,7 +98,7 @@ impl KeyStore {
 
     pub(crate) async fn change<T: Send>(
         &self,
-        call: Call,
+        call: AuditedCall,
         change: impl FnOnce(&mut Keyring) -> Result<T, KeyringError> + Send,
     ) -> Result<T, ClusterError> {
         let changed = self.system.administer(call, |placing| placing.change_keyring(change)).await?;

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_control::suppression::Hasher;
+use baton_control::suppression::ListHasher;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, ShardId};
@@ -82,7 +82,7 @@ impl BackupService {
 impl Step {
     fn of(
         rows: &dyn Records,
-        hasher: &Hasher,
+        hasher: &ListHasher,
         tombstones: BTreeMap<ErasureId, Tombstone>,
         after: Option<&CustomerId>,
     ) -> Result<Self, ReadRowError> {

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use baton_control::suppression::{Hasher, statement_of_opt_out};
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
+use baton_control::suppression::{ListHasher, statement_from_opt_out};
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
 use baton_model::catch_up::RestoreState;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Seq, ShardId};
@@ -88,7 +88,9 @@ impl BackupService {
                 self.list.write(of_list.into_iter().map(Into::into).collect()).await?;
                 for some in opt_outs.chunks(OPT_OUTS_AT_ONCE) {
                     self.list
-                        .state(some.iter().map(|(number, said)| statement_of_opt_out(number, said.clone())).collect())
+                        .write_statements(
+                            some.iter().map(|(number, said)| statement_from_opt_out(number, said.clone())).collect(),
+                        )
                         .await?;
                 }
                 if piece.stage != Stage::Data {
@@ -154,17 +156,17 @@ impl BackupService {
     /// Links in messages that the cluster of the backup has sent are to work here. This one has no documents, so it has sent none.
     async fn restore_link_key(&self, piece: &Piece, link_key: LinkKey) -> Result<(), ClusterError> {
         if self.list.exists() && self.system.topology().link_key.as_ref() != Some(&link_key) {
-            self.rekey_list(Hasher::new(&link_key)).await?;
+            self.rekey_list(ListHasher::new(&link_key)).await?;
         }
-        let restore = |placing: &mut Placing| {
+        let restore = |placing: &mut TopologyUpdate| {
             placing.restore_link_key(link_key);
             Ok(())
         };
-        self.system.administer(Call::new(format!("restore {}", piece.backup), &piece.by), restore).await
+        self.system.administer(AuditedCall::new(format!("restore {}", piece.backup), &piece.by), restore).await
     }
 
     /// Moves the entries that were added before the restore, such as a STOP, to the keys that they have under the backup's secret.
-    async fn rekey_list(&self, hasher: Hasher) -> Result<(), ClusterError> {
+    async fn rekey_list(&self, hasher: ListHasher) -> Result<(), ClusterError> {
         self.list.catch_up().await?;
         let read = self.list.read(|records, _| {
             let rows = records.range(backed_up_rows()).take(REKEYED_MAX + 1).collect::<Result<Vec<_>, _>>()?;
@@ -204,8 +206,8 @@ impl BackupService {
         let version = if last.is_some() { piece.as_of.definitions_version } else { DefinitionsVersion(0) };
         if let Some(switches) = last {
             let now = self.clock.now();
-            let call = Call::new(format!("restore {}", piece.backup), &piece.by);
-            let restore = |placing: &mut Placing| {
+            let call = AuditedCall::new(format!("restore {}", piece.backup), &piece.by);
+            let restore = |placing: &mut TopologyUpdate| {
                 placing.end_restore(piece.cluster, piece.backup_at, &switches, now);
                 placing.restore_kill_switches(switches, now);
                 Ok(())
@@ -227,11 +229,11 @@ impl BackupService {
     /// Takes over the restore of the backed-up cluster, if the piece has it.
     async fn inherit_restoration(&self, piece: &Piece, backed_up: Option<RestoreState>) -> Result<(), ClusterError> {
         let Some(backed_up) = backed_up else { return Ok(()) };
-        let inherit = |placing: &mut Placing| {
+        let inherit = |placing: &mut TopologyUpdate| {
             placing.inherit_restoration(backed_up, piece.as_of.definitions_version);
             Ok(())
         };
-        self.system.administer(Call::new(format!("restore {}", piece.backup), &piece.by), inherit).await
+        self.system.administer(AuditedCall::new(format!("restore {}", piece.backup), &piece.by), inherit).await
     }
 
     /// Restores API keys and browser keys. The cluster keeps its own keys, and stays open or closed as it is.
@@ -246,7 +248,7 @@ impl BackupService {
             )));
         }
         backup.keys.retain(|name, _| piece.excluded_keys.iter().all(|excluded| excluded != name.as_str()));
-        let call = Call::new(format!("restore keys {}", piece.backup), &piece.by);
+        let call = AuditedCall::new(format!("restore keys {}", piece.backup), &piece.by);
         let keys = self.keys.change(call, |here| here.restore(&backup)).await?;
         let keys = keys.into_iter().map(|(old, new)| (old.to_string(), new.to_string())).collect();
         Ok(pb::RestorePieceResponse { keys, ..pb::RestorePieceResponse::default() })

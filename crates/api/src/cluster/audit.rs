@@ -17,7 +17,7 @@ impl ClusterService {
         let before = page::decode_numeric_token(AUDIT, &request.page_token)?;
         let size = page::size(request.page_size)?;
         // One more tells whether there is another page.
-        let mut entries = self.system.audit(before, size + 1).await.map_err(ClusterError::unavailable)?;
+        let mut entries = self.system.audit_entries(before, size + 1).await.map_err(ClusterError::unavailable)?;
         let more = entries.len() > size;
         entries.truncate(size);
         let entries = self.list.resolve(entries).await.map_err(ClusterError::from)?;

@@ -2,8 +2,8 @@
 
 use std::ops::RangeInclusive;
 
-use baton_control::system::audit::Call;
-use baton_control::system::placing::requests::BalancerRequest;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::requests::BalancerRequest;
 use baton_placement::balancer::{Balancer, Pause};
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{RequestError, invalid_field};
@@ -34,7 +34,7 @@ impl ClusterService {
             BalancerRequest::Resume => "resume-balancer",
             BalancerRequest::Throttle { .. } => "throttle",
         };
-        let call = Call::new(action, by);
+        let call = AuditedCall::new(action, by);
         Ok(to_pb(self.system.administer(call, |placing| Ok(placing.set_balancer(by.to_string(), request))).await?))
     }
 }

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use baton_control::suppression::SuppressionList;
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_customer::catch_up::{add_to_preview, is_behind};
 use baton_customer::{Customer, DecisionEnvironment, DeliveryPermit};
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, CatchUpPreview, OverdueMessages};
@@ -38,7 +38,7 @@ impl ClusterService {
         let failed_at = request::parse_optional_timestamp("failure_time", request.failure_time)?
             .ok_or_else(|| invalid_field("failure_time", "is required"))?;
         let finish = CatchUpFinish { at: self.clock.now(), drop_before: Some(failed_at) };
-        self.system.administer(Call::new("release", by), |placing| placing.release_restore(finish)).await?;
+        self.system.administer(AuditedCall::new("release", by), |placing| placing.release_restore(finish)).await?;
         Ok(pb::ReleaseRestoreResponse {})
     }
 

@@ -1,7 +1,7 @@
 //! What a node with an empty disk needs to join.
 
-use baton_control::membership::join_secrets::draw_token;
-use baton_control::system::audit::Call;
+use baton_control::membership::join_secrets::generate_token;
+use baton_control::system::audit::AuditedCall;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 
@@ -25,8 +25,8 @@ impl ClusterService {
     }
 
     pub(super) async fn renew_token(&self, by: &AuditActor) -> Result<pb::JoinToken, RpcError> {
-        let call = Call::new("token --renew", by);
-        let token = draw_token();
+        let call = AuditedCall::new("token --renew", by);
+        let token = generate_token();
         self.system.administer(call, |placing| placing.renew_join_token(&token)).await?;
         Ok(self.invitation(token.0))
     }

@@ -1,7 +1,7 @@
 //! Kill switches, which hold the messages and steps of a journey, of a channel or of everything.
 
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
 use baton_model::catch_up::CatchUpFinish;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::profile::SendingPause;
@@ -39,7 +39,7 @@ impl ClusterService {
         let owner = by.owner()?;
         let now = self.clock.now();
         let off = if on.is_some() { "" } else { " --off" };
-        let call = Call::new(format!("kill-switch {scope}{off}"), by);
+        let call = AuditedCall::new(format!("kill-switch {scope}{off}"), by);
         let hold = on.map(|(reason, duration)| SendingPause {
             by: owner,
             reason,
@@ -47,7 +47,7 @@ impl ClusterService {
             until: Some(saturating_add(now, duration)),
         });
         let unknown = self.unknown(&scope);
-        let turn = |placing: &mut Placing| {
+        let turn = |placing: &mut TopologyUpdate| {
             if let Some(reason) = unknown {
                 return Err(ClusterError::Refused { reason });
             }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use baton_control::controller::operations::Transfer;
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
-use baton_control::system::placing::requests::Drained;
+use baton_control::controller::operations::TransferStatus;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
+use baton_control::system::update::requests::DrainOutcome;
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::operation::{Operation, OperationId, Seat, Sending};
 use baton_ports::errors::ClusterError;
@@ -43,7 +43,7 @@ impl ClusterService {
         for operation in &mut operations {
             let id = OperationId(operation.id);
             if topology.splits.get(&id).is_none_or(|split| !split.state.is_over()) {
-                let (waits_for, transfer) = self.waits.of(id);
+                let (waits_for, transfer) = self.waits.get(id);
                 operation.waits_for = waits_for;
                 operation.transfer = transfer.map(transfer_to_pb);
             }
@@ -56,10 +56,11 @@ impl ClusterService {
         request: pb::DrainRequest,
         by: &AuditActor,
     ) -> Result<pb::DrainResponse, RpcError> {
-        let call = Call::new("drain", by);
+        let call = AuditedCall::new("drain", by);
         let node = node("node", request.node)?;
         let led = self.led_by(node);
-        let Drained { leaders, stay } = self.system.administer(call, |placing| placing.drain(node, &led)).await?;
+        let DrainOutcome { leaders, remaining: stay } =
+            self.system.administer(call, |placing| placing.drain(node, &led)).await?;
         let leads = leaders.into_iter().map(lead_to_pb);
         let stay = stay.into_iter().map(|shard| shard.0);
         Ok(pb::DrainResponse { leads: leads.collect(), stay: stay.collect() })
@@ -95,12 +96,12 @@ impl ClusterService {
             NodeDuty::Leaves => "decommission",
             NodeDuty::Gone => "remove",
         };
-        let decide = |placing: &mut Placing| match duty {
+        let decide = |placing: &mut TopologyUpdate| match duty {
             NodeDuty::Returns => placing.end_maintenance(node).map(|()| Vec::new()),
             NodeDuty::Serves => placing.recommission(node, by.as_str()).map(|()| Vec::new()),
             NodeDuty::Follows => placing.begin_maintenance(node, by.as_str(), &reason).map(|()| Vec::new()),
             NodeDuty::Leaves => placing.decommission(node, by.as_str(), &reason),
-            NodeDuty::Gone => placing.remove(node).map(|()| Vec::new()),
+            NodeDuty::Gone => placing.remove_node(node).map(|()| Vec::new()),
         };
         let is_removal = matches!(duty, NodeDuty::Gone);
         let behind = if is_removal { self.list.nodes_behind().await } else { Vec::new() };
@@ -111,11 +112,13 @@ impl ClusterService {
             return Err(ClusterError::Refused { reason }.into());
         }
         if dry_run {
-            return Ok(begun(self.system.place(|placing| decide(placing).inspect(|_| placing.forget())).await?));
+            return Ok(begun(
+                self.system.update_topology(|placing| decide(placing).inspect(|_| placing.discard_writes())).await?,
+            ));
         }
-        let operations = self.system.administer(Call::new(action, by), decide).await?;
+        let operations = self.system.administer(AuditedCall::new(action, by), decide).await?;
         if is_removal {
-            self.list.until_without(node).await;
+            self.list.wait_for_voter_removal(node).await;
         }
         Ok(begun(operations))
     }
@@ -135,8 +138,8 @@ pub(super) fn begun(operations: Vec<Operation>) -> pb::Operations {
     pb::Operations { operations: operations.collect() }
 }
 
-fn transfer_to_pb(transfer: Transfer) -> pb::Transfer {
-    let Transfer { sending: Sending { sent, total }, bytes_per_second } = transfer;
+fn transfer_to_pb(transfer: TransferStatus) -> pb::Transfer {
+    let TransferStatus { progress: Sending { sent, total }, bytes_per_second } = transfer;
     pb::Transfer { sent_bytes: sent, total_bytes: total, bytes_per_second }
 }
 

@@ -1,7 +1,7 @@
 //! Rebuilds a shard from its surviving replica, and releases it.
 
-use baton_control::system::audit::Call;
-use baton_control::system::placing::rebuilding::RebuildPlan;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::rebuilding::RebuildPlan;
 use baton_jobs::rebuilds::is_replay_pending;
 use baton_model::catch_up::CatchUpFinish;
 use baton_model::ids::ShardId;
@@ -24,14 +24,14 @@ impl ClusterService {
         let started = !request.confirmation.is_empty();
         self.system.poll_peers().await;
         let plan = if started {
-            let call = Call::new(format!("rebuild {shard}"), by);
+            let call = AuditedCall::new(format!("rebuild {shard}"), by);
             self.system
                 .administer(call, |placing| {
                     placing.rebuild(shard, &request.confirmation, self.clock.now(), by.as_str())
                 })
                 .await?
         } else {
-            self.system.place(|placing| placing.plan_rebuild(shard)).await?
+            self.system.update_topology(|placing| placing.plan_rebuild(shard)).await?
         };
         Ok(pb::ShardRebuild {
             survivor: plan.survivor.node.0,
@@ -58,7 +58,7 @@ impl ClusterService {
             return Err(ClusterError::unavailable(reason).into());
         }
         self.system
-            .administer(Call::new(format!("release {shard}"), by), |placing| placing.release(shard, finish))
+            .administer(AuditedCall::new(format!("release {shard}"), by), |placing| placing.release(shard, finish))
             .await?;
         Ok(pb::ReleaseShardResponse {})
     }

@@ -1,7 +1,7 @@
 //! Starts a scrub, and shows the state of the latest one.
 
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
 use baton_model::format::DataFormat;
 use baton_rpc::audit_actor::AuditActor;
 
@@ -15,10 +15,10 @@ use super::ClusterService;
 
 impl ClusterService {
     pub(super) async fn start_scrub_here(&self, by: &AuditActor) -> Result<pb::Scrub, RpcError> {
-        let call = Call::new("scrub", by);
+        let call = AuditedCall::new("scrub", by);
         let now = self.clock.now();
         self.system.check_format(DataFormat::ERASURES)?;
-        let start = |placing: &mut Placing| {
+        let start = |placing: &mut TopologyUpdate| {
             placing.start_scrub(now);
             Ok(to_pb(&placing.topology.scrubs, now).unwrap_or_default())
         };

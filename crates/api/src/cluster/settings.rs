@@ -1,7 +1,7 @@
 //! The settings that are equal on every node.
 
-use baton_control::system::audit::Call;
-use baton_control::system::placing::requests::SettingsChange;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::requests::SettingsChange;
 use baton_model::format::DataFormat;
 use baton_model::identity::MergeMode;
 use baton_ports::errors::ClusterError;
@@ -86,7 +86,7 @@ impl ClusterService {
         if change.merge.is_some() || change.merge_blocked_ids.is_some() {
             self.system.check_format(DataFormat::MERGES)?;
         }
-        let call = Call::new("settings", by);
+        let call = AuditedCall::new("settings", by);
         let definitions = &self.definitions;
         definitions.load().await.map_err(ClusterError::unavailable)?;
         let fits = |history| definitions.check_history(history).map_err(|error| error.to_string());

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use baton_control::system::audit::Call;
-use baton_control::system::placing::Placing;
-use baton_control::system::placing::splitting::SplitTarget;
+use baton_control::system::audit::AuditedCall;
+use baton_control::system::update::TopologyUpdate;
+use baton_control::system::update::splitting::SplitTarget;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
@@ -30,7 +30,7 @@ impl ClusterService {
             Target::Shard(shard) => SplitTarget::Shard(ShardId(shard)),
             Target::ShardCount(count) => SplitTarget::Count(count),
         };
-        let decide = |placing: &mut Placing| {
+        let decide = |placing: &mut TopologyUpdate| {
             if self.system.group().gate().definitions_version == DefinitionsVersion(0) {
                 return Err(ClusterError::refused(
                     "a cluster without documents may be waiting for a restore: publish or restore first",
@@ -39,9 +39,11 @@ impl ClusterService {
             placing.request_splits(target, by.as_str())
         };
         let operations = if request.dry_run {
-            self.estimate(&self.system.place(|placing| decide(placing).inspect(|_| placing.forget())).await?)
+            self.estimate(
+                &self.system.update_topology(|placing| decide(placing).inspect(|_| placing.discard_writes())).await?,
+            )
         } else {
-            self.system.administer(Call::new("split", by), decide).await?.iter().map(split_to_pb).collect()
+            self.system.administer(AuditedCall::new("split", by), decide).await?.iter().map(split_to_pb).collect()
         };
         Ok(pb::Operations { operations })
     }

@@ -54,7 +54,7 @@ impl ClusterService {
         nodes.insert(here, pb::Node { zone, capacity, ..self.this_node() });
         for (node, record) in &topology.duties {
             if let Some(view) = nodes.get_mut(node) {
-                view.duty = audit::duty(record);
+                view.duty = audit::describe_duty(record);
             }
         }
         // Also those without a replica here: of one without a leader no other node may tell.
@@ -145,7 +145,7 @@ impl ClusterService {
             zone: zone.clone(),
             capacity: *capacity,
             lag_entries: lags.get(node).copied().unwrap_or(0),
-            away_since_time: self.vitals.peers.of(*node).and_then(|peer| Some(instant::to_pb(peer.away?.since))),
+            away_since_time: self.vitals.peers.get(*node).and_then(|peer| Some(instant::to_pb(peer.outage?.since))),
             ..Default::default()
         }
     }

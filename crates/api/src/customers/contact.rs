@@ -1,6 +1,6 @@
 //! Changes that a support agent makes for a customer. Each becomes the event that a service would have sent.
 
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::event::{Event, SUPPORT};
 use baton_model::profile::{ALL_TOPICS, Profile, Subscription};
 use baton_model::suppression::{SuppressionAction, SuppressionStatement};
@@ -41,7 +41,8 @@ impl CustomerService {
             )
             .into());
         }
-        audit_support(&self.system, Call::new(format!("customer {verb}"), by), &customer, &request.reason).await?;
+        audit_support(&self.system, AuditedCall::new(format!("customer {verb}"), by), &customer, &request.reason)
+            .await?;
         let profile = known.sections().profile.clone();
         let corrected = match &request.change {
             Some(Change::Email(new)) => vec![(ChannelKind::Email, new)],
@@ -51,7 +52,7 @@ impl CustomerService {
         for (kind, new) in corrected {
             self.list.copy_to_corrected(kind, &profile, new.trim()).await.map_err(ClusterError::from)?;
         }
-        self.list.state(self.list_entries(&request, &profile, by)).await.map_err(ClusterError::from)?;
+        self.list.write_statements(self.list_entries(&request, &profile, by)).await.map_err(ClusterError::from)?;
         self.events.ingest_one(&customer, event, WhenParked::Store).await?;
         Ok(pb::UpdateContactResponse {})
     }

@@ -2,7 +2,7 @@
 //! and one of the cluster's initial shards, which is all that earlier releases route by.
 
 use baton_consensus::group::GroupHandle;
-use baton_control::suppression::Hasher;
+use baton_control::suppression::ListHasher;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
@@ -128,7 +128,7 @@ fn read_page(
 
 /// What is needed to find and show erasures.
 pub(super) struct ErasureView {
-    pub(super) hasher: Hasher,
+    pub(super) hasher: ListHasher,
     list: Option<GroupHandle>,
     scrubs: ScrubSchedule,
 }

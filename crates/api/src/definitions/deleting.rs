@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_control::definitions::requests::{ApplyRequest, Deleting};
+use baton_control::definitions::requests::{ApplyRequest, DeleteSelection};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::JourneyId;
 use baton_rpc::audit_actor::AuditActor;
@@ -101,7 +101,7 @@ fn parse(request: pb::DeleteDefinitionsRequest, by: &AuditActor) -> Result<Apply
         dry_run,
         wait: !no_wait,
         by: by.clone(),
-        delete: Deleting::Named(names),
+        delete: DeleteSelection::Named(names),
         exit,
         let_finish: running == i32::from(pb::Running::Pin),
         ..ApplyRequest::default()

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use baton_control::definitions::requests::{ApplyReport, ApplyRequest, Deleting};
+use baton_control::definitions::requests::{ApplyReport, ApplyRequest, DeleteSelection};
 use baton_control::system::topology::Topology;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_placement::operation::Step;
@@ -26,7 +26,7 @@ const ASK_MAX: Duration = Duration::from_secs(1);
 impl DefinitionService {
     pub(crate) async fn publish(&self, mut request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
         self.check_disk()?;
-        if request.delete != Deleting::Nothing {
+        if request.delete != DeleteSelection::Nothing {
             request.finished = Box::pin(self.journeys.finished_broadcasts()).await;
         }
         let mut report = self.definitions.apply(&request).await?;

@@ -42,7 +42,14 @@ impl DefinitionService {
             })?;
         let patch = patch(&[(&published, &text)]);
         let sources = vec![published.with_text(&text)];
-        let request = ApplyRequest { sources, dry_run, wait: true, by: by.clone(), edited, ..ApplyRequest::default() };
+        let request = ApplyRequest {
+            sources,
+            dry_run,
+            wait: true,
+            by: by.clone(),
+            base_version: edited,
+            ..ApplyRequest::default()
+        };
         Ok(pb::RollOutResponse { applied: Some(report_to_pb(self.publish(request).await?)), patch })
     }
 }

@@ -1,6 +1,6 @@
 //! Test messages. The node that leads the customer's shard renders one; the leader of the system group, which keeps the audit log, sends it.
 
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::audit::AuditChange;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::permission::ContactIntent;
@@ -102,7 +102,8 @@ impl DefinitionService {
             before: String::new(),
             after: format!("rendered for {}", customer.pseudonym()),
         };
-        let noted = self.system.note(Call::new(format!("send-test {template}"), by), vec![change]).await;
+        let noted =
+            self.system.write_audit_entry(AuditedCall::new(format!("send-test {template}"), by), vec![change]).await;
         noted.map_err(ClusterError::unavailable)?;
         let delivery = Delivery {
             sensitive: SensitiveValues::default(),

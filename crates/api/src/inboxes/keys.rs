@@ -6,7 +6,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::access::{Guard, hash};
+use baton_control::access::{NodeGatekeeper, hash};
 use baton_delivery::links::Links;
 use baton_model::access::{AccessError, KeyHash, Principal, Role};
 use baton_model::format::DataFormat;
@@ -28,7 +28,7 @@ const ISSUER_BYTES: usize = 32;
 /// Issues inbox keys and reads them. Nothing is stored.
 pub(crate) struct InboxKeys {
     pub(crate) links: Links,
-    pub(crate) guard: Arc<Guard>,
+    pub(crate) guard: Arc<NodeGatekeeper>,
     pub(crate) clock: Arc<dyn Clock>,
 }
 

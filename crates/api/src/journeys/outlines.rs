@@ -31,7 +31,7 @@ impl JourneyService {
         let version = (request.version != 0).then_some(DefinitionsVersion(request.version));
         let now = self.clock.now();
         let switches = self.system.kill_switches(now);
-        let outlines = self.definitions.blocking(move |library, archive| {
+        let outlines = self.definitions.run_blocking(move |library, archive| {
             let newest = library.current();
             let outline = |journey: &Journey, since| outline(journey, since, newest, &switches, now);
             let journeys = if let Some(id) = &only {
@@ -58,7 +58,7 @@ impl JourneyService {
         version: Option<DefinitionsVersion>,
     ) -> Result<(DefinitionsVersion, Arc<Journey>), AskError> {
         self.definitions
-            .blocking(move |library, _| Ok(journey_at(library, &id, version)))
+            .run_blocking(move |library, _| Ok(journey_at(library, &id, version)))
             .await
             .map_err(AskError::internal)?
     }

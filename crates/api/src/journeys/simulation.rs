@@ -35,7 +35,7 @@ impl JourneyService {
             ReplayDocuments::Original(definitions.newest())
         } else {
             ReplayDocuments::Replacement(
-                definitions.changed((version != 0).then_some(DefinitionsVersion(version)), &files).await?,
+                definitions.compile_with_changes((version != 0).then_some(DefinitionsVersion(version)), &files).await?,
             )
         };
         let inputs = if events.is_empty() {

@@ -121,7 +121,7 @@ impl JourneyService {
         let customers = sum(&|_, measure| *measure == Measure::Customers);
         let parked =
             sum(&|subject, measure| *measure == Measure::Parked && subject.version == library.current().version);
-        let experiments = self.definitions.blocking(move |library, _| {
+        let experiments = self.definitions.run_blocking(move |library, _| {
             let Some((since, journey)) = journey else { return Ok(Vec::new()) };
             let mut all = experiments::experiments(library, (since, &journey), &query, &participants);
             all.iter_mut().for_each(experiments::total);

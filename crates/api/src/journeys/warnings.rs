@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::definitions::requests::{ApplyReport, ApplyRequest, Consequences, Outdated};
+use baton_control::definitions::requests::{ApplyReport, ApplyRequest, OutdatedSteps, PublishConsequences};
 use baton_model::format::DataFormat;
 use baton_model::plural::counted;
 use baton_ports::errors::DefinitionsError;
@@ -20,7 +20,7 @@ impl JourneyService {
     pub(crate) async fn dry_run(&self, mut request: ApplyRequest) -> Result<ApplyReport, DefinitionsError> {
         request.dry_run = true;
         if self.system.format() >= DataFormat::EVENT_NAMES {
-            request.arrived =
+            request.received_names =
                 Box::pin(self.event_names(CallDeadline::after(WAIT_MAX))).await.ok().map(from_pb).map(Arc::new);
         }
         let mut report = Box::pin(self.definitions.apply(&request)).await?;
@@ -29,13 +29,13 @@ impl JourneyService {
     }
 
     /// Adds a warning for each journey with customers who keep an earlier text.
-    pub(crate) async fn count_outdated(&self, consequences: &mut Consequences) {
+    pub(crate) async fn count_outdated(&self, consequences: &mut PublishConsequences) {
         if consequences.outdated.is_empty() {
             return;
         }
         let request = pb::StatsRequest { by: vec![pb::Dimension::Step.into()], ..Default::default() };
         let Ok(stats) = Box::pin(self.stats_of_all(CallDeadline::after(WAIT_MAX), &request)).await else { return };
-        for Outdated { journey, steps, mut warning } in std::mem::take(&mut consequences.outdated) {
+        for OutdatedSteps { journey, steps, mut warning } in std::mem::take(&mut consequences.outdated) {
             let rows = || stats.rows.iter().filter(|row| row.journey == journey.as_str());
             let messages: u64 = rows().filter(|row| steps.contains(&row.step)).map(pending_messages).sum();
             let enrolments: u64 = rows().map(|row| row.waiting).sum();

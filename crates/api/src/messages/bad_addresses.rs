@@ -42,7 +42,7 @@ impl MessageService {
         }
         let id = send.kind.channel.clone();
         let version = send.kind.version;
-        let channel = self.definitions.blocking(move |library, _| Ok(library.channel(&id, version).cloned())).await;
+        let channel = self.definitions.run_blocking(move |library, _| Ok(library.channel(&id, version).cloned())).await;
         let Some(channel) = channel.map_err(AskError::internal)?.filter(|_| self.list.exists()) else { return Ok(()) };
 
         let current =
@@ -81,8 +81,10 @@ impl MessageService {
         let id = format!("message {}", send.id);
         let by = "report".to_owned();
         let detail = report.detail.clone();
-        let stated =
-            self.list.state(vec![SuppressionStatement { address, action, at: report.at, id, by, detail }]).await;
+        let stated = self
+            .list
+            .write_statements(vec![SuppressionStatement { address, action, at: report.at, id, by, detail }])
+            .await;
         stated.map(drop).map_err(|error| AskError::unavailable(self.customers.shard_of(&report.customer), error))
     }
 
@@ -120,7 +122,7 @@ impl MessageService {
         };
         let named: Vec<SuppressionStatement> = report.origin.recipients.iter().filter_map(statement).collect();
         if !named.is_empty() {
-            return self.list.state_concealed(named).await.map_err(unavailable);
+            return self.list.write_concealed_statements(named).await.map_err(unavailable);
         }
         // It is not known which address the report is about. Marketing can stop at all of them, but receipts must not.
         let SuppressionAction::Suppress(cause @ (SuppressionCause::Complaint | SuppressionCause::Unsubscribe), _) =

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use baton_control::suppression::new_id;
-use baton_control::suppression::statement_of_opt_out;
+use baton_control::suppression::new_statement_id;
+use baton_control::suppression::statement_from_opt_out;
 use baton_governance::destination;
 use baton_model::format::DataFormat;
 use baton_model::opt_out::{NumberOptOut, OptOutNumber};
@@ -81,7 +81,7 @@ impl MessageService {
         self.list.catch_up().await?;
         let mut record = self.list.record(destination::international(number.kind(), number.digits())).await?;
         if let Some(said) = of_system {
-            record.apply(&statement_of_opt_out(&number, said), self.clock.now());
+            record.apply(&statement_from_opt_out(&number, said), self.clock.now());
         }
         let entry = record.entry(SuppressionCause::Stop, &SuppressionScope::Everything);
         Ok(entry.map(|entry| NumberOptOut { is_stopped: entry.is_active, at: entry.at, by: entry.by.clone() }))
@@ -99,14 +99,14 @@ impl MessageService {
         let OptOutRequest { number, is_stopped, at, by, id } = request;
         let address = destination::international(number.kind(), number.digits());
         let action = SuppressionAction::from_keyword(is_stopped);
-        let id = id.unwrap_or_else(new_id);
+        let id = id.unwrap_or_else(new_statement_id);
         let by = by.to_string();
         let stated = NumberOptOut { is_stopped, at: at.unwrap_or_else(|| self.clock.now()), by: by.clone() };
         let statement = SuppressionStatement { address: address.clone(), action, at, id, by, detail: String::new() };
         self.list.audit_lifts(std::slice::from_ref(&statement), Some(actor)).await?;
-        let is_turned = self.list.state(vec![statement]).await?.contains(&true);
+        let is_turned = self.list.write_statements(vec![statement]).await?.contains(&true);
         if !is_stopped {
-            self.list.tell_lifted(address, None).await?;
+            self.list.notify_lifted(address, None).await?;
         }
         // The write is done. If this call failed now, its repetition would report no change, and the keyword would not be confirmed.
         let said = timeout(READ_BACK_MAX, self.read_opt_out(number)).await.ok().and_then(Result::ok).flatten();

@@ -64,7 +64,7 @@ impl MessageService {
 
     async fn may_have_copies(&self, send: &OutboundMessage) -> Result<bool, AskError> {
         let kind = send.kind.clone();
-        let found = self.definitions.blocking(move |library, _| {
+        let found = self.definitions.run_blocking(move |library, _| {
             let template = library.version(kind.version).and_then(|set| set.templates.get(&kind.template));
             Ok(template.is_some_and(|it| !it.texts.email.cc.is_empty() || !it.texts.email.bcc.is_empty()))
         });

@@ -31,7 +31,8 @@ impl ProposalService {
         let details = proposal.details.get_or_insert_default();
         if !proposal.is_note {
             let edited = Some(DefinitionsVersion(proposal.base_version));
-            let request = ApplyRequest { sources: files, dry_run: true, edited, ..ApplyRequest::default() };
+            let request =
+                ApplyRequest { sources: files, dry_run: true, base_version: edited, ..ApplyRequest::default() };
             let mut changes = self.store().apply(&request).await?.changed;
             changes.iter_mut().for_each(fit_in_place);
             changes.retain(|change| change.before.as_ref().is_none_or(|before| before.text != change.text));
@@ -43,7 +44,8 @@ impl ProposalService {
                 .map(|change| change_to_pb(DocumentChange { users: Vec::new(), ..change }))
                 .collect();
             // A large cluster may not be able to count in time, which must not keep a proposal from being stored.
-            let request = pb::PreviewRequest { files: self.store().files_of(&details.changes).await?, sample_size: 0 };
+            let request =
+                pb::PreviewRequest { files: self.store().files_for_changes(&details.changes).await?, sample_size: 0 };
             details.preview =
                 self.insights.0.preview_of_all(deadline.at_most(deadline.remaining() / 2), &request).await.ok();
             if let Some(preview) = &mut details.preview {

@@ -45,7 +45,8 @@ impl SourceService {
             seen.follow_scrubs(&self.customers.system.topology().scrubs);
             seen.clone()
         });
-        let here = self.credentials.lacks(source).or_else(|| seen.signature_problem(self.clock.wall_now()));
+        let here =
+            self.credentials.configuration_problem(source).or_else(|| seen.signature_problem(self.clock.wall_now()));
         let here = here.map(|problem| format!("node {node}: {problem}"));
         let mut status = pb::SourceStatus {
             id: source.id.to_string(),

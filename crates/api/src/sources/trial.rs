@@ -39,7 +39,7 @@ impl SourceService {
         let definitions = if files.is_empty() {
             Arc::clone(self.definitions.newest().current())
         } else {
-            self.definitions.changed(None, &files).await?
+            self.definitions.compile_with_changes(None, &files).await?
         };
         let source = Arc::clone(match source {
             Some(id) => named(&definitions, &id)?,

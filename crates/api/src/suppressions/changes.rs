@@ -1,7 +1,7 @@
 //! Adds entries to the suppression list, and lifts them.
 
 use baton_control::suppression::audit::describe;
-use baton_control::suppression::new_id;
+use baton_control::suppression::new_statement_id;
 use baton_model::audit::AuditChange;
 use baton_model::suppression::{
     DestinationAddress, SuppressionAction, SuppressionCause, SuppressionRecord, SuppressionScope, SuppressionStatement,
@@ -62,9 +62,10 @@ impl SuppressionService {
     /// Adds an entry, and returns whether it became active.
     pub(super) async fn add_entry(&self, entry: NewSuppression, by: &AuditActor) -> Result<bool, RpcError> {
         self.check_list()?;
-        let statements = self.statements(entry, &new_id(), by).map_err(|message| invalid_field("address", message))?;
+        let statements =
+            self.statements(entry, &new_statement_id(), by).map_err(|message| invalid_field("address", message))?;
         self.audit_list("add", by, self.audited(&statements).await?).await?;
-        Ok(self.list.state(statements).await.map_err(ClusterError::from)?.contains(&true))
+        Ok(self.list.write_statements(statements).await.map_err(ClusterError::from)?.contains(&true))
     }
 
     /// Lifts entries, and tells whether any was active.
@@ -73,7 +74,7 @@ impl SuppressionService {
         self.check_list()?;
         self.list.catch_up().await?;
         let destinations = self.destinations(&address);
-        let id = id.unwrap_or_else(new_id);
+        let id = id.unwrap_or_else(new_statement_id);
         let mut addresses: Vec<_> = destinations.iter().map(|destination| destination.address.clone()).collect();
         // A number may also be listed by the digits that were written. Others with the same national digits are other people's.
         let own = destinations.into_iter().map(|one| DestinationAddress { national_digits: Vec::new(), ..one });
@@ -97,9 +98,9 @@ impl SuppressionService {
         };
         let statements: Vec<SuppressionStatement> = addresses.iter().cloned().map(statement).collect();
         self.audit_list("lift", &by, self.audited(&statements).await?).await?;
-        let is_turned = self.list.state(statements).await?.contains(&true);
+        let is_turned = self.list.write_statements(statements).await?.contains(&true);
         for address in addresses {
-            self.list.tell_lifted(address, customer.clone()).await?;
+            self.list.notify_lifted(address, customer.clone()).await?;
         }
         Ok(is_turned)
     }
@@ -148,7 +149,7 @@ impl SuppressionService {
 
     /// An import of millions has thousands of parts, which would push everything else out of the audit log.
     pub(super) async fn audit_import(&self, name: &str, by: &AuditActor) -> Result<(), ClusterError> {
-        let recent = self.system.audit(None, AUDIT_RECENT).await.map_err(ClusterError::unavailable)?;
+        let recent = self.system.audit_entries(None, AUDIT_RECENT).await.map_err(ClusterError::unavailable)?;
         let verb = format!("import {name}");
         let undo = super::audited_call(&format!("undo {name}"), by).action;
         let mut since_undo = recent.iter().take_while(|entry| entry.action != undo);

@@ -1,6 +1,6 @@
 //! Imports entries into the suppression list, and undoes imports.
 
-use baton_control::suppression::imports::{ImportEffect, Undone};
+use baton_control::suppression::imports::{ImportEffect, UndoProgress};
 use baton_model::audit::AuditChange;
 use baton_model::format::DataFormat;
 use baton_model::printable::one_line;
@@ -71,7 +71,7 @@ impl SuppressionService {
             self.audit_list(&verb, by, vec![AuditChange { what: name.clone(), before: String::new(), after: reason }])
                 .await?;
         }
-        let Undone { removed, kept, next } =
+        let UndoProgress { removed, kept, next } =
             self.list.undo_import(&name, after.map(ListKey)).await.map_err(ClusterError::from)?;
         let next_page_token = next.map(|key| page::encode_token(&verb, &key.0.to_string())).unwrap_or_default();
         Ok(pb::UndoSuppressionImportResponse { removed, kept, next_page_token })

@@ -61,7 +61,7 @@ impl Serve {
 fn advice(error: &StartError) -> &'static str {
     match error {
         StartError::Provider(ProviderError::File { .. }) => "check the path and its write permissions",
-        StartError::Provider(_) | StartError::Join(BootstrapError::Unfit { .. }) => MEND,
+        StartError::Provider(_) | StartError::Join(BootstrapError::InvalidConfig { .. }) => MEND,
         StartError::Join(_) => "fix the problem and start the node again",
         StartError::Rpc(_) | StartError::Http(_) | StartError::Port { .. } => {
             "stop the program that uses the port, or change `node.grpc`, `node.peer`, `node.http` or `public.listen`"

@@ -1,4 +1,5 @@
-//! Who has called this node since it was started, and how fast. In memory, and bounded.
+//! Tracks this node's callers since it started: use of API keys, rate limits and failed authentications. The state is
+//! in memory and bounded.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,42 +13,43 @@ use baton_rpc::peer::access::InsecureCaller;
 use jiff::Timestamp;
 use tokio::time::Instant;
 
-/// Callers without a key or without TLS that are remembered. Further ones take the place of the one that was seen longest ago.
-const OPEN_CALLERS_MAX: usize = 100;
+/// The most callers without a key or without TLS that are tracked. The least recently seen one is evicted first.
+const UNSECURED_CALLERS_MAX: usize = 100;
 
-/// So many unknown keys from one address are answered at once within [`FAILURES_WINDOW`].
+/// An address is throttled after this many calls with an unknown key within [`FAILURES_WINDOW`].
 const FAILURES_MAX: u32 = 20;
 const FAILURES_WINDOW: Duration = Duration::from_mins(1);
 
-/// Addresses whose failures are counted. Further ones count as failing often.
-const FAILING_MAX: usize = 10_000;
+/// The most addresses whose failures are counted. Once it is reached, every failure is throttled.
+const FAILING_ADDRESSES_MAX: usize = 10_000;
 
-/// A key may use so much of its rate at once.
+/// A key may use the allowance for this much time in one burst.
 const BURST: Duration = Duration::from_secs(1);
 
-/// Who has called.
+/// Recent activity by API key and by client address.
 #[derive(Default)]
-pub struct Usage {
-    uses: BTreeMap<KeyName, Timestamp>,
-    /// By address, method and whether there was a key.
-    open_callers: BTreeMap<(IpAddr, &'static str, bool), Timestamp>,
-    /// Up to when each key has spent its rate (the generic cell rate algorithm).
-    spent: BTreeMap<KeyName, Instant>,
+pub struct CallerUsage {
+    last_used: BTreeMap<KeyName, Timestamp>,
+    /// The time of the last call that a secured cluster would reject, by address, method and whether it had a key.
+    unsecured_callers: BTreeMap<(IpAddr, &'static str, bool), Timestamp>,
+    /// The instant up to which each key has spent its allowance (the generic cell rate algorithm).
+    spent_until: BTreeMap<KeyName, Instant>,
     failures: BTreeMap<IpAddr, u32>,
     failures_since: Option<Instant>,
 }
 
-impl Usage {
-    /// When each key was last used. Those that are gone are forgotten.
-    pub fn uses(&mut self, keyring: &Keyring) -> BTreeMap<KeyName, Timestamp> {
-        self.uses.retain(|name, _| keyring.keys.contains_key(name));
-        self.spent.retain(|name, _| keyring.keys.contains_key(name));
-        self.uses.clone()
+impl CallerUsage {
+    /// Returns when each key was last used. Forgets the keys that are no longer in `keyring`.
+    pub fn last_used(&mut self, keyring: &Keyring) -> BTreeMap<KeyName, Timestamp> {
+        self.last_used.retain(|name, _| keyring.keys.contains_key(name));
+        self.spent_until.retain(|name, _| keyring.keys.contains_key(name));
+        self.last_used.clone()
     }
 
-    /// Who was served at `node`, this one, only because the cluster is open.
-    pub fn open_callers(&self, node: NodeId) -> Vec<InsecureCaller> {
-        let callers = self.open_callers.iter();
+    /// Returns the callers that were served only because the cluster does not require TLS and keys. `node` is this
+    /// node.
+    pub fn unsecured_callers(&self, node: NodeId) -> Vec<InsecureCaller> {
+        let callers = self.unsecured_callers.iter();
         callers
             .map(|(&(address, method, has_key), &last)| InsecureCaller {
                 node,
@@ -59,27 +61,27 @@ impl Usage {
             .collect()
     }
 
-    pub(super) fn served(&mut self, visit: &Visit, principal: &Principal, now: Timestamp) {
+    pub(super) fn record_call(&mut self, visit: &Visit, principal: &Principal, now: Timestamp) {
         let has_key = if let Principal::Key(key) = principal {
-            self.uses.insert(key.name.clone(), now);
+            self.last_used.insert(key.name.clone(), now);
             true
         } else {
             false
         };
-        let outlasts_closing = visit.method.requirement == AccessRequirement::Nothing
+        let allowed_if_secured = visit.method.requirement == AccessRequirement::Nothing
             || (has_key && visit.transport == CallerTransport::Tls);
-        let Some(from) = visit.from.filter(|_| !outlasts_closing) else { return };
-        self.open_callers.insert((from, visit.method.path, has_key), now);
-        if self.open_callers.len() > OPEN_CALLERS_MAX
-            && let Some((&oldest, _)) = self.open_callers.iter().min_by_key(|(_, last)| **last)
+        let Some(from) = visit.from.filter(|_| !allowed_if_secured) else { return };
+        self.unsecured_callers.insert((from, visit.method.path, has_key), now);
+        if self.unsecured_callers.len() > UNSECURED_CALLERS_MAX
+            && let Some((&oldest, _)) = self.unsecured_callers.iter().min_by_key(|(_, last)| **last)
         {
-            self.open_callers.remove(&oldest);
+            self.unsecured_callers.remove(&oldest);
         }
     }
 
-    /// Takes one request off a rate, or says when there is room for it.
-    pub(super) fn pace(&mut self, key: &KeyName, rate: u32, now: Instant) -> Result<(), Duration> {
-        let spent = self.spent.entry(key.clone()).or_insert(now);
+    /// Counts one request against a limit of `rate` per second. The error is the time until the limit would allow it.
+    pub(super) fn check_rate(&mut self, key: &KeyName, rate: u32, now: Instant) -> Result<(), Duration> {
+        let spent = self.spent_until.entry(key.clone()).or_insert(now);
         let then = now.max(*spent) + Duration::from_secs(1) / rate.max(1);
         if then > now + BURST {
             return Err(then - (now + BURST));
@@ -88,13 +90,13 @@ impl Usage {
         Ok(())
     }
 
-    /// Counts an unknown key from there.
-    pub(super) fn fails_often(&mut self, from: IpAddr, now: Instant) -> bool {
+    /// Counts a call with an unknown key, and returns whether its address should be throttled.
+    pub(super) fn record_failure(&mut self, from: IpAddr, now: Instant) -> bool {
         if self.failures_since.is_none_or(|since| now >= since + FAILURES_WINDOW) {
             self.failures = BTreeMap::new();
             self.failures_since = Some(now);
         }
-        if self.failures.len() >= FAILING_MAX {
+        if self.failures.len() >= FAILING_ADDRESSES_MAX {
             return true;
         }
         let failures = self.failures.entry(from).or_default();
@@ -108,21 +110,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_rate_allows_a_second_of_it_at_once_and_saves_up_no_more() {
-        let mut usage = Usage::default();
+    fn rate_limit_allows_a_burst_of_one_second() {
+        let mut usage = CallerUsage::default();
         let key = KeyName::new("shop").unwrap();
         let start = Instant::now();
-        let taken = [0, 100, 150, 60_000]
-            .map(|ms| (0..50).filter(|_| usage.pace(&key, 10, start + Duration::from_millis(ms)).is_ok()).count());
-        assert_eq!(taken, [10, 1, 0, 10]);
+        let admitted = [0, 100, 150, 60_000].map(|ms| {
+            (0..50).filter(|_| usage.check_rate(&key, 10, start + Duration::from_millis(ms)).is_ok()).count()
+        });
+        assert_eq!(admitted, [10, 1, 0, 10]);
     }
 
     #[test]
-    fn failures_count_for_one_address_and_one_minute() {
-        let mut usage = Usage::default();
+    fn failures_are_counted_per_address_and_minute() {
+        let mut usage = CallerUsage::default();
         let start = Instant::now();
         let [one, other] = [1, 2].map(|last| IpAddr::from([127, 0, 0, last]));
-        assert_eq!((0..25).filter(|_| usage.fails_often(one, start)).count(), 5);
-        assert!(!usage.fails_often(other, start) && !usage.fails_often(one, start + FAILURES_WINDOW));
+        assert_eq!((0..25).filter(|_| usage.record_failure(one, start)).count(), 5);
+        assert!(!usage.record_failure(other, start) && !usage.record_failure(one, start + FAILURES_WINDOW));
     }
 }

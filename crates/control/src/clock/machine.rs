@@ -1,4 +1,4 @@
-//! The machine's own clock, read in this one place.
+//! Reads the operating system's wall clock.
 
 use std::time::SystemTime;
 
@@ -8,26 +8,26 @@ use jiff::Timestamp;
 
 use super::test_offset::TestOffset;
 
-/// What the machine's wall clock says, in whole milliseconds.
+/// Returns the system time, in whole milliseconds.
 #[expect(clippy::disallowed_methods, reason = "this is the clock that everybody else is told to ask")]
 pub(crate) fn wall() -> Timestamp {
     Timestamp::try_from(SystemTime::now()).map_or(from_millis(0), to_millis)
 }
 
-/// The wall clock of a node in service: the machine's, unless a test has it wrong.
+/// The operating system's wall clock, plus an optional offset with which tests simulate clock skew.
 #[derive(Debug, Default)]
-pub struct Wall {
+pub struct SystemClock {
     offset: Option<TestOffset>,
 }
 
-impl Wall {
-    /// Reads the system clock, with the test offset of the configuration if it has one.
+impl SystemClock {
+    /// Creates the clock, with a test offset if the configuration names a file for it.
     pub fn new(config: &ClockConfig) -> Self {
         Self { offset: config.test_offset_file.clone().map(TestOffset::new) }
     }
 
     /// The current time.
     pub fn now(&self) -> Timestamp {
-        self.offset.as_ref().map_or_else(wall, |offset| saturating_add(wall(), offset.now()))
+        self.offset.as_ref().map_or_else(wall, |offset| saturating_add(wall(), offset.current()))
     }
 }

@@ -1,4 +1,5 @@
-//! Customer time that runs faster than the clock behind it, from the start of the process on; machine time runs as ever.
+//! A clock that speeds up customer time (the time of rules and timers). Wall time and machine time (the time of
+//! deadlines and retries) are unaffected.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,24 +8,24 @@ use baton_model::time::{saturating_add, to_millis};
 use baton_ports::clock::{Clock, MachineTime};
 use jiff::{SignedDuration, Timestamp};
 
-/// A clock for development: a second of the clock behind it is [`ScaledClock::scale`] seconds of customer time.
+/// A clock for development: one second of the inner clock is [`ScaledClock::scale`] seconds of customer time.
 ///
-/// Never goes back, since the clock behind it does not. Nothing of it is kept: a process that starts again starts at the
-/// time of the clock behind it, and a shard that was ahead of that stands still until customer time has caught up.
+/// It never goes back, because the inner clock does not. It is not persisted: after a restart it begins again at the
+/// inner clock's time, and a shard that was ahead of that time waits until the clock has caught up.
 pub struct ScaledClock {
-    behind: Arc<dyn Clock>,
+    inner: Arc<dyn Clock>,
     scale: u32,
     start: Timestamp,
 }
 
 impl ScaledClock {
-    /// A clock that starts at what `behind` says now. A scale of 1 is that clock itself.
-    pub fn new(behind: Arc<dyn Clock>, scale: u32) -> Self {
-        let start = behind.now();
-        Self { behind, scale, start }
+    /// Creates a clock that starts at the current time of `inner`. With a scale of 1 it behaves like `inner`.
+    pub fn new(inner: Arc<dyn Clock>, scale: u32) -> Self {
+        let start = inner.now();
+        Self { inner, scale, start }
     }
 
-    /// How many times as fast it runs.
+    /// Returns the speed-up factor.
     pub fn scale(&self) -> u32 {
         self.scale
     }
@@ -32,20 +33,20 @@ impl ScaledClock {
 
 impl Clock for ScaledClock {
     fn now(&self) -> Timestamp {
-        let passed = self.behind.now().duration_since(self.start);
-        let scaled = passed.checked_mul(i32::try_from(self.scale).unwrap_or(i32::MAX));
+        let elapsed = self.inner.now().duration_since(self.start);
+        let scaled = elapsed.checked_mul(i32::try_from(self.scale).unwrap_or(i32::MAX));
         to_millis(saturating_add(self.start, scaled.unwrap_or(SignedDuration::MAX)))
     }
 
     fn wall_now(&self) -> Timestamp {
-        self.behind.wall_now()
+        self.inner.wall_now()
     }
 
     fn machine_now(&self) -> MachineTime {
-        self.behind.machine_now()
+        self.inner.machine_now()
     }
 
-    /// In machine time, as callers sleep in it; rounded up, so that nobody wakes too early and looks again.
+    /// Returns the wait in machine time, because callers sleep for it. Rounds up, so that they do not wake too early.
     fn until(&self, instant: Timestamp) -> Option<Duration> {
         let left = Duration::try_from(instant.duration_since(self.now())).unwrap_or_default();
         let nanos = left.as_nanos().div_ceil(u128::from(self.scale.max(1)));

@@ -1,4 +1,5 @@
-//! Customer time that stands still until it is stepped; machine time runs as ever.
+//! A clock whose customer time (the time of rules and timers) moves only when it is stepped. Wall time and machine time
+//! (the time of deadlines and retries) run normally.
 
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::{Duration, Instant};
@@ -9,7 +10,7 @@ use jiff::Timestamp;
 
 use super::machine::wall;
 
-/// A clock for development: customer time is what it was last stepped to.
+/// A clock for development and tests, whose customer time is set with `step_to`.
 #[derive(Debug)]
 pub struct TestClock {
     millis: AtomicI64,
@@ -17,12 +18,12 @@ pub struct TestClock {
 }
 
 impl TestClock {
-    /// A clock that stands at `now`.
+    /// Creates a clock that is stopped at `now`.
     pub fn new(now: Timestamp) -> Self {
         Self { millis: AtomicI64::new(now.as_millisecond()), started: Instant::now() }
     }
 
-    /// Steps customer time; it never goes back.
+    /// Advances customer time to `instant`. An earlier instant is ignored.
     pub fn step_to(&self, instant: Timestamp) {
         self.millis.fetch_max(instant.as_millisecond(), Ordering::SeqCst);
     }

@@ -1,4 +1,4 @@
-//! A wall clock that is wrong on purpose: tests write into a file by how much.
+//! Simulated clock skew: tests write an offset for the wall clock into a file.
 
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use jiff::SignedDuration;
 
-/// How often the file is read. A test that writes it waits at least so long.
-const READ_EVERY: Duration = Duration::from_millis(100);
+/// How long the offset is cached. A test that changes the file must wait at least this long.
+const RELOAD_INTERVAL: Duration = Duration::from_millis(100);
 
-/// What is added to the machine's wall clock.
+/// An offset that is added to the system time, cached with the instant at which its file was read.
 #[derive(Debug)]
 pub(super) struct TestOffset {
     file: PathBuf,
@@ -21,10 +21,10 @@ impl TestOffset {
         Self { file, last: Mutex::default() }
     }
 
-    /// As the file says: milliseconds, which may be negative. A file that is missing or says anything else is no offset.
-    pub(super) fn now(&self) -> SignedDuration {
+    /// Returns the offset. The file contains a signed number of milliseconds. A missing or malformed file means zero.
+    pub(super) fn current(&self) -> SignedDuration {
         let mut last = self.last.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some((_, offset)) = last.filter(|(read_at, _)| read_at.elapsed() < READ_EVERY) {
+        if let Some((_, offset)) = last.filter(|(read_at, _)| read_at.elapsed() < RELOAD_INTERVAL) {
             return offset;
         }
         let text = std::fs::read_to_string(&self.file).unwrap_or_default();

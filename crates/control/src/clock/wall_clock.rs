@@ -1,10 +1,12 @@
-//! Customer time on the monotonic clock, corrected by the wall clock.
+//! The production clock. Customer time (the time of rules and timers) follows the monotonic clock, corrected by the
+//! wall clock.
 //!
-//! A difference of up to 500 ms is slewed away, at most a tenth of the time that passes, so timers fire neither early nor
-//! twice. A larger one is a step of the wall clock: it is followed when the median of the cluster, asked after the step,
-//! agrees; by a node alone, once it has held for 5 s. Customer time that would go back stands still instead.
+//! A difference of up to 500 ms is slewed away, by at most a tenth of the elapsed time, so that timers fire neither
+//! early nor twice. A larger difference is a *step* of the wall clock. It is adopted once the median of the cluster's
+//! clocks, measured after the step, agrees. A single node adopts it once it has lasted 5 s. After a step backwards,
+//! customer time stops until the wall clock has caught up.
 
-mod course;
+mod discipline;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -12,65 +14,66 @@ use std::time::{Duration, Instant};
 use baton_ports::clock::{Clock, MachineTime};
 use jiff::Timestamp;
 
-use self::course::Course;
-use super::exchange::{Exchange, at_start};
-use super::machine::Wall;
+use self::discipline::ClockDiscipline;
+use super::comparison::{ClockComparison, at_process_start};
+use super::machine::SystemClock;
 
-pub use self::course::{Verdict, Witness};
+pub use self::discipline::{ClockReference, ClockVerdict};
 
-/// The clock of a node in service.
+/// The clock of a production node.
 #[derive(Debug)]
 pub struct WallClock {
     started: Instant,
-    wall: Wall,
-    course: Mutex<Course>,
+    wall: SystemClock,
+    discipline: Mutex<ClockDiscipline>,
 }
 
 impl Default for WallClock {
-    /// Of a node alone.
+    /// Creates the clock of a node without peers.
     fn default() -> Self {
-        Self::new(Wall::default(), Witness::Itself)
+        Self::new(SystemClock::default(), ClockReference::Standalone)
     }
 }
 
 impl WallClock {
     /// Starts at the current time of `wall`.
-    pub fn new(wall: Wall, witness: Witness) -> Self {
+    pub fn new(wall: SystemClock, reference: ClockReference) -> Self {
         let started = Instant::now();
-        let course = Course::new(wall.now(), witness);
-        Self { started, wall, course: Mutex::new(course) }
+        let discipline = ClockDiscipline::new(wall.now(), reference);
+        Self { started, wall, discipline: Mutex::new(discipline) }
     }
 
-    /// From now on this says whether the clock is right.
-    pub fn ask(&self, witness: Witness) {
-        self.course().ask(witness);
+    /// Sets what the wall clock is validated against from now on.
+    pub fn set_reference(&self, reference: ClockReference) {
+        self.discipline().set_reference(reference);
     }
 
-    /// What this node's wall clock showed at the start of the process, as it looks now.
+    /// Returns the wall time minus the time since this clock was created. Such readings are comparable even if they are
+    /// taken at different moments.
     pub fn reading(&self) -> Timestamp {
-        at_start(self.started.elapsed(), self.wall.now())
+        at_process_start(self.started.elapsed(), self.wall.now())
     }
 
-    /// The cluster was asked.
-    pub fn exchanged(&self, exchange: Exchange) {
+    /// Records the result of comparing the cluster's clocks.
+    pub fn record_comparison(&self, comparison: ClockComparison) {
         let wall = self.wall.now();
-        self.course().exchanged(exchange, self.started.elapsed(), wall);
+        self.discipline().record_comparison(comparison, self.started.elapsed(), wall);
     }
 
-    /// How the clock stands to those of the cluster.
-    pub fn verdict(&self) -> Verdict {
+    /// Returns whether this clock agrees with the cluster's.
+    pub fn verdict(&self) -> ClockVerdict {
         let wall = self.wall.now();
-        self.course().verdict(self.started.elapsed(), wall)
+        self.discipline().verdict(self.started.elapsed(), wall)
     }
 
-    fn course(&self) -> MutexGuard<'_, Course> {
-        self.course.lock().unwrap_or_else(PoisonError::into_inner)
+    fn discipline(&self) -> MutexGuard<'_, ClockDiscipline> {
+        self.discipline.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 impl Clock for WallClock {
     fn now(&self) -> Timestamp {
-        self.course().tell(self.started.elapsed(), || self.wall.now())
+        self.discipline().now(self.started.elapsed(), || self.wall.now())
     }
 
     fn wall_now(&self) -> Timestamp {

@@ -1,4 +1,5 @@
-//! Has replicas move by themselves, on the leader of the system group. When they do is for `baton_placement::balancer` to say.
+//! Starts replica moves automatically, on the leader of the system group (the Raft group for cluster-wide state).
+//! `baton_placement::balancer` decides when moves are needed.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -10,32 +11,36 @@ use baton_rpc::audit_actor::AuditActor;
 use tokio::time::sleep;
 
 use crate::system::SystemGroup;
-use crate::system::audit::Call;
+use crate::system::audit::AuditedCall;
 use crate::system::topology::Topology;
 
-/// How often it looks. Short beside the shortest patience.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+/// Much shorter than the minimum `patience_ms`, the time for which a problem must last before the balancer acts.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// As whom it moves replicas.
-const NAME: &str = "balancer";
+/// The name under which the balancer's moves are recorded.
+const AUDIT_ACTOR: &str = "balancer";
 
-/// Looks after the cluster whenever this node leads the system group.
+/// Rebalances the cluster and replaces lost nodes whenever this node leads the system group.
 pub async fn balance(system: Arc<SystemGroup>) {
     let mut watched: Option<(u64, Watch)> = None;
     loop {
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         let topology = system.topology();
-        let Some((term, led_for)) = system.led().filter(|_| topology.balancer.paused_at(system.now()).is_none()) else {
+        let Some((term, led_for)) =
+            system.leader_term().filter(|_| topology.balancer.paused_at(system.now()).is_none())
+        else {
             watched = None;
             continue;
         };
         system.replace_nodes().await;
-        // A new term has seen nothing.
+        // Observations from an earlier Raft term are discarded.
         let before = watched.take().filter(|(known, _)| *known == term);
         let (_, watch) = watched.insert(before.unwrap_or((term, Watch::default())));
-        let Some(lost) = look(&system, &topology, led_for, watch) else { continue };
+        let Some(lost) = evaluate(&system, &topology, led_for, watch) else { continue };
         match system
-            .administer(Call::new(action(&lost), &AuditActor::component(NAME)), |placing| placing.balance(&lost, NAME))
+            .administer(AuditedCall::new(audit_action(&lost), &AuditActor::component(AUDIT_ACTOR)), |update| {
+                update.balance(&lost, AUDIT_ACTOR)
+            })
             .await
         {
             Ok(begun) => tracing::info!(?lost, operations = begun.len(), "the balancer started moving replicas"),
@@ -44,7 +49,13 @@ pub async fn balance(system: Arc<SystemGroup>) {
     }
 }
 
-fn look(system: &SystemGroup, topology: &Topology, led_for: Duration, watch: &mut Watch) -> Option<BTreeSet<NodeId>> {
+/// Returns `Some` if replicas should move now, with the nodes to treat as lost (none for a plain rebalance).
+fn evaluate(
+    system: &SystemGroup,
+    topology: &Topology,
+    led_for: Duration,
+    watch: &mut Watch,
+) -> Option<BTreeSet<NodeId>> {
     let silence = system.silence(topology);
     let layout = topology.observed_layout(system.observed(topology));
     let moving = topology.operations.values().any(|operation| operation.state.holds_group())
@@ -53,8 +64,8 @@ fn look(system: &SystemGroup, topology: &Topology, led_for: Duration, watch: &mu
     watch.look(led_for, patience, Sight { layout: &layout, version: topology.placement_version(), silence, moving })
 }
 
-/// What it does, for the audit log.
-fn action(lost: &BTreeSet<NodeId>) -> String {
+/// Describes the balancer's action for the audit log.
+fn audit_action(lost: &BTreeSet<NodeId>) -> String {
     if lost.is_empty() {
         return "rebalance".to_owned();
     }

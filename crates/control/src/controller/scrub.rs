@@ -1,6 +1,9 @@
-//! Starts a scrub when an erasure is halfway to its deadline, and advances it as shards and nodes finish each stage.
+//! Schedules *scrubs*, which remove the data of erased customers from the files of every node.
 //!
-//! Nodes see the stage in the topology and do their part (`baton_worker::scrub`). The leader of the system group polls them.
+//! A scrub starts when an erasure is halfway to its deadline. It has three stages: shards delete references to the
+//! customers (sweeping), nodes rewrite their files (rewriting), and shards issue erasure receipts (confirming). Nodes
+//! read the stage from the topology and do the work (`baton_worker::scrub`). The leader of the system group polls them
+//! and advances the stage.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,11 +26,12 @@ use tokio::time::{Instant, sleep};
 use crate::system::SystemGroup;
 use crate::system::topology::Topology;
 
-/// How often nodes are polled during a scrub, and otherwise. The second is customer time, like the deadlines.
-const POLL_EVERY: Duration = Duration::from_millis(500);
-const POLL_IDLE_EVERY: SignedDuration = SignedDuration::from_mins(1);
+/// How often nodes are polled during a scrub.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How often nodes are polled between scrubs. Like the deadlines, this is in customer time, which tests can advance.
+const IDLE_POLL_INTERVAL: SignedDuration = SignedDuration::from_mins(1);
 
-const ANSWER_MAX: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A node that has been blocked for this long no longer delays the next zone.
 const BLOCKED_AFTER: Duration = Duration::from_secs(10);
@@ -35,10 +39,11 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(10);
 /// The most shards that are named as unfinished.
 const SHARDS_NAMED_MAX: usize = 20;
 
-/// By the nodes that responded.
+/// The scrub progress of each node that responded.
 type Reports = BTreeMap<NodeId, NodeScrubReport>;
 
-/// Runs the scrubs on the leader of the system group. `own` tells this node whether to hold its rewrite, and returns its report.
+/// Runs scrubs on the leader of the system group. `own` returns this node's report, and its argument says whether the
+/// node must pause its rewrite.
 pub async fn schedule(
     system: Arc<SystemGroup>,
     peers: PeerChannels,
@@ -48,30 +53,33 @@ pub async fn schedule(
     let mut complete_at: Option<Timestamp> = None;
     let mut blocked_since = BTreeMap::<NodeId, Instant>::new();
     loop {
-        sleep(POLL_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         let topology = system.topology();
         let now = clock.now();
-        let is_recent = complete_at.is_some_and(|at| now.duration_since(at).abs() < POLL_IDLE_EVERY);
+        let is_recent = complete_at.is_some_and(|at| now.duration_since(at).abs() < IDLE_POLL_INTERVAL);
         if system.format() < DataFormat::ERASURES || (is_recent && topology.scrubs.running().is_none()) {
             continue;
         }
-        let away = system.away(&topology);
+        let unreachable = system.silent_nodes(&topology);
         let is_blocked = |node| {
-            away.contains(&node) || blocked_since.get(&node).is_some_and(|since| since.elapsed() >= BLOCKED_AFTER)
+            unreachable.contains(&node)
+                || blocked_since.get(&node).is_some_and(|since| since.elapsed() >= BLOCKED_AFTER)
         };
         let turn = zone_in_turn(&topology, is_blocked, now);
-        let ask = async |NodeRecord { node, peer_address, zone, .. }: &NodeRecord| {
-            let hold = turn.is_some_and(|turn| zone.as_str() > turn);
+        let poll = async |NodeRecord { node, peer_address, zone, .. }: &NodeRecord| {
+            let pause = turn.is_some_and(|turn| zone.as_str() > turn);
             if *node == system.node() {
-                return Some((*node, own(hold).await));
+                return Some((*node, own(pause).await));
             }
             Some((
                 *node,
-                NodeScrubReport::decode(&scrub::fetch_report(&peers, *node, peer_address, hold, ANSWER_MAX).await?)
-                    .ok()?,
+                NodeScrubReport::decode(
+                    &scrub::fetch_report(&peers, *node, peer_address, pause, RESPONSE_TIMEOUT).await?,
+                )
+                .ok()?,
             ))
         };
-        let reports: Reports = join_all(topology.nodes.values().map(ask)).await.into_iter().flatten().collect();
+        let reports: Reports = join_all(topology.nodes.values().map(poll)).await.into_iter().flatten().collect();
         let blocked =
             topology.nodes.keys().filter(|node| reports.get(node).is_none_or(|report| report.obstacle.is_some()));
         blocked_since =
@@ -83,8 +91,10 @@ pub async fn schedule(
     }
 }
 
-/// Zones rewrite their files in the order of their names, so that two replicas of each shard stay fast. `None` if all may: a scrub starts
-/// halfway to its deadline, and spends at most half of the rest on taking turns.
+/// Returns the failure zone whose turn it is to rewrite files. Zones go in order of name, so that two replicas of each
+/// shard stay fast.
+///
+/// `None` means that all may: a scrub starts halfway to its deadline, and takes turns for at most half of the rest.
 fn zone_in_turn(topology: &Topology, is_blocked: impl Fn(NodeId) -> bool, now: Timestamp) -> Option<&str> {
     let turns_max = SignedDuration::from_hours(6 * i64::from(topology.scrubs.erase_days));
     let scrub = topology.scrubs.running().filter(|scrub| now.duration_since(scrub.started_at) < turns_max)?;
@@ -98,7 +108,7 @@ async fn record(system: &SystemGroup, reports: &Reports, now: Timestamp) -> Resu
     if advance(&known, reports, now, system.now()) == known.scrubs {
         return Ok(());
     }
-    // Not through `place`, which would invalidate the plans that operators have made.
+    // `update_topology` is not used, because it would invalidate operators' rebalancing plans.
     let mut writer = system.writer().await.map_err(ClusterError::unavailable)?;
     let topology = system.read_topology().await.map_err(ClusterError::unavailable)?;
     let scrubs = advance(&topology, reports, now, system.now());
@@ -114,7 +124,7 @@ async fn record(system: &SystemGroup, reports: &Reports, now: Timestamp) -> Resu
     system.refresh().await.map_err(ClusterError::unavailable)
 }
 
-/// What follows from the reports.
+/// Computes the next scrub state from the nodes' reports.
 fn advance(topology: &Topology, reports: &Reports, now: Timestamp, wall_now: Timestamp) -> ScrubSchedule {
     let mut scrubs = topology.scrubs.clone();
     let shards = shard_reports(topology, reports);

@@ -1,4 +1,7 @@
-//! Advances splits as their nodes report progress. The nodes see the state in the topology, and do the work (`baton_worker::split`).
+//! Advances shard splits as their nodes report progress.
+//!
+//! A split copies a shard into two *children*, and then *seals* the shard against further writes. The nodes read the
+//! state from the topology and do the work (`baton_worker::split`).
 
 use std::time::Duration;
 
@@ -14,18 +17,19 @@ use futures::stream::FuturesUnordered;
 use jiff::SignedDuration;
 use tokio::time::sleep;
 
-use super::operations::{Controller, LOOK_MAX};
+use super::operations::{PlacementController, STATUS_TIMEOUT};
 
-const POLL_EVERY: Duration = Duration::from_millis(200);
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A sealed shard takes no events until the controller has noticed.
-const POLL_SEALING_EVERY: Duration = Duration::from_millis(20);
+/// Short, because a sealed shard accepts no events until the controller has noticed the seal.
+const SEALING_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// An archive that is further behind, or takes longer from the start of the copy, is not waited for.
+/// A split does not wait for the archive (the continuous backup) if that lags by more than this, or once the split has
+/// been copying for this long.
 const ARCHIVE_WAIT_MAX: SignedDuration = SignedDuration::from_mins(1);
 
-impl Controller {
-    /// Runs on the leader of the system group.
+impl PlacementController {
+    /// Executes splits until the task is dropped. Must run on the leader of the system group.
     pub async fn run_splits(self) {
         loop {
             let topology = self.system.topology();
@@ -34,33 +38,35 @@ impl Controller {
                 let observed = self.system.observed(&topology);
                 join_all(topology.running_splits().map(async |split| {
                     let waits_for = self.advance_split(split).await.err().unwrap_or_default();
-                    self.waits.note(split.id, waits_for, Some(progress(split, &observed)));
+                    self.waits.set(split.id, waits_for, Some(progress(split, &observed)));
                 }))
                 .await;
                 for split in open.iter().filter(|split| split.state == SplitState::Pending) {
-                    self.waits.note(split.id, self.begin_split(split, &observed).await.err().unwrap_or_default(), None);
+                    self.waits.set(split.id, self.begin_split(split, &observed).await.err().unwrap_or_default(), None);
                 }
             }
             let is_sealing = self.system.topology().running_splits().any(|split| split.state == SplitState::Sealing);
-            sleep(if is_sealing { POLL_SEALING_EVERY } else { POLL_EVERY }).await;
+            sleep(if is_sealing { SEALING_POLL_INTERVAL } else { POLL_INTERVAL }).await;
         }
     }
 
     async fn begin_split(&self, split: &SplitRecord, observed: &ObservedState) -> Result<(), String> {
-        self.system.topology().may_begin_split(split, observed)?;
+        self.system.topology().check_split_can_begin(split, observed)?;
         self.set_state(split, SplitState::Copying).await
     }
 
-    /// An error says what the split waits for.
+    /// Moves a running split to its next state if it is ready. The error says what the split is waiting for.
     async fn advance_split(&self, split: &SplitRecord) -> Result<(), String> {
         let nodes: Vec<_> = split.first.replicas.iter().map(|placed| placed.node).collect();
         let next = if split.state == SplitState::Copying {
             self.check_archive(split)?;
-            let replicas = nodes.iter().flat_map(|node| split.child_ids().map(|child| self.look(*node, child)));
+            let replicas =
+                nodes.iter().flat_map(|node| split.child_ids().map(|child| self.replica_status(*node, child)));
             let replicas = join_all(replicas).await.into_iter().collect::<Result<Vec<_>, _>>()?;
             split.state.next(replicas.iter().all(|replica| replica.is_copied), false)
         } else {
-            let replicas: FuturesUnordered<_> = nodes.iter().map(|node| self.look(*node, split.shard)).collect();
+            let replicas: FuturesUnordered<_> =
+                nodes.iter().map(|node| self.replica_status(*node, split.shard)).collect();
             let is_sealed = replicas.any(|replica| ready(replica.is_ok_and(|replica| replica.is_sealed))).await;
             Some(
                 split
@@ -73,7 +79,8 @@ impl Controller {
         self.set_state(split, next).await
     }
 
-    /// Until the children have bases, nothing that they decide can be restored.
+    /// Checks that a working archive has base snapshots of both children. Without them, their writes cannot be
+    /// restored.
     fn check_archive(&self, split: &SplitRecord) -> Result<(), &'static str> {
         let is_recent = |at| self.system.now().duration_since(at) < ARCHIVE_WAIT_MAX;
         let topology = self.system.topology();
@@ -86,20 +93,23 @@ impl Controller {
         has_both.then_some(()).ok_or("the archive has no base of the new shards yet")
     }
 
-    async fn look(&self, node: NodeId, shard: ShardId) -> Result<ShardReplicaReport, String> {
+    async fn replica_status(&self, node: NodeId, shard: ShardId) -> Result<ShardReplicaReport, String> {
         let topology = self.system.topology();
         let record = topology.nodes.get(&node).ok_or_else(|| format!("node {node} was removed"))?;
-        self.ask(record, shard, Step::Look, LOOK_MAX)
+        self.request_step(record, shard, Step::Look, STATUS_TIMEOUT)
             .await
             .map_err(|reason| format!("node {node} is not responding: {reason}"))
     }
 
     async fn set_state(&self, split: &SplitRecord, state: SplitState) -> Result<(), String> {
-        self.system.place(|placing| placing.advance_split(split, state)).await.map_err(|error| error.to_string())
+        self.system
+            .update_topology(|update| update.advance_split(split, state))
+            .await
+            .map_err(|error| error.to_string())
     }
 }
 
-/// An estimate from the sizes on disk.
+/// Estimates the progress of the copy from the shards' sizes on disk.
 fn progress(split: &SplitRecord, observed: &ObservedState) -> Sending {
     let sent = split.child_ids().map(|child| observed.shard_bytes(child)).iter().sum();
     Sending { sent, total: observed.shard_bytes(split.shard).max(sent) }

@@ -1,7 +1,7 @@
-//! Raises the format of the cluster once every node reads a newer one, on the leader of the system group.
+//! Upgrades the cluster's data format once every node supports a newer one.
 //!
-//! While nodes are replaced by those of the next release, all of them write what the old ones read. There is no way back: a node of the
-//! release before is refused afterwards. To keep that way open for a while, set `cluster.format_max`.
+//! During a rolling upgrade, all nodes write the format that the old release reads. Raising the format is irreversible:
+//! nodes of the old release are refused afterwards. Set `cluster.format_max` to keep a rollback possible.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,36 +16,37 @@ use futures::future::join_all;
 use tokio::time::sleep;
 
 use crate::system::SystemGroup;
-use crate::system::audit::Call;
-use crate::system::placing::{Placing, link_key};
+use crate::system::audit::AuditedCall;
 use crate::system::topology::Topology;
+use crate::system::update::{TopologyUpdate, link_key};
 
-/// How often nodes are asked, while there is a newer format than the cluster's.
-const ASK_EVERY: Duration = Duration::from_secs(1);
+/// How often nodes are polled while this node supports a newer format than the cluster uses.
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How long a node may take to answer.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// As whom it is raised.
-const NAME: &str = "upgrade";
+/// The name under which the audit log records an upgrade.
+const AUDIT_ACTOR: &str = "upgrade";
 
-/// Runs on the leader of the system group. `own` is the newest that this node reads.
-pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: DataFormat) {
+/// Raises the format whenever possible. Must run on the leader of the system group. `own` is the newest format that
+/// this node supports.
+pub async fn run(system: Arc<SystemGroup>, peers: PeerChannels, own: DataFormat) {
     loop {
-        sleep(ASK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
 
         let topology = system.topology();
-        let Some(now) = topology.format().filter(|now| *now < own) else { continue };
-        let Some(common) = common(&system, &peers, &topology, own).await.filter(|common| *common > now) else {
+        let Some(current) = topology.format().filter(|current| *current < own) else { continue };
+        let Some(common) = common_format(&system, &peers, &topology, own).await.filter(|common| *common > current)
+        else {
             continue;
         };
-        let asked: BTreeSet<NodeId> = topology.nodes.keys().copied().collect();
-        let raise = |placing: &mut Placing| {
-            placing.raise_format(common, &asked)?;
-            placing.make_link_key(link_key::draw());
+        let polled: BTreeSet<NodeId> = topology.nodes.keys().copied().collect();
+        let raise = |update: &mut TopologyUpdate| {
+            update.raise_format(common, &polled)?;
+            update.ensure_link_key(link_key::generate());
             Ok(())
         };
-        match system.administer(Call::new("raise-format", &AuditActor::component(NAME)), raise).await {
+        match system.administer(AuditedCall::new("raise-format", &AuditActor::component(AUDIT_ACTOR)), raise).await {
             Ok(()) => tracing::info!(
                 format = %common,
                 "upgraded the cluster's data format: every node supports the new format"
@@ -61,31 +62,32 @@ pub async fn raise(system: Arc<SystemGroup>, peers: PeerChannels, own: DataForma
     "the cluster uses data format {cluster}, but this node supports only formats up to {own}: run the same release as \
      the other nodes, without `cluster.format_max`"
 )]
-pub struct FormatError {
-    /// The cluster's.
+pub struct UnsupportedFormatError {
+    /// The format that the cluster uses.
     pub cluster: DataFormat,
-    /// The newest that this node reads.
+    /// The newest format that this node supports.
     pub own: DataFormat,
 }
 
-/// A node that does not read what its cluster writes does not start: it would lose what it is sent.
-pub fn check(system: &SystemGroup, own: DataFormat) -> Result<(), FormatError> {
+/// Checks that this node supports the cluster's format. Otherwise it must not start, because it would lose data that it
+/// receives.
+pub fn check(system: &SystemGroup, own: DataFormat) -> Result<(), UnsupportedFormatError> {
     match system.topology().format() {
-        Some(cluster) if cluster > own => Err(FormatError { cluster, own }),
+        Some(cluster) if cluster > own => Err(UnsupportedFormatError { cluster, own }),
         _ => Ok(()),
     }
 }
 
-/// The newest format that every node reads; `None` if one of them does not answer.
-async fn common(
+/// Returns the newest format that every node supports, or `None` if a node does not respond.
+async fn common_format(
     system: &SystemGroup,
     peers: &PeerChannels,
     topology: &Topology,
     own: DataFormat,
 ) -> Option<DataFormat> {
     let others = topology.nodes.values().filter(|node| node.node != system.node());
-    let asked =
-        others.map(async |node| Some(read_clock(peers, node.node, &node.peer_address, ANSWER_MAX).await.ok()?.format));
-    let formats: Option<Vec<DataFormat>> = join_all(asked).await.into_iter().collect();
+    let polled = others
+        .map(async |node| Some(read_clock(peers, node.node, &node.peer_address, RESPONSE_TIMEOUT).await.ok()?.format));
+    let formats: Option<Vec<DataFormat>> = join_all(polled).await.into_iter().collect();
     formats?.into_iter().chain([own]).min()
 }

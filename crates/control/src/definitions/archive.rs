@@ -1,6 +1,8 @@
-//! The published versions, compiled from the rows of the system group on demand.
+//! Compiles any published version of the documents on demand, from the rows of the system group (the Raft group for
+//! cluster-wide state).
 //!
-//! A version is derived from one that is in memory. That takes two seeks for each document, and compiles only those that differ.
+//! A version is derived from one that is in memory. That takes two seeks for each document, and compiles only the
+//! documents that differ.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -25,7 +27,7 @@ use baton_storage::records::{
 };
 use jiff::Timestamp;
 
-use super::guarded::guarded;
+use super::panic_guard::catch_parser_panic;
 use super::states;
 use crate::system::SystemGroup;
 
@@ -34,23 +36,23 @@ pub struct StoredVersions(pub(super) Arc<SystemGroup>);
 
 /// Why stored documents cannot be used.
 #[derive(Debug, thiserror::Error)]
-pub enum Unusable {
+pub enum StoredDocumentsError {
     #[error(transparent)]
     Rows(#[from] ReadRowError),
     #[error("{0}")]
-    Fault(String),
+    Invalid(String),
 }
 
-impl From<Vec<DocumentError>> for Unusable {
+impl From<Vec<DocumentError>> for StoredDocumentsError {
     fn from(errors: Vec<DocumentError>) -> Self {
-        Self::Fault(errors.first().map(ToString::to_string).unwrap_or_default())
+        Self::Invalid(errors.first().map(ToString::to_string).unwrap_or_default())
     }
 }
 
 impl StoredVersions {
-    /// The documents of a version, parsed.
-    pub(super) fn documents(&self, version: DefinitionsVersion) -> Result<Vec<Document>, Unusable> {
-        self.read(|records| parsed(&documents_at(records, version)?))
+    /// Reads and parses the documents of a version.
+    pub(super) fn documents(&self, version: DefinitionsVersion) -> Result<Vec<Document>, StoredDocumentsError> {
+        self.read(|records| parse_rows(&documents_at(records, version)?))
     }
 
     /// The versions up to `newest` that changed a journey, and when they were published, newest first.
@@ -58,17 +60,18 @@ impl StoredVersions {
         &self,
         journey: &JourneyId,
         newest: DefinitionsVersion,
-    ) -> Result<Vec<(DefinitionsVersion, Timestamp)>, Unusable> {
+    ) -> Result<Vec<(DefinitionsVersion, Timestamp)>, StoredDocumentsError> {
         self.read(|records| journey_versions(records, journey, newest, usize::MAX))
     }
 
-    /// The catalogs that a journey's templates read at any version from `since` until the journey next changed, each with such a version.
-    pub(super) fn catalogs_of(
+    /// Returns the catalogs that a journey's templates read in any version from `since` until the journey next changed.
+    /// Each maps to one version that reads it.
+    pub(super) fn catalogs_used_by(
         &self,
         library: &Library,
         journey: &Journey,
         since: DefinitionsVersion,
-    ) -> Result<BTreeMap<CatalogId, DefinitionsVersion>, Unusable> {
+    ) -> Result<BTreeMap<CatalogId, DefinitionsVersion>, StoredDocumentsError> {
         let newest = library.current();
         let changes = self.journey_versions(&journey.id, newest.version)?.into_iter().map(|(version, _)| version);
         let next =
@@ -80,10 +83,10 @@ impl StoredVersions {
             let template = &message.template;
             let edits = |records: &dyn Records| {
                 let rows = revisions(records, DocumentKind::Template.name(), template.as_str(), since..=last);
-                rows.map(|row| Ok(row?.version)).collect::<Result<Vec<_>, Unusable>>()
+                rows.map(|row| Ok(row?.version)).collect::<Result<Vec<_>, StoredDocumentsError>>()
             };
             for version in self.read(edits)?.into_iter().chain([since]) {
-                let set = library.load(version).map_err(|error| Unusable::Fault(error.to_string()))?;
+                let set = library.load(version).map_err(|error| StoredDocumentsError::Invalid(error.to_string()))?;
                 let lookups = set.and_then(|set| set.templates.get(template)).into_iter().flat_map(Template::lookups);
                 catalogs.extend(lookups.map(|(_, catalog)| (catalog.clone(), version)));
             }
@@ -92,15 +95,18 @@ impl StoredVersions {
     }
 
     /// Tries twice, because a snapshot of the group may replace the rows during a read.
-    fn read<T>(&self, read: impl Fn(&dyn Records) -> Result<T, Unusable>) -> Result<T, Unusable> {
+    fn read<T>(
+        &self,
+        read: impl Fn(&dyn Records) -> Result<T, StoredDocumentsError>,
+    ) -> Result<T, StoredDocumentsError> {
         let attempt = || self.0.group().read_blocking(&read).map_err(ReadRowError::from)?;
-        attempt().or_else(|error| if matches!(error, Unusable::Rows(_)) { attempt() } else { Err(error) })
+        attempt().or_else(|error| if matches!(error, StoredDocumentsError::Rows(_)) { attempt() } else { Err(error) })
     }
 }
 
 impl Archive for StoredVersions {
     fn load(&self, version: DefinitionsVersion, base: &Version) -> Result<Version, LoadError> {
-        self.read(|records| derive(records, version, base))
+        self.read(|records| derive_version(records, version, base))
             .map_err(|error| LoadError { version, reason: error.to_string() })
     }
 }
@@ -111,27 +117,33 @@ impl fmt::Debug for StoredVersions {
     }
 }
 
-fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) -> Result<Version, Unusable> {
+fn derive_version(
+    records: &dyn Records,
+    version: DefinitionsVersion,
+    base: &Version,
+) -> Result<Version, StoredDocumentsError> {
     let mut removed = Vec::new();
     let mut rows = Vec::new();
     let mut deletions = Arc::clone(&base.definitions.deletions);
     let mut others = Vec::new();
-    for (kind, id) in differing(records, version, base.definitions.version)? {
+    for (kind, id) in documents_to_recompile(records, version, base.definitions.version)? {
         let row = revision_at(records, &kind, &id, version)?;
-        note_deletion(&mut deletions, &kind, &id, row.as_ref());
+        update_deletions(&mut deletions, &kind, &id, row.as_ref());
         match DocumentKind::from_name(&kind) {
             Some(kind) => removed.push((kind, id)),
             None => others.push((kind, id, row.clone())),
         }
         rows.extend(row);
     }
-    let revised = guarded(&parsed(&rows)?, |documents| revise(&base.definitions, version, &removed, documents));
-    let mut definitions =
-        revised.map_err(|fault| Unusable::Fault(format!("{}:{}: {}", fault.file, fault.line, fault.message)))??;
+    let revised =
+        catch_parser_panic(&parse_rows(&rows)?, |documents| revise(&base.definitions, version, &removed, documents));
+    let mut definitions = revised.map_err(|fault| {
+        StoredDocumentsError::Invalid(format!("{}:{}: {}", fault.file, fault.line, fault.message))
+    })??;
     definitions.deletions = deletions;
     for (kind, id, row) in others {
         states::read(&mut definitions, &kind, &id, row.as_ref())
-            .ok_or_else(|| Unusable::Fault(format!("{kind}/{id} is malformed")))?;
+            .ok_or_else(|| StoredDocumentsError::Invalid(format!("{kind}/{id} is malformed")))?;
     }
     definitions.set_rebuilds(definitions.rebuilds.clone());
     let mut since = BTreeMap::new();
@@ -153,8 +165,9 @@ fn derive(records: &dyn Records, version: DefinitionsVersion, base: &Version) ->
     Ok(Version::new(Arc::new(definitions), since))
 }
 
-/// The kinds and ids of the documents that two versions cannot share.
-fn differing(
+/// Returns the kinds and ids of the documents whose compiled form two versions cannot share, because they or their
+/// dependencies changed in between.
+fn documents_to_recompile(
     records: &dyn Records,
     one: DefinitionsVersion,
     other: DefinitionsVersion,
@@ -199,8 +212,8 @@ fn differing(
     Ok(changed)
 }
 
-/// Updates what is known of a journey's deletion from its newest row of a kind.
-fn note_deletion(deletions: &mut Arc<Deletions>, kind: &str, id: &str, row: Option<&PublishedDocument>) {
+/// Records or clears a journey's deletion, given its newest `Journey` or `JOURNEY_EXIT` row. Ignores other kinds.
+fn update_deletions(deletions: &mut Arc<Deletions>, kind: &str, id: &str, row: Option<&PublishedDocument>) {
     let is_exit = kind == JOURNEY_EXIT;
     let Some(id) = JourneyId::new(id).ok().filter(|_| is_exit || kind == DocumentKind::Journey.name()) else { return };
     let version = row.filter(|row| row.is_deletion()).map(|row| row.version);
@@ -213,18 +226,19 @@ fn note_deletion(deletions: &mut Arc<Deletions>, kind: &str, id: &str, row: Opti
     }
 }
 
-/// At most `limit` versions that changed a journey, newest first. An edit of comments or layout is no change.
+/// Returns at most `limit` versions that changed a journey, with their publish times, newest first. Edits of comments
+/// or layout do not count.
 fn journey_versions(
     records: &dyn Records,
     journey: &JourneyId,
     newest: DefinitionsVersion,
     limit: usize,
-) -> Result<Vec<(DefinitionsVersion, Timestamp)>, Unusable> {
+) -> Result<Vec<(DefinitionsVersion, Timestamp)>, StoredDocumentsError> {
     let mut versions = Vec::new();
     let mut later = None;
     for row in revisions(records, DocumentKind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
-        let digest = if row.is_deletion() { None } else { Some(Digest::of(&parsed(std::slice::from_ref(&row))?)) };
+        let digest = if row.is_deletion() { None } else { Some(Digest::of(&parse_rows(std::slice::from_ref(&row))?)) };
         if digest.is_some() && digest == later {
             versions.pop();
         } else if versions.len() == limit {
@@ -236,16 +250,16 @@ fn journey_versions(
     Ok(versions)
 }
 
-/// Since when a journey has had `at: now` without interruption.
+/// Returns since when a journey has continuously been scheduled `at: now`, or `None` if it is not.
 fn immediate_since(
     records: &dyn Records,
     journey: &JourneyId,
     newest: DefinitionsVersion,
-) -> Result<Option<Timestamp>, Unusable> {
+) -> Result<Option<Timestamp>, StoredDocumentsError> {
     let mut since = None;
     for row in revisions(records, DocumentKind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
-        if !parsed(std::slice::from_ref(&row))?.iter().any(Document::is_immediate) {
+        if !parse_rows(std::slice::from_ref(&row))?.iter().any(Document::is_immediate) {
             break;
         }
         since = Some(row.published_at);
@@ -253,8 +267,8 @@ fn immediate_since(
     Ok(since)
 }
 
-/// The documents among those rows.
-fn parsed(rows: &[PublishedDocument]) -> Result<Vec<Document>, Unusable> {
+/// Parses the rows that contain documents, and skips the others.
+fn parse_rows(rows: &[PublishedDocument]) -> Result<Vec<Document>, StoredDocumentsError> {
     let mut documents = Vec::new();
     for row in rows.iter().filter(|row| row.is_document()) {
         let name = row.file.as_str().into();

@@ -1,4 +1,4 @@
-//! What a set changes of the published documents, whether it would overwrite what its author has not seen, and the rows that publish it.
+//! Compares a publish request with the published documents, detects conflicting edits, and builds the rows to write.
 
 use baton_journey::document::{Document, DocumentKind, SCHEMA_VERSION};
 use baton_journey::text::Source;
@@ -9,18 +9,18 @@ use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{JOURNEY_EXIT, PublishedDocument, document_write};
 
 use super::DefinitionStore;
-use super::checked::Checked;
 use super::requests::{DocumentChange, DocumentView};
+use super::validation::ValidatedPublish;
 
 impl DefinitionStore {
-    /// Each changed document and each deleted one, beside its published form. Refused if one of them was published or
-    /// deleted after `edited`.
+    /// Returns `[changed, deleted]` documents, each with its published form. Fails if one of them was published or
+    /// deleted after `base_version`, the version that the author edited.
     pub(super) async fn changes(
         &self,
-        checked: &Checked,
-        edited: Option<DefinitionsVersion>,
+        checked: &ValidatedPublish,
+        base_version: Option<DefinitionsVersion>,
     ) -> Result<[Vec<DocumentChange>; 2], DefinitionsError> {
-        if let Some(edited) = edited {
+        if let Some(base_version) = base_version {
             let changed = checked.changed.iter().map(|document| (document.kind, document.id.clone()));
             for (kind, id) in changed.collect::<Vec<_>>().iter().chain(&checked.deleted) {
                 let version = match self.view(kind.name().to_owned(), id.clone(), None).await {
@@ -28,8 +28,12 @@ impl DefinitionStore {
                     Err(DefinitionsError::NotFound { .. }) => continue,
                     Err(other) => return Err(other),
                 };
-                if version > edited {
-                    return Err(DefinitionsError::Overtaken { name: format!("{kind}/{id}"), version, edited });
+                if version > base_version {
+                    return Err(DefinitionsError::Overtaken {
+                        name: format!("{kind}/{id}"),
+                        version,
+                        edited: base_version,
+                    });
                 }
             }
         }
@@ -49,8 +53,8 @@ impl DefinitionStore {
         Ok([changed.collect(), deleted.collect()])
     }
 
-    /// The rows of a publish. Documents that stay as they are have none.
-    pub(super) fn rows(&self, checked: &Checked) -> Vec<RowWrite> {
+    /// Builds the rows of a publish. Unchanged documents get none.
+    pub(super) fn publish_rows(&self, checked: &ValidatedPublish) -> Vec<RowWrite> {
         let published_at = self.clock.now();
         let nothing = Source::new("", "");
         let row = |kind: &str, id: &str, source: &Source| {
@@ -73,8 +77,8 @@ impl DefinitionStore {
     }
 }
 
-/// As the audit log tells it.
-pub(super) fn for_audit(change: &DocumentChange, next: DefinitionsVersion, exit: bool) -> AuditChange {
+/// Describes a change for the audit log. `exit` says whether the enrolments of a deleted journey end at once.
+pub(super) fn audit_change(change: &DocumentChange, next: DefinitionsVersion, exit: bool) -> AuditChange {
     let before = change.before.as_ref().map_or_else(String::new, |before| format!("as of version {}", before.version));
     let after = match (change.text.is_empty(), change.name.starts_with("Journey/")) {
         (false, _) => format!("as of version {next}"),

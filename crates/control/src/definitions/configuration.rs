@@ -1,18 +1,22 @@
-//! Warnings about documents that do not work as this node is configured.
+//! Warns about documents that need something which this node's configuration lacks.
 
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::text::path::Path;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentFault;
 
-use super::{Compiled, DefinitionStore, fault};
+use super::{CompiledDocuments, DefinitionStore, fault};
 
 impl DefinitionStore {
-    pub(super) fn configuration_warnings(&self, compiled: &Compiled, whole: &[Document]) -> Vec<DocumentFault> {
-        let Compiled { definitions, templates, .. } = compiled;
+    pub(super) fn configuration_warnings(
+        &self,
+        compiled: &CompiledDocuments,
+        all_documents: &[Document],
+    ) -> Vec<DocumentFault> {
+        let CompiledDocuments { definitions, templates, .. } = compiled;
         let mut warnings = Vec::new();
         let mut warn = |kind: DocumentKind, id: &str, message: String| {
-            let document = whole.iter().find(|document| document.kind == kind && document.id == id);
+            let document = all_documents.iter().find(|document| document.kind == kind && document.id == id);
             warnings
                 .extend(document.map(|document| {
                     fault(&document.diagnostic(DiagnosticCode::NotConfigured, &Path::root(), message))

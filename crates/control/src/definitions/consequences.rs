@@ -1,4 +1,5 @@
-//! The quick part of the check of consequences, which reads no customer. It only warns.
+//! Warns about the consequences of a publish that follow from the documents alone. It reads no customer data, and never
+//! rejects a publish.
 
 use std::collections::BTreeSet;
 
@@ -21,16 +22,16 @@ use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::requests::{Consequences, Outdated};
-use super::{Compiled, fault, template_source};
+use super::requests::{OutdatedSteps, PublishConsequences};
+use super::{CompiledDocuments, fault, template_source};
 
-/// A set of documents, and what it replaces.
-pub(super) struct Change<'a> {
+/// The documents before and after a publish.
+pub(super) struct PublishDiff<'a> {
     pub before: &'a Definitions,
-    pub next: &'a Compiled,
+    pub next: &'a CompiledDocuments,
     /// All documents of the new version.
-    pub whole: &'a [Document],
-    /// Those of the request, and of these the ones that are new or differ.
+    pub all_documents: &'a [Document],
+    /// The documents in the request. `changed` is the subset that is new or differs.
     pub submitted: &'a [Document],
     pub changed: &'a [Document],
     /// The journeys whose kill switch is on.
@@ -38,8 +39,8 @@ pub(super) struct Change<'a> {
     pub now: Timestamp,
 }
 
-impl Change<'_> {
-    pub(super) fn consequences(&self) -> Consequences {
+impl PublishDiff<'_> {
+    pub(super) fn consequences(&self) -> PublishConsequences {
         let next = &*self.next.definitions;
         let mut warnings = broadcast_warnings(self.submitted, self.before, next, self.now);
         let changed: BTreeSet<_> =
@@ -48,7 +49,7 @@ impl Change<'_> {
         for document in self.changed {
             let journeys = self.dependants(document);
             let others: Vec<_> = journeys.difference(&changed).copied().collect();
-            // The author of a journey's own template knows which journey that is.
+            // No warning is needed for a template that only one journey uses, because its author knows that journey.
             let is_obvious = document.kind == DocumentKind::Template && journeys.len() == 1 && changed.is_empty();
             if !others.is_empty() && !is_obvious {
                 let message = format!(
@@ -62,7 +63,7 @@ impl Change<'_> {
         }
         let mut outdated = Vec::new();
         let edited = self.edited_templates();
-        for document in self.whole.iter().filter(|document| document.kind == DocumentKind::Journey) {
+        for document in self.all_documents.iter().filter(|document| document.kind == DocumentKind::Journey) {
             let id = document.id.as_str();
             let is_broadcast = next.journeys.get(id).is_some_and(|journey| journey.entry.broadcast().is_some());
             if is_broadcast && changed.contains(id) && self.paused.iter().any(|paused| paused.as_str() == id) {
@@ -73,13 +74,13 @@ impl Change<'_> {
                 ));
             }
             if let Some((old, new)) = self.before.journeys.get(id).zip(next.journeys.get(id)) {
-                warnings.extend(restarted_verdict(document, old, new));
+                warnings.extend(verdict_restart_warning(document, old, new));
                 outdated.extend(outdated_steps(document, old, new, &edited));
             }
         }
         let known = self.before.rebuild_warnings();
         let rebuilds = next.rebuild_warnings().into_iter().filter(|warning| !known.contains(warning));
-        Consequences {
+        PublishConsequences {
             warnings: warnings
                 .iter()
                 .map(fault)
@@ -95,7 +96,7 @@ impl Change<'_> {
         }
     }
 
-    /// The journeys that a document can still make a difference to.
+    /// Returns the ids of the journeys that depend on a document and are not over.
     fn dependants(&self, document: &Document) -> BTreeSet<&str> {
         let next = &*self.next.definitions;
         let closure = self.next.users.closure(&document.name());
@@ -114,14 +115,14 @@ impl Change<'_> {
             .collect()
     }
 
-    /// Whether even the last deferred message of a mailing has expired.
+    /// Returns whether a journey is a one-off send, and even its last deferred message has expired.
     fn is_over(&self, journey: &Journey) -> bool {
         journey.is_single_mailing()
             && !self.paused.contains(&journey.id)
             && self.next.definitions.has_ended(journey, journey.max_defer.before(self.now, &TimeZone::UTC))
     }
 
-    /// The templates whose content differs, with all that depends on them.
+    /// Returns the templates whose content changed, and all documents that depend on them.
     fn edited_templates(&self) -> BTreeSet<Name> {
         let differs = |id: &str| self.before.templates.get(id) != self.next.definitions.templates.get(id);
         with_users(
@@ -131,19 +132,19 @@ impl Change<'_> {
     }
 }
 
-/// The warnings about the `examined` documents, and the texts that they send.
-pub(super) fn mistakes(
+/// Returns warnings about likely mistakes in the `examined` documents and the templates that they use.
+pub(super) fn mistake_warnings(
     examined: &[Document],
-    whole: &[Document],
-    compiled: &Compiled,
+    all_documents: &[Document],
+    compiled: &CompiledDocuments,
     before: &Definitions,
 ) -> Vec<DocumentFault> {
-    let Compiled { definitions, templates, users } = compiled;
+    let CompiledDocuments { definitions, templates, users } = compiled;
     let mut warnings = likely_mistakes(examined, definitions);
     let names: BTreeSet<_> = examined.iter().map(Document::name).collect();
     let edited = with_users(examined.iter().filter(|document| document.kind == DocumentKind::Template), users);
     let marketing = marketing_emails(definitions);
-    for document in whole.iter().filter(|document| document.kind == DocumentKind::Template) {
+    for document in all_documents.iter().filter(|document| document.kind == DocumentKind::Template) {
         let Some((id, _)) = definitions.templates.get_key_value(document.id.as_str()) else { continue };
         let dependants = users.closure(&document.name());
         if !dependants.is_disjoint(&names) {
@@ -154,7 +155,7 @@ pub(super) fn mistakes(
                     .map(|(location, code, message)| location.diagnostic(document, code, message)),
             );
         }
-        // An edit of the text alone is reported only if it loses a link.
+        // If only the template is edited, warn only when the edit removes an unsubscribe link.
         let loses_link = || {
             TemplateSet::for_template(id, &|id| template_source(before, id)).bodies_without_link(id).len()
                 < templates.bodies_without_link(id).len()
@@ -187,7 +188,8 @@ fn marketing_emails(set: &Definitions) -> BTreeSet<&TemplateId> {
         .collect()
 }
 
-fn restarted_verdict(document: &Document, old: &Journey, new: &Journey) -> Option<DocumentError> {
+/// Warns if an edit changes the design of an A/B test or hold-out, which discards its results so far.
+fn verdict_restart_warning(document: &Document, old: &Journey, new: &Journey) -> Option<DocumentError> {
     let splits = new.splits().filter(|(_, split)| {
         split.winner.is_none() && old.splits().any(|(_, known)| known.experiment == split.experiment)
     });
@@ -200,10 +202,11 @@ fn restarted_verdict(document: &Document, old: &Journey, new: &Journey) -> Optio
     })
 }
 
-fn outdated_steps(document: &Document, old: &Journey, new: &Journey, edited: &BTreeSet<Name>) -> Option<Outdated> {
+/// Returns the message steps whose new text will not reach customers who are already enrolled.
+fn outdated_steps(document: &Document, old: &Journey, new: &Journey, edited: &BTreeSet<Name>) -> Option<OutdatedSteps> {
     let is_pinned = new.running.policy == RunningPolicy::Pin;
     let keeps_text = |(step, message): &(&StepId, &Message)| {
-        // Unless enrolments are pinned, the messages of a removed step are cancelled.
+        // Unless enrolments are pinned to their version, the messages of a removed step are cancelled.
         let Some((_, now)) = new.messages().find(|(id, _)| id == step) else { return is_pinned };
         let differs =
             now.template != message.template || edited.contains(&(DocumentKind::Template, now.template.to_string()));
@@ -215,7 +218,7 @@ fn outdated_steps(document: &Document, old: &Journey, new: &Journey, edited: &BT
     } else {
         "keep the category, and each step's id, role and channels"
     };
-    (!steps.is_empty()).then(|| Outdated {
+    (!steps.is_empty()).then(|| OutdatedSteps {
         journey: new.id.clone(),
         steps,
         warning: fault(&document.diagnostic(DiagnosticCode::OldText, &Path::root(), advice)),

@@ -1,4 +1,4 @@
-//! The drafts that were compiled last.
+//! Caches recently compiled *drafts*: a published version of the documents with unpublished changes on top.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -9,16 +9,16 @@ use baton_model::time::saturating_add;
 use baton_wire::pb::v1::DocumentFile;
 use jiff::{SignedDuration, Timestamp};
 
-/// Each takes as much memory as all published documents.
+/// Small, because each draft takes as much memory as all published documents.
 const DRAFTS_MAX: usize = 4;
 
-/// A draft counts as published when it was compiled, which decides when its broadcasts begin.
+/// Short, because a draft's compile time serves as its publish time, which determines when its broadcasts begin.
 const AGE_MAX: SignedDuration = SignedDuration::from_secs(10);
 
 #[derive(Default)]
-pub(super) struct DraftCache(Mutex<VecDeque<Draft>>);
+pub(super) struct DraftCache(Mutex<VecDeque<CachedDraft>>);
 
-struct Draft {
+struct CachedDraft {
     base: DefinitionsVersion,
     files: Vec<DocumentFile>,
     expires_at: Timestamp,
@@ -46,7 +46,7 @@ impl DraftCache {
         compiled: &Arc<Definitions>,
     ) {
         let mut drafts = self.lock();
-        drafts.push_front(Draft {
+        drafts.push_front(CachedDraft {
             base,
             files: files.to_vec(),
             expires_at: saturating_add(now, AGE_MAX),
@@ -59,7 +59,7 @@ impl DraftCache {
         self.lock().clear();
     }
 
-    fn lock(&self) -> MutexGuard<'_, VecDeque<Draft>> {
+    fn lock(&self) -> MutexGuard<'_, VecDeque<CachedDraft>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,4 +1,8 @@
-//! The tables of fits. One is written before the fit that names it, so an interrupted write leaves only rows that the next sweep removes.
+//! Stores the tables of fits. A *fit* is a document with the result of training a model. It refers by digest to its
+//! *table* of learned data, which is stored separately.
+//!
+//! A table is written before its fit, so an interrupted write leaves only unreferenced rows, which `sweep_tables`
+//! removes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,18 +17,20 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::{DefinitionStore, unavailable};
 
-/// So many of a model's latest fits keep their tables.
+/// The number of a model's latest fits whose tables are retained.
 const TABLES_KEPT: usize = 3;
 
+/// The cache of tables, and the lock that excludes `sweep_tables`.
 #[derive(Default)]
-pub(super) struct Tables {
-    /// Those of the fits in effect that this node has used, by digest. The lock makes concurrent callers read a table only once.
+pub(super) struct FitTables {
+    /// The tables of current fits that this node has used, by digest. The lock makes concurrent callers read a table
+    /// only once.
     in_memory: Mutex<BTreeMap<String, Arc<Table>>>,
     sweeping: Mutex<()>,
 }
 
 impl DefinitionStore {
-    /// The table of a model's latest fit, with the number of that fit.
+    /// Returns the number and the table of a model's latest fit, or `None` if it has no fit with a table.
     pub async fn table_in_effect(&self, model: &str) -> Result<Option<(u32, Arc<Table>)>, DefinitionsError> {
         let library = self.newest();
         let fits = &library.current().fits;
@@ -42,7 +48,7 @@ impl DefinitionStore {
         Ok(Some((number, Arc::clone(&in_memory[digest]))))
     }
 
-    /// A table, if all of it is stored.
+    /// Reads a table. Returns `None` if it is missing or incomplete.
     pub async fn stored_table(&self, digest: &str) -> Result<Option<Table>, DefinitionsError> {
         let Ok(digest) = u128::from_str_radix(digest, 16) else { return Ok(None) };
         let stored =
@@ -51,12 +57,13 @@ impl DefinitionStore {
         tokio::task::spawn_blocking(decode).await.map_err(|error| unavailable(&error))
     }
 
-    /// Keeps sweeps away, from before a table is written or found until a fit or proposal names it.
-    pub async fn hold_tables(&self) -> MutexGuard<'_, ()> {
+    /// Blocks `sweep_tables`. Hold the guard from before writing or looking up a table until a fit or proposal refers
+    /// to it.
+    pub async fn lock_tables(&self) -> MutexGuard<'_, ()> {
         self.tables.sweeping.lock().await
     }
 
-    /// Stores an encoded table, and gives its digest.
+    /// Stores an encoded table, and returns its digest.
     pub async fn store_table(&self, encoded: &[u8]) -> Result<String, DefinitionsError> {
         let digest = xxh3_128(encoded);
         for piece in table_writes(digest, encoded) {
@@ -68,8 +75,8 @@ impl DefinitionStore {
 
     /// Deletes the tables that neither an open proposal nor one of a model's latest fits names.
     pub async fn sweep_tables(&self) -> Result<(), DefinitionsError> {
-        let _alone = self.hold_tables().await;
-        // As the writer, this node has all fits, and nobody can approve one meanwhile.
+        let _guard = self.lock_tables().await;
+        // Holding the writer ensures that this node has all fits, and that no proposal is approved meanwhile.
         let mut writer = self.writer().await?;
         let mut needed = String::new();
         for open in self.proposals().await?.into_iter().filter(|it| it.state == OPEN && is_fit(it)) {

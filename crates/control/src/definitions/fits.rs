@@ -1,4 +1,4 @@
-//! The earlier fits of a model, which are revisions of one document.
+//! Reads the history of a model's *fits* (training results), which are stored as revisions of one `Fit` document.
 
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::parse::parse;
@@ -11,7 +11,8 @@ use super::requests::DocumentView;
 use super::{DefinitionStore, invalid, unavailable, view};
 
 impl DefinitionStore {
-    /// At most `limit` fits of a model since it was last deleted, newest first, each as it was published and parsed.
+    /// Returns at most `limit` fits since the document was last deleted, newest first, each in published and in parsed
+    /// form.
     pub async fn fits(&self, id: &str, limit: usize) -> Result<Vec<(DocumentView, Document)>, DefinitionsError> {
         let id = id.to_owned();
         let versions = DefinitionsVersion(0)..=self.version();

@@ -1,7 +1,8 @@
-//! Proposals: changes of documents that are stored until somebody approves or rejects them.
+//! Proposals: changes to documents that are stored until a reviewer approves or rejects them.
 //!
-//! Each change is decided by the sole writer of the system group, and an approval is one batch with its publish. Whether a proposal is
-//! outdated is not stored: it follows from the versions of its documents.
+//! Every update holds the exclusive writer of the system group (the Raft group for cluster-wide state), and an approval
+//! is written atomically with its publish. A proposal is *outdated* if one of its documents has changed since it was
+//! made. That state is derived from the documents' versions, and not stored.
 
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
@@ -17,13 +18,13 @@ use baton_wire::proposal::{APPROVED, OPEN, OUTDATED, REJECTED, decode, encode, i
 
 use super::requests::ApplyRequest;
 use super::{DefinitionStore, unavailable};
-use crate::system::audit::Call;
+use crate::system::audit::AuditedCall;
 
 /// The most open proposals.
 const OPEN_MAX: usize = 100;
 
-/// The most proposals. The oldest that is not open is deleted first.
-const KEPT: usize = 200;
+/// The most proposals that are stored. The oldest that is not open is deleted first.
+const PROPOSALS_MAX: usize = 200;
 
 impl DefinitionStore {
     /// All proposals without their details, newest first.
@@ -78,7 +79,8 @@ impl DefinitionStore {
         let create_time = Some(instant::to_pb(self.clock.now()));
         let proposal = pb::Proposal { number, state: OPEN.to_owned(), create_time, ..proposal };
         let mut rows = vec![row(&proposal), proposal_details_write(number, Some(encode(&details)))];
-        for old in all.iter().rev().filter(|old| old.state != OPEN).take((all.len() + 1).saturating_sub(KEPT)) {
+        for old in all.iter().rev().filter(|old| old.state != OPEN).take((all.len() + 1).saturating_sub(PROPOSALS_MAX))
+        {
             rows.extend([proposal_write(old.number, None), proposal_details_write(old.number, None)]);
         }
         writer.write(rows, writer.version()).await.map_err(|error| unavailable(&error))?;
@@ -96,7 +98,7 @@ impl DefinitionStore {
         let proposal = self.proposal(number).await?;
         let obstacle = match proposal.state.as_str() {
             APPROVED if proposal.reviewer == by.as_str() => return Ok(proposal),
-            APPROVED | REJECTED => return Err(decided_already(&proposal)),
+            APPROVED | REJECTED => return Err(already_reviewed(&proposal)),
             _ if proposal.is_note => "it is a note without changes: reject it to dismiss it".to_owned(),
             OUTDATED => format!(
                 "it is outdated, because {} changed after version {}: propose the change again",
@@ -111,13 +113,19 @@ impl DefinitionStore {
         if !obstacle.is_empty() {
             return Err(refused(format!("proposal {number} cannot be approved: {obstacle}")));
         }
-        let sources = self.files_of(proposal.details.as_ref().map_or(&[], |details| &details.changes)).await?;
+        let sources = self.files_for_changes(proposal.details.as_ref().map_or(&[], |details| &details.changes)).await?;
         let request = ApplyRequest { sources, by: by.clone(), is_fit: is_fit(&proposal), ..ApplyRequest::default() };
         let approved = pb::Proposal {
             published_version: self.version().0 + 1,
-            ..self.decided(proposal, APPROVED, by.to_string(), comment)
+            ..self.with_review(proposal, APPROVED, by.to_string(), comment)
         };
-        self.apply_as(Some(&mut writer), &request, &format!("proposal approve {number}"), vec![row(&approved)]).await?;
+        self.apply_with_writer(
+            Some(&mut writer),
+            &request,
+            &format!("proposal approve {number}"),
+            vec![row(&approved)],
+        )
+        .await?;
         Ok(approved)
     }
 
@@ -132,19 +140,24 @@ impl DefinitionStore {
         let proposal = self.proposal(number).await?;
         match proposal.state.as_str() {
             REJECTED => return Ok(proposal),
-            APPROVED => return Err(decided_already(&proposal)),
+            APPROVED => return Err(already_reviewed(&proposal)),
             _ => {}
         }
-        let entry = self.system.entry(Call::new(format!("proposal reject {number}"), by), Vec::new()).await;
+        let entry =
+            self.system.next_audit_entry(AuditedCall::new(format!("proposal reject {number}"), by), Vec::new()).await;
         let mut rows = vec![audit_write(&entry.map_err(|error| unavailable(&error))?)];
-        let rejected = self.decided(proposal, REJECTED, by.to_string(), comment);
+        let rejected = self.with_review(proposal, REJECTED, by.to_string(), comment);
         rows.push(row(&rejected));
         writer.write(rows, writer.version()).await.map_err(|error| unavailable(&error))?;
         Ok(rejected)
     }
 
-    /// The files that publish changes. A published document keeps its file and line.
-    pub async fn files_of(&self, changes: &[pb::DocumentChange]) -> Result<Vec<pb::DocumentFile>, DefinitionsError> {
+    /// Converts changes to the files of a publish request. A document that is already published keeps its file name and
+    /// line.
+    pub async fn files_for_changes(
+        &self,
+        changes: &[pb::DocumentChange],
+    ) -> Result<Vec<pb::DocumentFile>, DefinitionsError> {
         let published = self.views().await?;
         let file = |pb::DocumentChange { name, text, .. }: &pb::DocumentChange| {
             let before = published.iter().find(|view| name.split_once('/') == Some((&view.kind, &view.id)));
@@ -154,7 +167,7 @@ impl DefinitionStore {
         Ok(changes.iter().map(file).collect())
     }
 
-    fn decided(&self, proposal: pb::Proposal, state: &str, reviewer: String, comment: String) -> pb::Proposal {
+    fn with_review(&self, proposal: pb::Proposal, state: &str, reviewer: String, comment: String) -> pb::Proposal {
         let review_time = Some(instant::to_pb(self.clock.now()));
         pb::Proposal { state: state.to_owned(), reviewer, review_time, comment, ..proposal }
     }
@@ -177,7 +190,7 @@ fn row(proposal: &pb::Proposal) -> RowWrite {
     proposal_write(proposal.number, Some(encode(&pb::Proposal { details: None, ..proposal.clone() })))
 }
 
-fn decided_already(pb::Proposal { number, state, reviewer, .. }: &pb::Proposal) -> DefinitionsError {
+fn already_reviewed(pb::Proposal { number, state, reviewer, .. }: &pb::Proposal) -> DefinitionsError {
     refused(format!("proposal {number} was already {state} by {reviewer}"))
 }
 

@@ -1,5 +1,5 @@
-//! Renders messages with the templates of their version. A template is compiled when it is first needed, and versions in which it is the
-//! same share it.
+//! Renders messages with the templates of their version. A template is compiled when it is first needed, and versions
+//! in which it is the same share it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -15,15 +15,15 @@ use baton_templates::TemplateSet;
 
 use super::template_sources::template_source;
 
-type Versions = BTreeMap<DefinitionsVersion, Arc<TemplateSet>>;
+type TemplateVersions = BTreeMap<DefinitionsVersion, Arc<TemplateSet>>;
 
 /// The compiled templates of the versions that are in memory.
-pub(super) struct Templates {
+pub(super) struct VersionedRenderer {
     library: Arc<RwLock<Arc<Library>>>,
-    compiled: RwLock<BTreeMap<TemplateId, Versions>>,
+    compiled: RwLock<BTreeMap<TemplateId, TemplateVersions>>,
 }
 
-impl Templates {
+impl VersionedRenderer {
     pub(super) fn new(library: Arc<RwLock<Arc<Library>>>) -> Self {
         Self { library, compiled: RwLock::default() }
     }
@@ -58,7 +58,7 @@ impl Templates {
     }
 }
 
-impl Renderer for Templates {
+impl Renderer for VersionedRenderer {
     fn reads(&self, version: DefinitionsVersion, template: &TemplateId) -> FieldSelection {
         if template.as_str() == AGENT_REPLY_ID {
             let mut reads = FieldSelection::default();
@@ -70,14 +70,14 @@ impl Renderer for Templates {
 
     fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
         if request.template.as_str() == AGENT_REPLY_ID {
-            return Ok(reply(request));
+            return Ok(render_reply(request));
         }
         self.compiled(&request.template, request.version)?.render(request)
     }
 }
 
-/// An agent's reply, from the properties of its event. No template takes part, so its text stays text.
-fn reply(request: &RenderRequest) -> Rendered {
+/// Renders a support agent's reply from the properties of its event. The text is never interpreted as a template.
+fn render_reply(request: &RenderRequest) -> Rendered {
     let property = |name: &str| Some(request.variables.context.get(name)?.as_str()?.to_owned());
     let to = request.to.clone();
     if matches!(request.form, Form::Note) {

@@ -1,4 +1,4 @@
-//! What is asked of the store of documents, and what it answers.
+//! The request and response types of `DefinitionStore`, which publishes documents.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,21 +19,22 @@ use jiff::Timestamp;
 pub struct ApplyRequest {
     /// The files, each with any number of documents.
     pub sources: Vec<DocumentFile>,
-    /// Validate and say what would happen, and publish nothing.
+    /// Only validate and report what would happen.
     pub dry_run: bool,
-    /// Answer when every shard decides under the new version.
+    /// Respond only once every shard uses the new version.
     pub wait: bool,
-    /// Who asks, for the audit log.
+    /// The caller, for the audit log.
     pub by: AuditActor,
-    /// The newest version when the documents were taken to be edited: what was published after it is not overwritten.
-    pub edited: Option<DefinitionsVersion>,
+    /// The version that the author edited. The request fails if it would overwrite a later change.
+    pub base_version: Option<DefinitionsVersion>,
     /// The documents to delete.
-    pub delete: Deleting,
+    pub delete: DeleteSelection,
     /// The enrolments of deleted journeys exit instead of finishing.
     pub exit: bool,
-    /// The files are fits that Baton has written. Otherwise, fits among them are ignored.
+    /// The files are fits (the training results of models) that Baton has written. Otherwise, fits among them are
+    /// ignored.
     pub is_fit: bool,
-    /// Even the enrolments of a deleted broadcast finish.
+    /// Let the enrolments of a deleted or cancelled broadcast (a one-off send) finish. By default they exit.
     pub let_finish: bool,
     /// The broadcasts that are known to be finished. Deleting any other cancels it.
     pub finished: BTreeSet<String>,
@@ -41,8 +42,8 @@ pub struct ApplyRequest {
     pub broadcast: Option<(JourneyId, BroadcastAction)>,
     /// A journey to warn about even if it is unchanged.
     pub examined: Option<JourneyId>,
-    /// The names that have arrived, to warn about others.
-    pub arrived: Option<Arc<EventNames>>,
+    /// The names seen in received events. If set, documents that use other names get a warning.
+    pub received_names: Option<Arc<EventNames>>,
 }
 
 /// What a publish does to a broadcast.
@@ -56,63 +57,63 @@ pub enum BroadcastAction {
 
 /// Which documents a publish deletes.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub enum Deleting {
-    /// None.
+pub enum DeleteSelection {
+    /// No documents.
     #[default]
     Nothing,
-    /// These, by kind and id.
+    /// The documents with these kinds and ids.
     Named(Vec<(String, String)>),
-    /// All that are not in the set, except fits.
-    Others,
+    /// All documents that are not in the request, except fits.
+    Prune,
 }
 
-/// What a publish came to.
+/// The result of a publish.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ApplyReport {
-    /// The version in force afterwards; with `dry_run` the one in force before.
+    /// The current version after the call. A dry run leaves it unchanged.
     pub version: DefinitionsVersion,
     /// The documents that are new or changed.
     pub changed: Vec<DocumentChange>,
     /// The documents that are deleted.
     pub deleted: Vec<pb::DeletedDefinition>,
-    /// The documents that stayed as they were.
+    /// The number of submitted documents that were unchanged.
     pub unchanged: usize,
-    /// The shards that do not yet decide under that version. Empty if the call waited.
+    /// The shards that do not use `version` yet. Empty if the call waited.
     pub pending: Vec<ShardId>,
-    /// What follows from it.
-    pub consequences: Consequences,
+    /// The warnings and the affected messages.
+    pub consequences: PublishConsequences,
 }
 
-/// What follows from a publish, as far as the documents tell.
+/// The effects of a publish that can be derived from the documents alone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Consequences {
-    /// None of them refuses the publish.
+pub struct PublishConsequences {
+    /// Warnings, which never block the publish.
     pub warnings: Vec<DocumentFault>,
     /// The messages of the changed and the affected journeys.
     pub messages: Vec<pb::MessageStep>,
     /// The journeys whose waiting messages keep their earlier text.
-    pub outdated: Vec<Outdated>,
+    pub outdated: Vec<OutdatedSteps>,
 }
 
 /// The steps of a journey whose changed text does not reach the customers who are already in it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Outdated {
+pub struct OutdatedSteps {
     /// The journey.
     pub journey: JourneyId,
     /// The steps.
     pub steps: Vec<String>,
-    /// The warning for the case that there are such customers. Its message is only the advice.
+    /// The warning to show if there are such customers. Its message contains only the advice on what to do.
     pub warning: DocumentFault,
 }
 
-/// A document that a set adds or changes.
+/// A document that a publish adds, changes or deletes.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DocumentChange {
     /// `Kind/id`.
     pub name: String,
-    /// As the set has it.
+    /// The new text. Empty for a deletion.
     pub text: String,
-    /// What it takes the place of.
+    /// The published document that it replaces, if any.
     pub before: Option<DocumentView>,
     /// The documents that refer to it, as `Kind/id`.
     pub users: Vec<String>,
@@ -125,20 +126,20 @@ pub struct DocumentView {
     pub kind: String,
     /// Its id.
     pub id: String,
-    /// The version that brought it in its present form.
+    /// The version that last changed it.
     pub version: DefinitionsVersion,
-    /// When that was published.
+    /// When that version was published.
     pub published_at: Timestamp,
     /// The name of the file that it was in.
     pub file: String,
     /// The line of that file on which it began, from 1.
     pub first_line: u32,
-    /// As it was published.
+    /// Its source text.
     pub text: String,
 }
 
 impl DocumentView {
-    /// A file that has `text` in the place of this document.
+    /// Returns a file that replaces this document with `text`, keeping the file name and, if possible, the first line.
     pub fn with_text(&self, text: &str) -> DocumentFile {
         // Blank lines before a document marker belong to no document.
         let before = if text.starts_with("---") { self.first_line.saturating_sub(1) } else { 0 };
@@ -146,12 +147,12 @@ impl DocumentView {
     }
 }
 
-/// A change as the API shows it.
+/// Converts a change to its protobuf message.
 pub fn change_to_pb(DocumentChange { name, text, before, users }: DocumentChange) -> pb::DocumentChange {
     pb::DocumentChange { name, text, users, published: before.map(document_to_pb) }
 }
 
-/// A document as the API shows it.
+/// Converts a document to its protobuf message.
 pub fn document_to_pb(document: DocumentView) -> pb::Definition {
     let DocumentView { kind, id, version, published_at, text, .. } = document;
     pb::Definition {

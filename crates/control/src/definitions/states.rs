@@ -1,5 +1,8 @@
-//! The states of broadcasts, segments and sources. A publish works them out from the previous version, and stores their changes
-//! beside its documents. So they are versioned, replicated and backed up with those.
+//! State that accompanies documents: whether a broadcast is cancelled or resumed, whether a segment awaits a rebuild,
+//! and how the entries of an event source are numbered.
+//!
+//! A publish derives the states from the previous version and stores their changes beside the documents, so that both
+//! are versioned, replicated and backed up together.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,10 +18,10 @@ use jiff::Timestamp;
 
 use super::requests::{ApplyRequest, BroadcastAction};
 
-/// The kind, id and text of a row.
+/// The kind, id and text of a stored state. An empty text deletes the state.
 pub(super) type StateRow = (&'static str, String, String);
 
-/// Gives `next` the states that follow from a request. Returns the broadcasts that it cancels.
+/// Sets the states in `next` that result from a request. Returns the broadcasts that the request cancels.
 pub(super) fn advance(
     next: &mut Definitions,
     before: &Definitions,
@@ -59,8 +62,8 @@ pub(super) fn advance(
 
 /// The rows of the states that differ between two versions.
 pub(super) fn rows(before: &Definitions, next: &Definitions) -> Vec<StateRow> {
-    let old = texts(before);
-    let new = texts(next);
+    let old = encode_states(before);
+    let new = encode_states(next);
     let changed: BTreeSet<_> = old.keys().chain(new.keys()).filter(|key| old.get(key) != new.get(key)).collect();
     changed.into_iter().map(|key| (key.0, key.1.to_owned(), new.get(key).cloned().unwrap_or_default())).collect()
 }
@@ -98,7 +101,7 @@ pub(super) fn read(set: &mut Definitions, kind: &str, id: &str, row: Option<&Pub
     Some(())
 }
 
-fn texts(set: &Definitions) -> BTreeMap<(&'static str, &str), String> {
+fn encode_states(set: &Definitions) -> BTreeMap<(&'static str, &str), String> {
     let broadcasts = set.interventions.iter().map(|(id, Intervention { start, resumed_at })| {
         let state = if resumed_at.is_some() { "resumed" } else { "cancelled" };
         ((BROADCAST_STATE, id.as_str()), format!("{state} {start}"))
@@ -123,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_stored_texts_are_read_and_written_alike() {
+    fn stored_states_round_trip() {
         let empty = Definitions::empty();
         for (kind, text, is_cancelled) in [
             ("BroadcastState", "cancelled 000000000000000000000000000000ff", true),

@@ -1,4 +1,4 @@
-//! What is wrong with the templates of a set, where it stands in the files.
+//! Converts template compile errors to diagnostics with positions in the source files.
 
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::text::Position;
@@ -6,20 +6,20 @@ use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentFault;
 use baton_templates::CompileError;
 
-/// The errors that refuse a set: all but those that are `known`, in templates that are not `changed`. With these an earlier release
-/// published them, and what it published goes on.
+/// Returns the errors that block a publish. Errors that the published version already has (`known`) are tolerated in
+/// unchanged templates, because whatever an earlier release accepted must keep working.
 pub(super) fn template_faults(
     errors: &[CompileError],
     known: &[CompileError],
-    whole: &[Document],
+    all_documents: &[Document],
     changed: &[Document],
 ) -> Vec<DocumentFault> {
     let is_changed = |error: &CompileError| changed.iter().any(|document| is_template(document, error));
-    // The error of a block is found in both bodies.
+    // An error in an email's content block is reported for both the text and the HTML body, so drop the duplicate.
     let distinct =
         errors.iter().enumerate().filter(|(index, error)| error.line > 0 || !errors[..*index].contains(error));
     let new = distinct.map(|(_, error)| error).filter(|error| is_changed(error) || !known.contains(error));
-    new.map(|error| fault(whole, error)).collect()
+    new.map(|error| fault(all_documents, error)).collect()
 }
 
 fn is_template(document: &Document, error: &CompileError) -> bool {
@@ -28,8 +28,8 @@ fn is_template(document: &Document, error: &CompileError) -> bool {
 
 fn fault(documents: &[Document], error: &CompileError) -> DocumentFault {
     let document = documents.iter().find(|document| is_template(document, error));
-    let place = document.map(|document| document.place_in_text(&error.part, error.line, error.column));
-    let (at, message) = match place {
+    let position = document.map(|document| document.place_in_text(&error.part, error.line, error.column));
+    let (at, message) = match position {
         Some(Ok(at)) => (at, error.reason.clone()),
         Some(Err(at)) => (at, error.to_string()),
         None => (Position { line: 1, column: 1 }, error.to_string()),
@@ -46,7 +46,7 @@ fn fault(documents: &[Document], error: &CompileError) -> DocumentFault {
 
 #[cfg(test)]
 mod tests {
-    //! One template, with a fault.
+    //! Tests with one template that misspells a variable.
 
     use baton_journey::parse::parse_all;
     use baton_journey::text::Source;
@@ -54,7 +54,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_fault_is_told_where_it_stands_unless_it_is_published_already() {
+    fn errors_are_reported_with_their_position_unless_already_published() {
         let text = "kind: Template\nid: hello\ntext: |\n  One\n  {{ custmer.name }}\n";
         let documents = parse_all(&[Source::new("hello.yaml", text)]).unwrap();
         let error = |line| CompileError {

@@ -1,4 +1,4 @@
-//! The templates of a set as those who render them take them.
+//! Extracts the input of the template compiler from compiled documents.
 
 use std::collections::BTreeSet;
 
@@ -10,53 +10,53 @@ use baton_model::text_id::TemplateId;
 use baton_model::value::Value;
 use baton_templates::TemplateSource;
 
-/// What a set of documents says of its templates.
+/// Returns the sources of all templates.
 pub(super) fn template_sources(definitions: &Definitions) -> impl Iterator<Item = TemplateSource> {
     definitions.templates.keys().filter_map(|id| template_source(definitions, id))
 }
 
-/// What a set of documents says of one template.
+/// Returns the source of one template, or `None` if it does not exist.
 pub fn template_source(definitions: &Definitions, id: &TemplateId) -> Option<TemplateSource> {
     definitions.templates.get(id).map(|template| TemplateSource {
         id: template.id.clone(),
         texts: (*template.texts).clone(),
         languages: (*template.languages).clone(),
         variables: template.variables.keys().cloned().collect(),
-        written: written(definitions, template),
+        written: literal_strings(definitions, template),
     })
 }
 
-/// Every text that the set gives the template's variables as it is: their defaults, and the values of message steps.
-fn written(definitions: &Definitions, template: &Template) -> BTreeSet<String> {
-    let mut texts = BTreeSet::new();
+/// Returns every literal string that documents assign to the template's variables, as a default or in a message step.
+fn literal_strings(definitions: &Definitions, template: &Template) -> BTreeSet<String> {
+    let mut strings = BTreeSet::new();
     for default in template.variables.values().filter_map(|variable| variable.default.as_ref()) {
-        gather(default, &mut texts);
+        collect_strings(default, &mut strings);
     }
     for step in definitions.journeys.values().flat_map(|journey| &journey.steps) {
         let StepKind::Message(message) = &step.kind else { continue };
         for binding in message.vars.values().filter(|_| message.template == template.id) {
             if let Binding::Literal(value) = binding {
-                gather(value, &mut texts);
+                collect_strings(value, &mut strings);
             }
         }
     }
-    texts
+    strings
 }
 
-fn gather(value: &Value, texts: &mut BTreeSet<String>) {
+fn collect_strings(value: &Value, strings: &mut BTreeSet<String>) {
     match value {
         Value::String(text) => {
-            texts.insert(text.clone());
+            strings.insert(text.clone());
         }
-        Value::List(items) => items.iter().for_each(|item| gather(item, texts)),
-        Value::Map(fields) => fields.values().for_each(|field| gather(field, texts)),
+        Value::List(items) => items.iter().for_each(|item| collect_strings(item, strings)),
+        Value::Map(fields) => fields.values().for_each(|field| collect_strings(field, strings)),
         Value::Null | Value::Bool(_) | Value::Int(_) | Value::Double(_) => {}
     }
 }
 
 #[cfg(test)]
 mod tests {
-    //! A small set, from its text.
+    //! Tests with one journey that passes variables to two templates.
 
     use baton_journey::parse::parse_all;
     use baton_journey::publish;
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
     use crate::settings::days;
 
-    const SET: &str = r#"
+    const DOCUMENTS: &str = r#"
 kind: Channel
 id: email
 type: email
@@ -98,14 +98,15 @@ vars: {name: {}}
 "#;
 
     #[test]
-    fn a_template_knows_the_texts_that_documents_give_it() {
-        let documents = parse_all(&[Source::new("set.yaml", SET)]).unwrap();
+    fn template_source_includes_the_literal_values_of_its_variables() {
+        let documents = parse_all(&[Source::new("set.yaml", DOCUMENTS)]).unwrap();
         let definitions = publish(&documents, DefinitionsVersion(1), days(400)).unwrap();
         let written: Vec<(String, Vec<String>)> = template_sources(&definitions)
             .map(|source| (source.id.to_string(), source.written.into_iter().collect()))
             .collect();
-        let texts = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
-        let expected = [("offer", texts(&["<b>tea</b>", "<i>friend</i>", "R&D"])), ("plain", texts(&["elsewhere"]))];
-        assert_eq!(written, expected.map(|(id, texts)| (id.to_owned(), texts)));
+        let strings = |strings: &[&str]| strings.iter().map(|text| (*text).to_owned()).collect();
+        let expected =
+            [("offer", strings(&["<b>tea</b>", "<i>friend</i>", "R&D"])), ("plain", strings(&["elsewhere"]))];
+        assert_eq!(written, expected.map(|(id, strings)| (id.to_owned(), strings)));
     }
 }

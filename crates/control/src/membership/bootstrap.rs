@@ -1,4 +1,5 @@
-//! How a node with an empty disk gets its identity: it initialises a cluster, or a seed admits it to one.
+//! Gives a node with an empty disk its identity. The node either initialises a new cluster, or joins one through a
+//! *seed*, a node listed in `cluster.seeds`.
 
 use std::io;
 use std::path::PathBuf;
@@ -17,43 +18,43 @@ use futures::future::join_all;
 use tokio::net::TcpListener;
 
 use super::address_proof;
-use super::identity::{Founding, Identity, IdentityError, KeptToken};
-use super::join_secrets::{draw_token, hash, nonce};
-use crate::system::founding::{FIRST_NODE, FIRST_REPLICA};
+use super::identity::{IdentityError, InitSettings, NodeIdentity, StoredJoinToken};
+use super::join_secrets::{generate_token, hash, load_or_create_nonce};
+use crate::system::initialisation::{FIRST_NODE, FIRST_REPLICA};
 
-/// The wait before a seed is asked again.
-const ASK_AGAIN_AFTER: Duration = Duration::from_millis(250);
+/// The delay between two rounds of join requests to the seeds.
+const JOIN_RETRY_DELAY: Duration = Duration::from_millis(250);
 
-/// After so many rounds over the seeds, why none has taken this node is logged again.
-const ROUNDS_PER_LINE: u32 = 40;
+/// The reasons why no seed has accepted this node are logged once in this many rounds.
+const ROUNDS_PER_LOG_LINE: u32 = 40;
 
-/// The token of a cluster that is gone keeps a node from initialising a new one.
-const IF_CLUSTER_IS_GONE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in join.env, .env or \
+/// Advice for when the join token of a deleted cluster keeps a node from initialising a new one.
+const STALE_TOKEN_ADVICE: &str = "If that cluster no longer exists, delete cluster.join_token and cluster.id (in join.env, .env or \
                                   a Kubernetes secret), restart this node and run `baton cluster init`";
 
-/// How often the first seed checks whether all others are new.
-const PROBE_EVERY: Duration = Duration::from_secs(1);
+/// How often the first seed checks whether all other seeds belong to no cluster.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why a node cannot join a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum BootstrapError {
-    /// Its configuration does not allow it.
+    /// The node's configuration does not allow it to join.
     #[error("this node cannot join: {reason}")]
-    Unfit {
-        /// Why, and what to write instead.
+    InvalidConfig {
+        /// What is wrong, and how to fix it.
         reason: String,
     },
     /// A node of the cluster refuses it.
     #[error("this node cannot join: {seed}: {reason}")]
     Refused {
-        /// The seed that was asked.
+        /// The seed that refused.
         seed: String,
-        /// Why, and what to write instead.
+        /// What is wrong, and how to fix it.
         reason: String,
     },
     /// Its data directory cannot be used.
     #[error("cannot use the directory {}", folder.display())]
-    Folder {
+    Directory {
         /// The directory.
         folder: PathBuf,
         /// What happened.
@@ -64,42 +65,46 @@ pub enum BootstrapError {
     Identity(#[from] IdentityError),
 }
 
-/// Founds a cluster on an empty disk.
-pub fn found(config: &Config, request: &BootstrapRequest) -> Result<(Identity, BootstrapResponse), IdentityError> {
-    found_with(config, request, draw_token())
+/// Initialises a cluster on an empty disk. Returns this node's identity, and what other nodes need to join.
+pub fn initialise(
+    config: &Config,
+    request: &BootstrapRequest,
+) -> Result<(NodeIdentity, BootstrapResponse), IdentityError> {
+    initialise_with_token(config, request, generate_token())
 }
 
-fn found_with(
+fn initialise_with_token(
     config: &Config,
     request: &BootstrapRequest,
     token: JoinToken,
-) -> Result<(Identity, BootstrapResponse), IdentityError> {
+) -> Result<(NodeIdentity, BootstrapResponse), IdentityError> {
     let configured = config.cluster.id.parse().ok();
-    let drawn = || ClusterId(uuid::Uuid::new_v4().as_u128());
-    let cluster = request.cluster.or(configured).unwrap_or_else(drawn);
-    let founding = Founding {
+    let random = || ClusterId(uuid::Uuid::new_v4().as_u128());
+    let cluster = request.cluster.or(configured).unwrap_or_else(random);
+    let init_settings = InitSettings {
         nodes: request.nodes.max(1),
         token_hash: hash(&token),
-        token: (config.cluster.format_max >= DataFormat::JOIN_TOKEN.0).then(|| KeptToken(token.0.clone())),
+        token: (config.cluster.format_max >= DataFormat::JOIN_TOKEN.0).then(|| StoredJoinToken(token.0.clone())),
         by: request.by.clone(),
         closed: config.tls.is_on(),
     };
-    let mut identity = Identity::new(cluster, FIRST_NODE, FIRST_REPLICA, config.cluster.shard_count, Some(founding));
+    let mut identity =
+        NodeIdentity::new(cluster, FIRST_NODE, FIRST_REPLICA, config.cluster.shard_count, Some(init_settings));
     identity.closed = config.tls.is_on();
     identity.write(&config.storage.dir)?;
     Ok((identity, BootstrapResponse { cluster, token, seed: Addresses::of(config).peer }))
 }
 
 /// What a node with an empty disk needs to join a cluster.
-struct Joining<'c> {
+struct JoinSettings<'c> {
     cluster: ClusterId,
     token: &'c str,
     seeds: &'c [String],
 }
 
-impl<'c> Joining<'c> {
-    fn of(config: &'c ClusterConfig) -> Result<Self, BootstrapError> {
-        let refused = |reason: &str| BootstrapError::Unfit { reason: reason.to_owned() };
+impl<'c> JoinSettings<'c> {
+    fn from_config(config: &'c ClusterConfig) -> Result<Self, BootstrapError> {
+        let refused = |reason: &str| BootstrapError::InvalidConfig { reason: reason.to_owned() };
         let cluster = if config.bootstrap && config.id.is_empty() { Ok(ANY_CLUSTER) } else { config.id.parse() };
         let cluster = cluster
             .map_err(|_| refused("cluster.id is missing: set it to the id that `baton cluster token` prints"))?;
@@ -116,27 +121,28 @@ impl<'c> Joining<'c> {
     }
 }
 
-/// Refuses a configuration with which [`join`] cannot begin.
-pub fn check_joining(config: &ClusterConfig) -> Result<(), BootstrapError> {
-    Joining::of(config).map(drop)
+/// Checks that the configuration has everything that [`join`] needs.
+pub fn check_join_config(config: &ClusterConfig) -> Result<(), BootstrapError> {
+    JoinSettings::from_config(config).map(drop)
 }
 
-/// What to do if no seed accepts this node.
+/// Returns advice for the operator if no seed accepts this node.
 pub fn advice(config: &ClusterConfig) -> &'static str {
     let automatic = "A new cluster starts when all seeds are running, each with its entry of cluster.seeds as \
                      node.advertise_peer. An existing cluster needs a quorum: if that is lost, keep the remaining \
                      disks and run `baton backup --survivors-of`";
-    if config.bootstrap { automatic } else { IF_CLUSTER_IS_GONE }
+    if config.bootstrap { automatic } else { STALE_TOKEN_ADVICE }
 }
 
 /// Joins the configured cluster. With `cluster.bootstrap`, the first seed initialises it instead if it does not exist.
-pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> Result<Identity, BootstrapError> {
-    let Joining { cluster, token, seeds } = Joining::of(&config.cluster)?;
-    let joining = &config.cluster;
-    let folder = &config.storage.dir;
+pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> Result<NodeIdentity, BootstrapError> {
+    let JoinSettings { cluster, token, seeds } = JoinSettings::from_config(&config.cluster)?;
+    let cluster_config = &config.cluster;
+    let directory = &config.storage.dir;
     let addresses = Addresses::of(config);
-    let nonce = nonce(folder).map_err(|source| BootstrapError::Folder { folder: folder.clone(), source })?;
-    let listener = TcpListener::bind(config.node.peer).await.map_err(|error| BootstrapError::Unfit {
+    let nonce = load_or_create_nonce(directory)
+        .map_err(|source| BootstrapError::Directory { folder: directory.clone(), source })?;
+    let listener = TcpListener::bind(config.node.peer).await.map_err(|error| BootstrapError::InvalidConfig {
         reason: format!("cannot listen on {} (node.peer): {error}", config.node.peer),
     })?;
     let request = JoinRequest {
@@ -146,45 +152,47 @@ pub async fn join(config: &Config, certificates: Option<&Arc<Certificates>>) -> 
         grpc_address: addresses.grpc,
         zone: config.node.zone.clone(),
         capacity: config.node.capacity,
-        shard_count: joining.chosen_shard_count(),
-        format: DataFormat(joining.format_max),
+        shard_count: cluster_config.chosen_shard_count(),
+        format: DataFormat(cluster_config.format_max),
     };
-    // The token goes out in plain text only from a node that is allowed plain text.
+    // The token is sent in plain text only if the node listens on loopback alone, or explicitly allows plain text.
     let is_required = Arc::new(config.node.exposed().is_some().into());
     let tls = certificates.cloned().map(|certificates| PeerTls { certificates, is_required });
     let peers = PeerChannels::new(PeerIdentity { cluster, node: NodeId(0) }, config.node.dial.clone(), tls);
     let joined = tokio::select! {
-        joined = ask_seeds(&peers, joining, &request) => joined?,
-        never = address_proof::answer(listener, &nonce, &request.peer_address) => match never {},
-        () = all_are_new(&peers, &seeds[1..]), if joining.bootstrap && seeds[0] == request.peer_address => {
+        joined = join_through_seeds(&peers, cluster_config, &request) => joined?,
+        never = address_proof::serve_probes(listener, &nonce, &request.peer_address) => match never {},
+        () = wait_until_all_new(&peers, &seeds[1..]), if cluster_config.bootstrap && seeds[0] == request.peer_address => {
             tracing::warn!("no seed belongs to a cluster: initialising a new one (cluster.bootstrap)");
             let nodes = u32::try_from(seeds.len()).unwrap_or(u32::MAX);
             let init = BootstrapRequest { nodes, cluster: None, by: "bootstrap".to_owned() };
-            return Ok(found_with(config, &init, request.token.clone())?.0);
+            return Ok(initialise_with_token(config, &init, request.token.clone())?.0);
         }
     };
     let cluster = joined.cluster.or((cluster != ANY_CLUSTER).then_some(cluster)).ok_or_else(|| {
-        BootstrapError::Unfit { reason: "the cluster has nodes of an earlier release: set cluster.id".to_owned() }
+        BootstrapError::InvalidConfig {
+            reason: "the cluster has nodes of an earlier release: set cluster.id".to_owned(),
+        }
     })?;
-    let mut identity = Identity::new(cluster, joined.node, joined.system_replica, joined.shard_count, None);
+    let mut identity = NodeIdentity::new(cluster, joined.node, joined.system_replica, joined.shard_count, None);
     identity.closed = joined.is_secured;
-    identity.write(folder)?;
+    identity.write(directory)?;
     Ok(identity)
 }
 
-/// Waits until each of the seeds confirms that it belongs to no cluster. A silent one may have the data of a cluster, so a majority is not
-/// enough.
-async fn all_are_new(peers: &PeerChannels, seeds: &[String]) {
+/// Waits until every seed confirms that it belongs to no cluster. A majority is not enough, because an unreachable seed
+/// may have a cluster's data.
+async fn wait_until_all_new(peers: &PeerChannels, seeds: &[String]) {
     while join_all(seeds.iter().map(|seed| address_proof::is_new(peers.dial_address(seed), seed)))
         .await
         .contains(&false)
     {
-        tokio::time::sleep(PROBE_EVERY).await;
+        tokio::time::sleep(PROBE_INTERVAL).await;
     }
 }
 
 /// Asks one seed after the other until one accepts this node, or refuses it permanently.
-async fn ask_seeds(
+async fn join_through_seeds(
     peers: &PeerChannels,
     config: &ClusterConfig,
     request: &JoinRequest,
@@ -199,7 +207,7 @@ async fn ask_seeds(
                 }
                 Err(JoinError::Refused { seed, reason }) => return Err(BootstrapError::Refused { seed, reason }),
                 Err(JoinError::Unavailable { seed, reason }) => {
-                    if round % ROUNDS_PER_LINE == 0 {
+                    if round % ROUNDS_PER_LOG_LINE == 0 {
                         tracing::info!(
                             seed,
                             reason,
@@ -211,6 +219,6 @@ async fn ask_seeds(
             }
         }
         round += 1;
-        tokio::time::sleep(ASK_AGAIN_AFTER).await;
+        tokio::time::sleep(JOIN_RETRY_DELAY).await;
     }
 }

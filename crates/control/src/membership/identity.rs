@@ -1,4 +1,5 @@
-//! Who a disk belongs to: a small file that is written when the node is born and when its cluster is closed, and refuses a foreign or wiped disk.
+//! The identity file, which records the cluster and node that a data directory belongs to, so that a foreign or wiped
+//! disk is detected. It is written when the node initialises or joins a cluster, and again when the cluster is secured.
 
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -12,29 +13,31 @@ use crate::access::SOCKET_FILE;
 
 const FILE: &str = "node.json";
 
-/// The file until all of it is on the disk.
-const UNFINISHED: &str = "node.json.new";
+/// Written first, and renamed to `FILE` once it is durable.
+const TEMP_FILE: &str = "node.json.new";
 
-/// What an empty volume may hold beside hidden files: ext4 makes the first, Synology and QNAP servers the others.
-const OF_VOLUMES: [&str; 5] = ["lost+found", "#recycle", "#snapshot", "@eaDir", "@Recycle"];
+/// Entries that an empty volume may have besides hidden files. ext4 creates the first, and Synology and QNAP servers
+/// the others.
+const VOLUME_ENTRIES: [&str; 5] = ["lost+found", "#recycle", "#snapshot", "@eaDir", "@Recycle"];
 
-/// The layout of the file.
+/// The version of the file's layout.
 const FORMAT: u32 = 1;
 
-/// What a disk says about itself.
+/// The content of the identity file.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Identity {
+pub struct NodeIdentity {
     format: u32,
     cluster: String,
     node: u64,
-    /// The id of its replica of the system group.
+    /// The id of the node's replica of the system group (the Raft group for cluster-wide state).
     system_replica: u64,
-    /// The number of shards the cluster was born with.
+    /// The number of shards that the cluster was initialised with.
     pub shard_count: u32,
-    /// What the cluster was founded with, on the node that founded it.
+    /// Set only on the node that initialised ("founded") the cluster.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub founding: Option<Founding>,
-    /// The cluster is closed. It stands here because a node listens and calls before its rows are read, and those may be behind.
+    pub founding: Option<InitSettings>,
+    /// Whether the cluster is secured, that is, requires TLS and API keys. Stored here because a node listens and calls
+    /// before it has read the replicated state, which may also be behind.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub closed: bool,
 }
@@ -42,32 +45,32 @@ pub struct Identity {
 /// Why a disk cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum IdentityError {
-    /// The folder holds data of something else.
+    /// The directory is not empty, but has no identity file.
     #[error(
         "{} contains `{entry}` but no node.json, so it is not Baton's data directory, or that file was lost: set storage.dir to an empty \
          directory",
         folder.display()
     )]
     Foreign {
-        /// The data folder.
+        /// The data directory.
         folder: PathBuf,
         /// The first file or directory in it that a new node does not expect.
         entry: String,
     },
-    /// The file says something else than the configuration.
+    /// The file contradicts the configuration.
     #[error(
         "{what} is {configured} in the configuration but {stored} on this disk: set it to {stored}, or start the node \
          with an empty data directory"
     )]
-    Differs {
+    Mismatch {
         /// The setting.
         what: &'static str,
-        /// What the configuration says.
+        /// The configured value.
         configured: String,
-        /// What the disk says.
+        /// The value in the file.
         stored: String,
     },
-    /// The file cannot be understood.
+    /// The file cannot be parsed.
     #[error("{} cannot be read: {reason}", path.display())]
     Malformed {
         /// The file.
@@ -78,7 +81,7 @@ pub enum IdentityError {
     /// The disk failed.
     #[error("cannot access {}", path.display())]
     Io {
-        /// The file or folder.
+        /// The file or directory.
         path: PathBuf,
         /// What happened.
         #[source]
@@ -86,14 +89,14 @@ pub enum IdentityError {
     },
 }
 
-impl Identity {
-    /// A node of a cluster.
+impl NodeIdentity {
+    /// Creates the identity of a node in an unsecured cluster.
     pub fn new(
         cluster: ClusterId,
         node: NodeId,
         system_replica: ReplicaId,
         shard_count: u32,
-        founding: Option<Founding>,
+        founding: Option<InitSettings>,
     ) -> Self {
         let cluster = cluster.to_string();
         let node = node.0;
@@ -101,35 +104,35 @@ impl Identity {
         Self { format: FORMAT, cluster, node, system_replica, shard_count, founding, closed: false }
     }
 
-    /// Reads who the disk belongs to; `None` if it belongs to no node yet.
-    pub fn read(folder: &Path) -> Result<Option<Self>, IdentityError> {
-        let path = folder.join(FILE);
+    /// Reads the identity of a data directory. Returns `None` if the directory belongs to no node yet.
+    pub fn read(directory: &Path) -> Result<Option<Self>, IdentityError> {
+        let path = directory.join(FILE);
         match fs::read(&path) {
             Ok(bytes) => Self::parse(&path, &bytes).map(Some),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => match unexpected_entry(folder) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => match unexpected_entry(directory) {
                 Ok(None) => Ok(None),
-                Ok(Some(entry)) => Err(IdentityError::Foreign { folder: folder.to_owned(), entry }),
-                Err(source) => Err(IdentityError::Io { path: folder.to_owned(), source }),
+                Ok(Some(entry)) => Err(IdentityError::Foreign { folder: directory.to_owned(), entry }),
+                Err(source) => Err(IdentityError::Io { path: directory.to_owned(), source }),
             },
             Err(source) => Err(IdentityError::Io { path, source }),
         }
     }
 
-    /// Writes the file, durably, before anything else comes to the folder.
-    pub fn write(&self, folder: &Path) -> Result<(), IdentityError> {
-        let path = folder.join(FILE);
-        let temporary = folder.join(UNFINISHED);
+    /// Writes the file atomically and durably. Must be called before other data is written to the directory.
+    pub fn write(&self, directory: &Path) -> Result<(), IdentityError> {
+        let path = directory.join(FILE);
+        let temporary = directory.join(TEMP_FILE);
         let failed = |source| IdentityError::Io { path: path.clone(), source };
         let text = serde_json::to_vec_pretty(self).map_err(|error| failed(error.into()))?;
-        fs::create_dir_all(folder).map_err(failed)?;
+        fs::create_dir_all(directory).map_err(failed)?;
         let mut file = fs::File::create(&temporary).map_err(failed)?;
         file.write_all(&text).and_then(|()| file.sync_all()).map_err(failed)?;
         fs::rename(&temporary, &path).map_err(failed)?;
-        let folder = fs::File::open(folder).map_err(failed)?;
-        folder.sync_all().map_err(failed)
+        let directory = fs::File::open(directory).map_err(failed)?;
+        directory.sync_all().map_err(failed)
     }
 
-    /// The cluster.
+    /// Returns the cluster's id, or `None` if it is malformed.
     pub fn cluster(&self) -> Option<ClusterId> {
         self.cluster.parse().ok()
     }
@@ -139,24 +142,24 @@ impl Identity {
         NodeId(self.node)
     }
 
-    /// Its replica of the system group.
+    /// Returns the id of the node's replica of the system group.
     pub fn system_replica(&self) -> ReplicaId {
         ReplicaId(self.system_replica)
     }
 
-    /// Refuses a configuration that says something else than the disk.
+    /// Checks that the configuration agrees with the stored cluster id and shard count.
     pub fn check(&self, configured: &ClusterConfig) -> Result<(), IdentityError> {
-        let differs =
-            |what, configured: String, stored: String| Err(IdentityError::Differs { what, configured, stored });
+        let mismatch =
+            |what, configured: String, stored: String| Err(IdentityError::Mismatch { what, configured, stored });
         if !configured.id.is_empty() && configured.id != self.cluster {
-            return differs("cluster.id", configured.id.clone(), self.cluster.clone());
+            return mismatch("cluster.id", configured.id.clone(), self.cluster.clone());
         }
-        // What was founded here has the number of this file. A node that joined took it from the cluster, which compared it
-        // with what was chosen.
-        let founded = self.founding.is_some().then_some(configured.shard_count);
-        let said = founded.or(configured.chosen_shard_count());
-        if let Some(said) = said.filter(|said| *said != self.shard_count) {
-            return differs("cluster.shard_count", said.to_string(), self.shard_count.to_string());
+        // The node that initialised the cluster took the count from its configuration, so that must always match. A
+        // node that joined took it from the cluster, so only a non-default count must match.
+        let initial_count = self.founding.is_some().then_some(configured.shard_count);
+        let expected = initial_count.or(configured.chosen_shard_count());
+        if let Some(expected) = expected.filter(|expected| *expected != self.shard_count) {
+            return mismatch("cluster.shard_count", expected.to_string(), self.shard_count.to_string());
         }
         Ok(())
     }
@@ -177,45 +180,47 @@ impl Identity {
     }
 }
 
-/// The first entry of a directory that makes it count as not empty. Hidden files, what a volume comes with, and what a node leaves that
-/// ended before it joined do not.
-fn unexpected_entry(folder: &Path) -> io::Result<Option<String>> {
-    let entries = match fs::read_dir(folder) {
+/// Returns the first entry that makes a directory count as not empty. Ignores hidden files, `VOLUME_ENTRIES` and the
+/// leftovers of a node that stopped before it joined.
+fn unexpected_entry(directory: &Path) -> io::Result<Option<String>> {
+    let entries = match fs::read_dir(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
         entries => entries?,
     };
     let names = entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let is_expected = |name: &str| {
-        name.starts_with('.') || OF_VOLUMES.contains(&name) || [NONCE_FILE, SOCKET_FILE, UNFINISHED].contains(&name)
+        name.starts_with('.') || VOLUME_ENTRIES.contains(&name) || [NONCE_FILE, SOCKET_FILE, TEMP_FILE].contains(&name)
     };
     Ok(names.collect::<io::Result<Vec<_>>>()?.into_iter().filter(|name| !is_expected(name)).min())
 }
 
-/// Where a node that joins notes what it made up, before it asks: so that asking again after a crash makes no second node.
+/// Stores the random id of a join request before it is sent, so that a retry after a crash does not register a second
+/// node.
 pub(crate) const NONCE_FILE: &str = "node.joining";
 
-/// What a cluster is founded with, beside its settings. Kept in the node's identity until the rows are written.
+/// The parameters of initialising a cluster that its configuration lacks. The identity file preserves them until the
+/// initial cluster state is written.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Founding {
-    /// How many nodes must be there before the shards are made.
+pub struct InitSettings {
+    /// How many nodes must have joined before the shards are created.
     pub nodes: u32,
-    /// Of the token that lets a node join.
+    /// The hash of the join token.
     pub token_hash: String,
-    /// The token itself, if the cluster may keep it.
+    /// The token itself, if the data format supports storing it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub token: Option<KeptToken>,
-    /// Who asked for it.
+    pub token: Option<StoredJoinToken>,
+    /// The caller who initialised the cluster, for the audit log.
     pub by: String,
-    /// It is closed from birth.
+    /// Whether the cluster is secured from the start.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub closed: bool,
 }
 
-/// The token that lets a node join.
+/// The token that lets a node join. `Debug` hides it.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct KeptToken(pub String);
+pub struct StoredJoinToken(pub String);
 
-impl fmt::Debug for KeptToken {
+impl fmt::Debug for StoredJoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("KeptToken(hidden)")
     }

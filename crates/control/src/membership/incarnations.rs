@@ -1,15 +1,18 @@
-//! Disks that are older than they were: put back from a copy, or copied from a running node.
+//! Detects a disk that was rolled back: restored from a copy, or cloned from a running node.
 //!
-//! Such a disk has forgotten what its replicas acknowledged and for whom they voted, and Raft counts on both. So each node remembers how far
-//! the disks of the others have come, and they tell each other:
+//! Such a disk has forgotten which entries its replicas acknowledged and how they voted, and Raft relies on both. So
+//! each disk records its *incarnation*: the latest start of its node, and a counter (the *beat*) that grows while the
+//! node runs. Nodes exchange and store each other's incarnations.
 //!
-//! * Who starts asks the others first. If one remembers more than the disk holds, it does not start.
-//! * If that shows only before it votes, it ends: nothing was decided by its old disk.
-//! * Later, it has stood in for others, because those who knew better were away. What they had acknowledged with it may be lost. It tells so,
-//!   and whoever knows better takes no part any more: its replicas hold other entries under the same numbers, and Raft could not tell.
+//! * A starting node queries its peers first. If one has seen a later incarnation than the disk has, the node does not
+//!   start.
+//! * If the node finds out later but before it may vote, it stops. Its old disk has not affected any decision.
+//! * After that, the node may have formed a quorum while the peers that knew better were down, and writes acknowledged
+//!   together with them may be lost. It reports this to those peers, and they stop: their logs have different entries
+//!   at the same positions, which Raft cannot detect.
 
 mod history;
-mod memory;
+mod state;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -26,25 +29,23 @@ use futures::future::join_all;
 use tokio::sync::watch;
 use tokio::task::spawn_blocking;
 
-use self::memory::Memory;
+use self::state::IncarnationState;
 use crate::system::SystemGroup;
 
-/// How often the others are asked.
-const ASK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// How often they are asked before this node votes.
-const ASK_FIRST_EVERY: Duration = Duration::from_millis(200);
+/// How often peers are polled until this node may vote.
+const STARTUP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long a node may take to answer.
-const ANSWER_MAX: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// A copy of the disk that is older than this is noticed, also if the node was not started since it was made.
-const BEAT_EVERY: Duration = Duration::from_secs(30);
+/// How often the beat is incremented. A copy older than this is detected even if the node has not restarted since.
+const BEAT_INTERVAL: Duration = Duration::from_secs(30);
 
-/// A disk that must not take part.
+/// Why a node must not take part in the cluster with this disk.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum WrongDisk {
-    /// It is older than it was.
+pub enum DiskConflictError {
+    /// A peer has seen a newer state of this disk.
     #[error(
         "{} is out of date: {witness} has seen a newer state of node {node}. The directory was restored from a copy, \
          or is a copy of a running node's disk. Start this node with an empty data directory so that it joins as a \
@@ -52,241 +53,254 @@ pub enum WrongDisk {
          docs/operations/troubleshooting.md",
         folder.display()
     )]
-    PutBack {
-        /// The data folder.
+    RolledBack {
+        /// The data directory.
         folder: PathBuf,
-        /// Whose it is.
+        /// The node that owns the directory.
         node: NodeId,
-        /// Who remembers more.
+        /// The address of the peer, or its id.
         witness: String,
     },
-    /// The others went on without what it holds.
+    /// The cluster has continued without data that this disk contains.
     #[error(
         "{} contains data that the cluster has lost: {other} resumed from an older disk while node {node} was down. \
          Keep this directory, and start this node with an empty one so that it joins as a new node, then remove node \
          {node}. See `A node starts from an old disk` in docs/operations/troubleshooting.md",
         folder.display()
     )]
-    Outlived {
-        /// The data folder.
+    Diverged {
+        /// The data directory.
         folder: PathBuf,
-        /// Whose it is.
+        /// The node that owns the directory.
         node: NodeId,
-        /// Who went on.
+        /// The peer that resumed from an older disk.
         other: String,
     },
 }
 
-/// What this node remembers.
-pub struct Incarnations {
-    folder: PathBuf,
+/// Tracks the incarnations of this node and its peers.
+pub struct IncarnationTracker {
+    directory: PathBuf,
     node: NodeId,
     clock: Arc<dyn Clock>,
     metrics: Arc<Metrics>,
-    /// As it is on the disk. Only [`Self::keep`] changes it.
-    memory: Mutex<Memory>,
-    /// From then on this node may have voted, and does not end any more for its disk.
-    stays_from: MachineTime,
-    is_accepted: bool,
-    /// The starts of this node that it was asked about and has forgotten.
-    forgotten: Mutex<BTreeSet<u64>>,
-    failed: watch::Sender<Option<WrongDisk>>,
+    /// Mirrors the file on disk. Only [`Self::run`] changes it.
+    state: Mutex<IncarnationState>,
+    /// From this time on the node may have voted, so it no longer stops if its disk turns out to be rolled back.
+    may_vote_from: MachineTime,
+    accept_old_disk: bool,
+    /// The ids of this node's starts that peers have seen but the disk lacks, so that each is logged once.
+    lost_starts: Mutex<BTreeSet<u64>>,
+    failed: watch::Sender<Option<DiskConflictError>>,
 }
 
-/// What a node knows of itself when it starts.
-pub struct Start {
-    /// The data folder.
-    pub folder: PathBuf,
-    /// Whose it is.
+/// The arguments of `IncarnationTracker::begin`.
+pub struct IncarnationConfig {
+    /// The data directory.
+    pub directory: PathBuf,
+    /// This node.
     pub node: NodeId,
-    /// Where others reach it.
+    /// This node's peer address.
     pub address: String,
-    /// Nodes that may be asked, beside those that were known before.
+    /// Addresses to query in addition to the peers recorded on disk.
     pub seeds: Vec<String>,
-    /// It does not vote for so long.
+    /// How long after its start the node refrains from voting.
     pub lease: Duration,
-    /// An operator wants this disk, however it compares with those of others.
-    pub is_accepted: bool,
+    /// The operator's override, `storage.accept_old_disk`: use this disk even if it conflicts with those of peers.
+    pub accept_old_disk: bool,
     /// The node's clock.
     pub clock: Arc<dyn Clock>,
     /// The node's metrics.
     pub metrics: Arc<Metrics>,
 }
 
-/// Why a node does not begin.
+/// Why a node cannot begin a new incarnation.
 #[derive(Debug, thiserror::Error)]
-pub enum BeginError {
-    /// Its disk must not take part.
+pub enum IncarnationError {
+    /// Its disk conflicts with what a peer has seen.
     #[error(transparent)]
-    Wrong(#[from] WrongDisk),
+    Conflict(#[from] DiskConflictError),
     /// The disk failed.
     #[error("cannot save this node's record of the other nodes' disks")]
     Disk(#[from] io::Error),
 }
 
-impl Incarnations {
-    /// Asks the others whether this disk is as they remember it, and begins another start on it.
-    pub async fn begin(start: Start, peers: &PeerChannels) -> Result<Arc<Self>, BeginError> {
-        let Start { folder, node, address, seeds, lease, is_accepted, clock, metrics } = start;
-        let folder_read = folder.clone();
-        let mut memory = blocking(move || Memory::read(&folder_read)).await?;
-        let others = memory.others.iter().map(|(other, heard)| (heard.address.clone(), NodeId(*other)));
-        // Who answers where this node was is the one whose disk was copied.
-        let before = memory.address.clone().map(|address| (address, node));
+impl IncarnationTracker {
+    /// Checks this disk against what the peers have seen, and records a new start on it.
+    pub async fn begin(start: IncarnationConfig, peers: &PeerChannels) -> Result<Arc<Self>, IncarnationError> {
+        let IncarnationConfig { directory, node, address, seeds, lease, accept_old_disk, clock, metrics } = start;
+        let directory_copy = directory.clone();
+        let mut state = blocking(move || IncarnationState::read(&directory_copy)).await?;
+        let others = state.others.iter().map(|(other, peer)| (peer.address.clone(), NodeId(*other)));
+        // Also query this node's previous address. If this disk is a clone, the original node responds there.
+        let before = state.address.clone().map(|address| (address, node));
         let unknown = seeds.into_iter().map(|address| (address, NodeId::default()));
         let addresses: BTreeMap<String, NodeId> = unknown.chain(others).chain(before).collect();
-        let asks = addresses.into_iter().map(|(address, to)| {
-            let asked = RecallRequest { from: node, to, known: memory.known(to) };
+        let requests = addresses.into_iter().map(|(address, to)| {
+            let request = RecallRequest { from: node, to, known: state.last_seen(to) };
             async move {
-                let recalled = recall(peers, &address, asked, ANSWER_MAX).await;
-                (address, recalled)
+                let response = recall(peers, &address, request, RESPONSE_TIMEOUT).await;
+                (address, response)
             }
         });
-        for (address, recalled) in join_all(asks).await {
-            let RecallResponse { known, is_rolled_back: forgotten, .. } = recalled.unwrap_or_default();
-            let folder = folder.clone();
-            let lacks = known.filter(|known| !memory.own.holds(*known));
-            let wrong = match lacks {
-                Some(_) => WrongDisk::PutBack { folder, node, witness: address },
-                None if forgotten => WrongDisk::Outlived { folder, node, other: address },
+        for (address, response) in join_all(requests).await {
+            let RecallResponse { known, is_rolled_back: forgotten, .. } = response.unwrap_or_default();
+            let directory = directory.clone();
+            let missing = known.filter(|known| !state.own.contains(*known));
+            let wrong = match missing {
+                Some(_) => DiskConflictError::RolledBack { folder: directory, node, witness: address },
+                None if forgotten => DiskConflictError::Diverged { folder: directory, node, other: address },
                 None => continue,
             };
-            if !is_accepted {
+            if !accept_old_disk {
                 return Err(wrong.into());
             }
             tracing::warn!("storage.accept_old_disk: {wrong}");
-            if let Some(known) = lacks {
-                memory.own.accept(known);
+            if let Some(known) = missing {
+                state.own.accept(known);
             }
         }
-        memory.own.begin(uuid::Uuid::new_v4().as_u64_pair().0);
-        memory.address = Some(address);
-        // Who is accepted stays.
-        let stays_from = if is_accepted { MachineTime::default() } else { MachineTime(clock.machine_now().0 + lease) };
-        let memory = Mutex::new(memory);
+        state.own.begin(uuid::Uuid::new_v4().as_u64_pair().0);
+        state.address = Some(address);
+        // With the operator's override, the node never stops because of its disk.
+        let may_vote_from =
+            if accept_old_disk { MachineTime::default() } else { MachineTime(clock.machine_now().0 + lease) };
+        let state = Mutex::new(state);
         let forgotten = Mutex::default();
         let failed = watch::Sender::new(None);
-        let this = Self { folder, node, clock, metrics, memory, stays_from, is_accepted, forgotten, failed };
-        let first = this.memory().clone();
+        let this = Self {
+            directory,
+            node,
+            clock,
+            metrics,
+            state,
+            may_vote_from,
+            accept_old_disk,
+            lost_starts: forgotten,
+            failed,
+        };
+        let first = this.state().clone();
         this.write(first).await?;
         Ok(Arc::new(this))
     }
 
-    /// Becomes `Some` when this disk must not take part any more.
-    pub fn failed(&self) -> watch::Receiver<Option<WrongDisk>> {
+    /// Returns a watch that becomes `Some` when the node must stop because of its disk.
+    pub fn failed(&self) -> watch::Receiver<Option<DiskConflictError>> {
         self.failed.subscribe()
     }
 
-    /// Tells another node what this one remembers.
-    pub fn recall(&self, asked: RecallRequest) -> RecallResponse {
-        let memory = self.memory();
-        let own = memory.own.newest();
-        // A node that took over another one's address asks itself about that one, and is not meant.
-        if asked.from == self.node && [self.node, NodeId::default()].contains(&asked.to) {
-            // It runs on a copy of this disk. Whatever that holds, this one is about to hold more.
+    /// Responds to a peer with this node's incarnation and the last one seen of that peer. Also checks this disk
+    /// against what the peer has seen.
+    pub fn handle_request(&self, request: RecallRequest) -> RecallResponse {
+        let state = self.state();
+        let own = state.own.newest();
+        // `to` is checked because a node that took over another node's address receives its own requests for that node.
+        if request.from == self.node && [self.node, NodeId::default()].contains(&request.to) {
+            // The caller runs on a clone of this disk. Report the next beat, which the clone cannot have.
             return RecallResponse {
                 known: own.map(|own| Incarnation { tick: own.tick + 1, ..own }),
                 ..RecallResponse::default()
             };
         }
-        let is_meant = asked.to == self.node;
-        let lost = asked.known.filter(|known| is_meant && !memory.own.holds(*known));
+        let is_addressee = request.to == self.node;
+        let lost = request.known.filter(|known| is_addressee && !state.own.contains(*known));
         let Some(lost) = lost else {
             return RecallResponse {
-                own: own.filter(|_| is_meant),
-                known: memory.known(asked.from),
+                own: own.filter(|_| is_addressee),
+                known: state.last_seen(request.from),
                 is_rolled_back: false,
             };
         };
-        if self.leaves(&format!("node {}", asked.from)) {
+        if self.fail_unless_voted(&format!("node {}", request.from)) {
             return RecallResponse::default();
         }
-        if self.forgotten.lock().unwrap_or_else(PoisonError::into_inner).insert(lost.id) {
+        if self.lost_starts.lock().unwrap_or_else(PoisonError::into_inner).insert(lost.id) {
             self.metrics.disks_put_back.inc();
             tracing::error!(
-                away = %asked.from,
+                away = %request.from,
                 "this node resumed from an older disk while another node was down: writes that the two had \
                  acknowledged together may be lost"
             );
         }
-        RecallResponse { own, known: memory.known(asked.from), is_rolled_back: true }
+        RecallResponse { own, known: state.last_seen(request.from), is_rolled_back: true }
     }
 
-    /// Asks the others again and again, and remembers what they say.
-    pub async fn keep(self: Arc<Self>, system: Arc<SystemGroup>, peers: PeerChannels) {
-        let mut beaten = self.clock.machine_now();
+    /// Polls the peers, increments the beat and saves both, until the node stops.
+    pub async fn run(self: Arc<Self>, system: Arc<SystemGroup>, peers: PeerChannels) {
+        let mut last_beat = self.clock.machine_now();
         loop {
-            let mut memory = self.memory().clone();
-            let mut is_due = self.hear(&mut memory, &system, &peers).await;
-            if self.clock.machine_now().since(beaten) >= BEAT_EVERY {
-                beaten = self.clock.machine_now();
-                memory.own.beat();
+            let mut state = self.state().clone();
+            let mut is_due = self.poll_peers(&mut state, &system, &peers).await;
+            if self.clock.machine_now().since(last_beat) >= BEAT_INTERVAL {
+                last_beat = self.clock.machine_now();
+                state.own.beat();
                 is_due = true;
             }
-            // What is not written yet is not remembered by anybody.
-            let kept = if is_due { self.write(memory).await } else { Ok(()) };
-            if let Err(error) = kept {
+            // Peers only learn of a beat once it is written, so a failed write is safe.
+            let saved = if is_due { self.write(state).await } else { Ok(()) };
+            if let Err(error) = saved {
                 tracing::warn!(%error, "failed to save this node's record of the other nodes' disks");
             }
-            tokio::time::sleep(if self.stays() { ASK_EVERY } else { ASK_FIRST_EVERY }).await;
+            tokio::time::sleep(if self.may_have_voted() { POLL_INTERVAL } else { STARTUP_POLL_INTERVAL }).await;
         }
     }
 
-    /// Asks every other node. Returns whether one was started since it was heard last.
-    async fn hear(&self, memory: &mut Memory, system: &SystemGroup, peers: &PeerChannels) -> bool {
+    /// Polls every peer and updates `state`. Returns whether one has restarted since it was last seen.
+    async fn poll_peers(&self, state: &mut IncarnationState, system: &SystemGroup, peers: &PeerChannels) -> bool {
         let topology = system.topology();
         let others = topology.nodes.values().filter(|node| node.node != self.node);
-        let asks = others.map(|other| {
-            let asked = RecallRequest { from: self.node, to: other.node, known: memory.known(other.node) };
-            async move { (other, recall(peers, &other.peer_address, asked, ANSWER_MAX).await) }
+        let requests = others.map(|other| {
+            let request = RecallRequest { from: self.node, to: other.node, known: state.last_seen(other.node) };
+            async move { (other, recall(peers, &other.peer_address, request, RESPONSE_TIMEOUT).await) }
         });
         let mut any_new = false;
-        for (other, recalled) in join_all(asks).await {
-            let Some(RecallResponse { own, known, is_rolled_back: forgotten }) = recalled else { continue };
-            if known.is_some_and(|known| !memory.own.holds(known)) {
-                self.leaves(&other.peer_address);
+        for (other, response) in join_all(requests).await {
+            let Some(RecallResponse { own, known, is_rolled_back: forgotten }) = response else { continue };
+            if known.is_some_and(|known| !state.own.contains(known)) {
+                self.fail_unless_voted(&other.peer_address);
             }
-            if forgotten && !self.is_accepted {
-                let (folder, node, other) = (self.folder.clone(), self.node, format!("node {}", other.node));
-                self.failed.send_replace(Some(WrongDisk::Outlived { folder, node, other }));
+            if forgotten && !self.accept_old_disk {
+                let (directory, node, other) = (self.directory.clone(), self.node, format!("node {}", other.node));
+                self.failed.send_replace(Some(DiskConflictError::Diverged { folder: directory, node, other }));
             } else if let Some(now) = own {
-                any_new |= memory.hear(other.node, &other.peer_address, now);
+                any_new |= state.record_peer(other.node, &other.peer_address, now);
             }
         }
         if topology.nodes.contains_key(&self.node) {
-            memory.others.retain(|node, _| topology.nodes.contains_key(&NodeId(*node)));
+            state.others.retain(|node, _| topology.nodes.contains_key(&NodeId(*node)));
         }
         any_new
     }
 
-    /// This disk is older than somebody remembers it. Returns whether the node ends for it: not if it may have voted already.
-    fn leaves(&self, witness: &str) -> bool {
-        if self.stays() {
+    /// Handles `witness` having seen a newer state of this disk. Signals that the node must stop and returns `true`,
+    /// unless the node may already have voted.
+    fn fail_unless_voted(&self, witness: &str) -> bool {
+        if self.may_have_voted() {
             return false;
         }
-        let folder = self.folder.clone();
+        let directory = self.directory.clone();
         let node = self.node;
         let witness = witness.to_owned();
-        self.failed.send_replace(Some(WrongDisk::PutBack { folder, node, witness }));
+        self.failed.send_replace(Some(DiskConflictError::RolledBack { folder: directory, node, witness }));
         true
     }
 
-    fn stays(&self) -> bool {
-        self.clock.machine_now() >= self.stays_from
+    fn may_have_voted(&self) -> bool {
+        self.clock.machine_now() >= self.may_vote_from
     }
 
-    /// Remembers that, once it is on the disk.
-    async fn write(&self, memory: Memory) -> io::Result<()> {
-        let folder = self.folder.clone();
-        let written = memory.clone();
-        blocking(move || written.write(&folder)).await?;
-        *self.memory() = memory;
+    /// Saves `state` to disk, and only then makes it visible in memory.
+    async fn write(&self, state: IncarnationState) -> io::Result<()> {
+        let directory = self.directory.clone();
+        let written = state.clone();
+        blocking(move || written.write(&directory)).await?;
+        *self.state() = state;
         Ok(())
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        // Nothing under this lock panics half way.
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, IncarnationState> {
+        // A panic cannot leave the state half updated.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

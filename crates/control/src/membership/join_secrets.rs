@@ -8,20 +8,20 @@ use sha2::{Digest, Sha256};
 
 use crate::membership::identity::NONCE_FILE;
 
-/// Another token.
-pub fn draw_token() -> JoinToken {
+/// Generates a random join token.
+pub fn generate_token() -> JoinToken {
     JoinToken(format!("{}{}", uuid::Uuid::new_v4().simple(), uuid::Uuid::new_v4().simple()))
 }
 
-/// What joins are checked against.
+/// Returns the hash of a token, against which join requests are checked.
 pub fn hash(token: &JoinToken) -> String {
     Sha256::digest(token.0.as_bytes()).iter().fold(String::new(), |text, byte| format!("{text}{byte:02x}"))
 }
 
-/// What this node made up when it first asked to join. It is on the disk before a seed is asked, so one that a crash left
-/// half written was never used, and another one takes its place.
-pub fn nonce(folder: &Path) -> io::Result<String> {
-    let path = folder.join(NONCE_FILE);
+/// Returns this node's nonce, creating it on first use. It is durable before any request is sent, so a nonce that a
+/// crash left half written was never used and can be replaced.
+pub fn load_or_create_nonce(directory: &Path) -> io::Result<String> {
+    let path = directory.join(NONCE_FILE);
     match fs::read_to_string(&path) {
         Ok(nonce) if is_nonce(&nonce) => return Ok(nonce),
         Ok(_) => {}
@@ -29,16 +29,16 @@ pub fn nonce(folder: &Path) -> io::Result<String> {
         Err(error) => return Err(error),
     }
     let nonce = uuid::Uuid::new_v4().simple().to_string();
-    fs::create_dir_all(folder)?;
+    fs::create_dir_all(directory)?;
     let file = fs::File::create(&path)?;
     io::Write::write_all(&mut &file, nonce.as_bytes())?;
     file.sync_all()?;
-    fs::File::open(folder)?.sync_all()?;
+    fs::File::open(directory)?.sync_all()?;
     Ok(nonce)
 }
 
-/// Whether that is a whole nonce: 32 hexadecimal digits. The node that founded the cluster has none, so an empty one must
-/// never be taken for a node's.
+/// Returns whether a string is a complete nonce of 32 hexadecimal digits. An empty one must be rejected, because it
+/// would match the node that initialised the cluster, which has none.
 pub(crate) fn is_nonce(nonce: &str) -> bool {
     nonce.len() == 32 && nonce.bytes().all(|digit| digit.is_ascii_hexdigit())
 }

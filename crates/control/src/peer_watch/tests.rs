@@ -1,14 +1,14 @@
-//! Nodes that answer and do not.
+//! Tests how `PeerWatch` derives reachability, in both directions, from the results of polling peers.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
 
-/// Goes on by hand, in seconds.
+/// A clock that the test sets, in seconds.
 #[derive(Default)]
-struct Hand(AtomicU64);
+struct ManualClock(AtomicU64);
 
-impl Clock for Hand {
+impl Clock for ManualClock {
     fn now(&self) -> Timestamp {
         self.wall_now()
     }
@@ -27,39 +27,44 @@ impl Clock for Hand {
 }
 
 #[test]
-fn a_node_is_away_since_its_first_missed_answer_and_told_of_once() {
-    let clock = Arc::new(Hand::default());
+fn outage_starts_at_the_first_failed_poll_and_is_logged_after_a_delay() {
+    let clock = Arc::new(ManualClock::default());
     let watch = PeerWatch::new(Arc::clone(&clock) as _);
     let ahead = SignedDuration::from_millis(20);
-    assert_eq!(watch.of(NodeId(2)), None, "nobody has asked");
-    watch.answered(NodeId(2), Some(ahead), false);
-    watch.answered(NodeId(2), None, false);
+    assert_eq!(watch.get(NodeId(2)), None, "nobody has asked");
+    watch.record_response(NodeId(2), Some(ahead), false);
+    watch.record_response(NodeId(2), None, false);
     assert_eq!(
-        watch.of(NodeId(2)),
-        Some(Peer { clock_offset: Some(ahead), ..Peer::default() }),
+        watch.get(NodeId(2)),
+        Some(PeerHealth { clock_offset: Some(ahead), ..PeerHealth::default() }),
         "one slow answer says nothing"
     );
-    for (second, is_told) in [(10, false), (12, false), (13, true), (60, true)] {
+    for (second, is_logged) in [(10, false), (12, false), (13, true), (60, true)] {
         clock.0.store(second, Ordering::Relaxed);
-        watch.missed(NodeId(2), &"refused");
-        let peer = watch.of(NodeId(2)).unwrap();
-        let away = peer.away.unwrap();
-        assert_eq!((away.since.as_second(), away.is_told, peer.clock_offset), (10, is_told, None), "after {second} s");
+        watch.record_failure(NodeId(2), &"refused");
+        let peer = watch.get(NodeId(2)).unwrap();
+        let outage = peer.outage.unwrap();
+        assert_eq!(
+            (outage.since.as_second(), outage.is_logged, peer.clock_offset),
+            (10, is_logged, None),
+            "after {second} s"
+        );
     }
-    watch.answered(NodeId(2), Some(ahead), false);
-    assert_eq!(watch.of(NodeId(2)).unwrap().away, None);
+    watch.record_response(NodeId(2), Some(ahead), false);
+    assert_eq!(watch.get(NodeId(2)).unwrap().outage, None);
 }
 
-/// What a node knows after it has asked nodes 2, 3 … each second: `+` answers, `!` answers that it cannot connect, `-` is silent.
-fn after(rounds: &[&str]) -> Arc<PeerWatch> {
-    let clock = Arc::new(Hand::default());
+/// Returns node 1's watch after one round of polls per second. A round has one character for each of nodes 2, 3, …: `+`
+/// responds, `!` responds that it cannot connect to node 1, and `-` does not respond.
+fn watch_after(rounds: &[&str]) -> Arc<PeerWatch> {
+    let clock = Arc::new(ManualClock::default());
     let watch = PeerWatch::new(Arc::clone(&clock) as _);
     for round in rounds {
         clock.0.fetch_add(1, Ordering::Relaxed);
-        for (node, answer) in (2..).map(NodeId).zip(round.chars()) {
-            match answer {
-                '-' => watch.missed(node, &"refused"),
-                _ => watch.answered(node, None, answer == '!'),
+        for (node, response) in (2..).map(NodeId).zip(round.chars()) {
+            match response {
+                '-' => watch.record_failure(node, &"refused"),
+                _ => watch.record_response(node, None, response == '!'),
             }
         }
     }
@@ -67,7 +72,7 @@ fn after(rounds: &[&str]) -> Arc<PeerWatch> {
 }
 
 #[test]
-fn a_node_is_unreachable_when_others_keep_saying_so() {
+fn node_is_unreachable_when_peers_keep_reporting_it() {
     for (rounds, expected, why) in [
         (&["!!", "!!"][..], &[][..], "it may just have started"),
         (&["!!", "!!", "!!"], &[2, 3], "no node connects"),
@@ -77,7 +82,7 @@ fn a_node_is_unreachable_when_others_keep_saying_so() {
         (&["!-", "!-", "!-"], &[], "the others may be no better"),
         (&["!!!-", "!!!-", "!!!-"], &[2, 3, 4], "most cannot connect"),
     ] {
-        let nodes: Vec<u64> = after(rounds).unreachable_from().iter().map(|node| node.0).collect();
+        let nodes: Vec<u64> = watch_after(rounds).unreachable_from().iter().map(|node| node.0).collect();
         assert_eq!(nodes, expected, "{why}");
     }
 }
@@ -85,7 +90,7 @@ fn a_node_is_unreachable_when_others_keep_saying_so() {
 #[test]
 fn a_minority_does_not_make_a_node_unreachable_for_most() {
     for (round, expected) in [("!++", false), ("!+", false), ("!!++", false), ("!!", true), ("!!-", true)] {
-        assert_eq!(after(&[round; 3]).is_unreachable_for_most(), expected, "{round}");
+        assert_eq!(watch_after(&[round; 3]).is_unreachable_for_most(), expected, "{round}");
     }
 }
 
@@ -93,6 +98,6 @@ fn a_minority_does_not_make_a_node_unreachable_for_most() {
 fn a_node_that_reaches_no_majority_blames_no_other() {
     for (round, expected) in [("-+", true), ("++", false), ("--", false), ("-", false), ("--+", false), ("--++", true)]
     {
-        assert_eq!(after(&[round]).cannot_reach(NodeId(2)), expected, "{round}");
+        assert_eq!(watch_after(&[round]).cannot_reach(NodeId(2)), expected, "{round}");
     }
 }

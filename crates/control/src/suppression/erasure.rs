@@ -1,6 +1,8 @@
-//! What an erasure changes in the list: entries keep applying but lose their readable address, and push tokens lose their owner.
+//! Applies the erasure of a customer to the suppression list: entries keep applying but lose their readable address,
+//! and push tokens lose their owner.
 //!
-//! These changes need only the keyed hashes in the tombstone, so a restore can repeat them.
+//! These changes need only the keyed hashes in the *tombstone*, the record that remains of an erased customer, so a
+//! restore can repeat them.
 
 use baton_governance::destination;
 use baton_model::erasure::{ErasureId, HashedAddress, RetainedOptOut, Tombstone};
@@ -15,12 +17,12 @@ use baton_ports::record_store::Records;
 use baton_storage::records::ReadRowError;
 use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange};
 
-use super::{BY_ERASURE, Hasher, ListError, SuppressionList, new_id};
+use super::{BY_ERASURE, ListHasher, SuppressionError, SuppressionList, new_statement_id};
 
-/// The most addresses and tokens in one write, so that an opt-out waits for little during a restore.
-const CHANGES_AT_ONCE: usize = 1_000;
+/// The most addresses and tokens in one write, so that a restore delays opt-outs only briefly.
+const BATCH_SIZE: usize = 1_000;
 
-impl Hasher {
+impl ListHasher {
     /// The id of a customer's tombstone.
     pub fn erasure_id(&self, customer: &CustomerId) -> ErasureId {
         ErasureId {
@@ -34,8 +36,9 @@ impl Hasher {
         format!("{:016x}", self.hash(&["secret id"]).0 >> 64)
     }
 
-    /// The forms under which an address is listed, and its canonical form if the customer still has the address.
-    pub fn hashed(
+    /// Returns, for a tombstone, the hashes and opt-outs of all listed forms of an address. If the customer still has
+    /// the address (`is_current`), its canonical form is included even if unlisted.
+    pub fn hashed_addresses(
         &self,
         records: &dyn Records,
         destination: &DestinationAddress,
@@ -66,9 +69,10 @@ impl ErasureIds for SuppressionList {
 }
 
 impl SuppressionList {
-    /// Removes what identifies erased customers, and adds the opt-outs of their addresses that the list lacks. Repeating it changes nothing.
-    /// The addresses with the `shared` keys stay readable, because other customers have them.
-    pub async fn erase(&self, tombstones: Vec<Tombstone>, shared: Vec<u128>) -> Result<(), ListError> {
+    /// Removes what identifies erased customers, and adds the opt-outs of their addresses that the list lacks.
+    /// Repeating it changes nothing. The addresses with the `shared` keys stay readable, because other customers have
+    /// them.
+    pub async fn erase(&self, tombstones: Vec<Tombstone>, shared: Vec<u128>) -> Result<(), SuppressionError> {
         self.catch_up().await?;
         let changes = self.read(move |records, hasher| {
             let mut changes = Vec::new();
@@ -82,13 +86,14 @@ impl SuppressionList {
                             .is_none_or(|known| known.at < *at || (known.at == *at && !known.is_active))
                     };
                     let missing = address.opt_outs.iter().filter(is_missing);
-                    let mut of_address: Vec<_> = missing.map(|opt_out| restated(address, opt_out)).collect();
-                    if record.is_some() || !of_address.is_empty() {
-                        of_address.extend(
+                    let mut address_changes: Vec<_> =
+                        missing.map(|opt_out| restore_opt_out(address, opt_out)).collect();
+                    if record.is_some() || !address_changes.is_empty() {
+                        address_changes.extend(
                             (!shared.contains(&address.key))
                                 .then_some(SuppressionChange::Conceal(ListKey(address.key))),
                         );
-                        changes.push(of_address);
+                        changes.push(address_changes);
                     }
                 }
                 for token in tombstone.tokens.iter().copied().map(ListKey) {
@@ -99,14 +104,17 @@ impl SuppressionList {
             }
             Ok(changes)
         });
-        for some in changes.await?.chunks(CHANGES_AT_ONCE) {
-            self.write(some.concat()).await?;
+        for batch in changes.await?.chunks(BATCH_SIZE) {
+            self.write(batch.concat()).await?;
         }
         Ok(())
     }
 
-    /// Like [`state`](Self::state) for an erased recipient: neither the rows nor the Raft log get the address.
-    pub async fn state_concealed(&self, statements: Vec<SuppressionStatement>) -> Result<(), ListError> {
+    /// Like [`Self::write_statements`] for an erased recipient: the address reaches neither the rows nor the Raft log.
+    pub async fn write_concealed_statements(
+        &self,
+        statements: Vec<SuppressionStatement>,
+    ) -> Result<(), SuppressionError> {
         let hasher = self.hasher()?;
         let mut changes: Vec<SuppressionChange> =
             statements.into_iter().map(|statement| hasher.change(statement)).collect();
@@ -120,13 +128,13 @@ impl SuppressionList {
     }
 }
 
-/// The change that adds an entry. It has no readable address.
-fn restated(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &RetainedOptOut) -> SuppressionChange {
+/// Returns the change that adds a tombstone's opt-out to the list, without a readable address.
+fn restore_opt_out(address: &HashedAddress, RetainedOptOut { cause, scope, at }: &RetainedOptOut) -> SuppressionChange {
     let statement = SuppressionStatement {
         address: CanonicalAddress { kind: ChannelKind::Email, text: String::new() },
         action: SuppressionAction::Suppress(*cause, scope.clone()),
         at: Some(*at),
-        id: new_id(),
+        id: new_statement_id(),
         by: BY_ERASURE.to_owned(),
         detail: String::new(),
     };

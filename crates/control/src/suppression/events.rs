@@ -1,7 +1,8 @@
-//! What events change in the list: a subscription lifts an older unsubscribe, and a push token moves to the customer who registers it.
+//! Updates the suppression list from events: a subscription lifts an older unsubscribe, and a push token moves to the
+//! customer who registers it.
 //!
-//! The change is made after the event is applied and before it is acknowledged. If it fails, the sender repeats the event, which is then a
-//! duplicate for the customer, and is followed up again.
+//! The list is updated after the event is applied and before it is acknowledged. If the update fails, the sender
+//! retries. The customer then ignores the event as a duplicate, but the update is attempted again.
 
 use std::sync::Arc;
 
@@ -23,25 +24,26 @@ use baton_storage::records::{ReadRowError, profile_of};
 use futures::future::join_all;
 use jiff::Timestamp;
 
-use super::{ListError, SuppressionList};
+use super::{SuppressionError, SuppressionList};
 
 /// An event that may change the list.
 #[derive(Clone)]
-pub struct Watched {
-    /// Its place among the events.
+pub struct RelevantEvent {
+    /// The event's index in its request.
     index: usize,
     customer: CustomerId,
-    about: About,
+    subject: EventSubject,
 }
 
+/// What an event registers or subscribes to.
 #[derive(Clone)]
-enum About {
-    /// With the event's own time.
+enum EventSubject {
+    /// A push token, with the event's own timestamp if it has one.
     Token(String, Option<Timestamp>),
     Subscription(TopicId),
 }
 
-/// A subscription, with the profile after it.
+/// A subscription event, with the customer's profile after it was applied.
 struct OptIn {
     index: usize,
     customer: CustomerId,
@@ -50,7 +52,7 @@ struct OptIn {
 }
 
 impl OptIn {
-    /// Whether the list alone permits the topic.
+    /// Returns whether the list permits messages on the topic, disregarding the profile.
     fn is_permitted(&self, channel: &Channel, listed: &RecipientSuppressions) -> bool {
         let recipient = ContactTarget { channel, person: None, suppressions: listed };
         may_contact(&ContactIntent::marketing_for(self.topic.clone()), recipient, &Taxonomy::default(), &mut Vec::new())
@@ -59,43 +61,49 @@ impl OptIn {
 }
 
 impl SuppressionList {
-    /// The events to [follow up](Self::follow_up). Most calls have none.
-    pub fn watch(&self, events: &[IngestEvent]) -> Vec<Watched> {
-        let about = |event: &Event| {
-            let token = baton_customer::registered_device(event).map(|token| About::Token(token, event.timestamp));
-            token.into_iter().chain(subscribed_topic(event).map(About::Subscription))
+    /// Selects the events to pass to [`Self::follow_up`]. Most requests have none.
+    pub fn relevant_events(&self, events: &[IngestEvent]) -> Vec<RelevantEvent> {
+        let subject = |event: &Event| {
+            let token =
+                baton_customer::registered_device(event).map(|token| EventSubject::Token(token, event.timestamp));
+            token.into_iter().chain(subscribed_topic(event).map(EventSubject::Subscription))
         };
-        let watched = events.iter().enumerate().flat_map(|(index, IngestEvent { customer, event })| {
-            about(event).map(move |about| Watched { index, customer: customer.clone(), about })
+        let relevant = events.iter().enumerate().flat_map(|(index, IngestEvent { customer, event })| {
+            subject(event).map(move |subject| RelevantEvent { index, customer: customer.clone(), subject })
         });
-        watched.filter(|_| self.exists()).collect()
+        relevant.filter(|_| self.exists()).collect()
     }
 
-    /// Makes the changes that follow from events of one shard. If it cannot, their answers become `unknown`.
-    pub async fn follow_up(&self, shard: &Arc<dyn Replica>, mut watched: Vec<Watched>, answers: &mut [EventAnswer]) {
-        watched.retain(|one| matches!(answers[one.index], EventAnswer::Accepted(_) | EventAnswer::Duplicate));
-        if watched.is_empty() {
+    /// Updates the list for events that one shard has applied. On failure, their results become `Unknown`.
+    pub async fn follow_up(
+        &self,
+        shard: &Arc<dyn Replica>,
+        mut relevant: Vec<RelevantEvent>,
+        results: &mut [EventAnswer],
+    ) {
+        relevant.retain(|event| matches!(results[event.index], EventAnswer::Accepted(_) | EventAnswer::Duplicate));
+        if relevant.is_empty() {
             return;
         }
-        let places: Vec<usize> = watched.iter().map(|one| one.index).collect();
-        if let Err(error) = self.change_for(shard, watched, answers).await {
+        let indices: Vec<usize> = relevant.iter().map(|event| event.index).collect();
+        if let Err(error) = self.apply_events(shard, relevant, results).await {
             tracing::warn!(
                 %error,
                 "events were applied, but will not be acknowledged until the suppression list is updated"
             );
-            for place in places {
-                answers[place] = EventAnswer::Unknown;
+            for index in indices {
+                results[index] = EventAnswer::Unknown;
             }
         }
     }
 
-    /// Makes a primary the owner of those of the tokens that belong to a customer whom it is about to absorb.
+    /// Transfers those `tokens` that `from` owns to `to`, before `from` is merged into `to`.
     pub async fn hand_over_tokens(
         &self,
         tokens: Vec<String>,
         from: CustomerId,
         to: CustomerId,
-    ) -> Result<(), ListError> {
+    ) -> Result<(), SuppressionError> {
         if tokens.is_empty() {
             return Ok(());
         }
@@ -115,67 +123,74 @@ impl SuppressionList {
     }
 
     /// Records who registered tokens, and removes each device from the customer who loses it.
-    pub(super) async fn claim(&self, claims: Vec<(String, TokenOwner)>) -> Result<(), ListError> {
+    pub(super) async fn claim_tokens(&self, claims: Vec<(String, TokenOwner)>) -> Result<(), SuppressionError> {
         let hasher = self.hasher()?;
         let changes =
             claims.iter().map(|(token, owner)| SuppressionChange::Claim(hasher.token(token), owner.clone())).collect();
         let lost = self.write(changes).await?.into_iter().zip(claims).filter_map(|(effect, (token, _))| match effect {
-            SuppressionEffect::TokenLost(customer, at) => Some(self.tell_token_lost(customer, token, at)),
+            SuppressionEffect::TokenLost(customer, at) => Some(self.notify_token_lost(customer, token, at)),
             SuppressionEffect::None | SuppressionEffect::Toggled => None,
         });
         join_all(lost).await;
         Ok(())
     }
 
-    async fn change_for(
+    async fn apply_events(
         &self,
         shard: &Arc<dyn Replica>,
-        watched: Vec<Watched>,
-        answers: &mut [EventAnswer],
-    ) -> Result<(), ListError> {
-        // Apps name their device in every event, and it is nearly always theirs already.
-        let news = self.read(move |records, hasher| {
-            let is_news = |one: Watched| {
-                let About::Token(token, _) = &one.about else { return Ok(Some(one)) };
+        relevant: Vec<RelevantEvent>,
+        results: &mut [EventAnswer],
+    ) -> Result<(), SuppressionError> {
+        // Skip tokens that the customer already owns. That is nearly all, because apps include the token in every
+        // event.
+        let pending = self.read(move |records, hasher| {
+            let keep_if_pending = |event: RelevantEvent| {
+                let EventSubject::Token(token, _) = &event.subject else { return Ok(Some(event)) };
                 let owner = rows::token_owner(records, hasher.token(token))?;
-                Ok(owner.is_none_or(|owner| owner.customer != one.customer).then_some(one))
+                Ok(owner.is_none_or(|owner| owner.customer != event.customer).then_some(event))
             };
-            watched.into_iter().filter_map(|one| is_news(one).transpose()).collect::<Result<Vec<_>, ReadRowError>>()
+            relevant
+                .into_iter()
+                .filter_map(|event| keep_if_pending(event).transpose())
+                .collect::<Result<Vec<_>, ReadRowError>>()
         });
-        let news = news.await?;
-        if news.is_empty() {
+        let pending = pending.await?;
+        if pending.is_empty() {
             return Ok(());
         }
-        // The profile has the times as the customer took them, and knows whether something later overrules the event.
+        // Use the profile, which has the effective timestamps and reflects any later event that overrides this one.
         let profiles = read_rows(Arc::clone(shard), move |records| {
-            news.into_iter()
-                .map(|one| Ok((profile_of(records, &one.customer)?, one)))
+            pending
+                .into_iter()
+                .map(|event| Ok((profile_of(records, &event.customer)?, event)))
                 .collect::<Result<Vec<_>, ReadRowError>>()
         });
         let mut claims = Vec::new();
         let mut opt_ins = Vec::new();
         let now = self.clock.now();
-        for (profile, Watched { index, customer, about }) in
-            profiles.await.map_err(ListError::of)?.map_err(ListError::of)?
+        for (profile, RelevantEvent { index, customer, subject }) in
+            profiles.await.map_err(SuppressionError::new)?.map_err(SuppressionError::new)?
         {
-            match about {
-                About::Token(token, stated_at) => {
-                    // The event of a parked customer is only stored.
-                    let is_stored = answers[index] != EventAnswer::Duplicate
+            match subject {
+                EventSubject::Token(token, stated_at) => {
+                    // The profile lacks the device if the customer is parked (suspended after failures), because their
+                    // events are stored but not applied. The event's time is used then.
+                    let is_stored = results[index] != EventAnswer::Duplicate
                         && profile.barred.iter().all(|barred| barred.address != AddressHash::new(&token));
-                    let of_event = is_stored.then(|| stated_at.unwrap_or(now).min(now));
-                    let at = profile.devices.get(token.as_str()).map(|device| device.seen_at).or(of_event);
+                    let event_time = is_stored.then(|| stated_at.unwrap_or(now).min(now));
+                    let at = profile.devices.get(token.as_str()).map(|device| device.seen_at).or(event_time);
                     claims.extend(at.map(|at| (token, TokenOwner { customer, at })));
                 }
-                About::Subscription(topic) => opt_ins.push(OptIn { index, customer, profile, topic }),
+                EventSubject::Subscription(topic) => opt_ins.push(OptIn { index, customer, profile, topic }),
             }
         }
-        self.claim(claims).await?;
-        self.resubscribe(&opt_ins, answers).await
+        self.claim_tokens(claims).await?;
+        self.resubscribe(&opt_ins, results).await
     }
 
-    /// Lifts the unsubscribes that subscriptions reverse, and warns about those that stay. Subscribing puts no address on the list.
-    async fn resubscribe(&self, opt_ins: &[OptIn], answers: &mut [EventAnswer]) -> Result<(), ListError> {
+    /// Lifts the unsubscribes that subscriptions reverse, and warns about those that stay. Subscribing puts no address
+    /// on the list.
+    async fn resubscribe(&self, opt_ins: &[OptIn], results: &mut [EventAnswer]) -> Result<(), SuppressionError> {
         let channels = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp].map(Channel::placeholder);
         let mut pairs = Vec::new();
         for opt_in in opt_ins {
@@ -218,14 +233,14 @@ impl SuppressionList {
                     by: "Subscription Changed".to_owned(),
                     detail: baton_model::printable::one_line(&stated.source, 200),
                 }));
-            } else if let EventAnswer::Accepted(accepted) = &mut answers[opt_in.index]
+            } else if let EventAnswer::Accepted(accepted) = &mut results[opt_in.index]
                 && !accepted.warnings.contains(&EventWarning::opt_out_kept())
             {
                 accepted.warnings.push(EventWarning::opt_out_kept());
             }
         }
         self.audit_lifts(&lifts, Some(&AuditActor::component("event"))).await?;
-        self.state(lifts).await.map(drop)
+        self.write_statements(lifts).await.map(drop)
     }
 }
 

@@ -1,4 +1,6 @@
-//! The Raft group of the list. It starts on every node once the system group has founded it, and its members follow those of the system group.
+//! Runs the Raft group of the suppression list. A replica starts on every node once the system group (the Raft group
+//! for cluster-wide state) has recorded the list's initial members. From then on, its membership mirrors the system
+//! group's.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -16,26 +18,26 @@ use baton_placement::observed::RaftGroup;
 use baton_storage::records::suppression_list::ListGroup;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{ListError, SuppressionList};
-use crate::system::reconcile::{caught_up, member_of};
+use super::{SuppressionError, SuppressionList};
+use crate::system::reconcile::{is_caught_up, raft_member};
 
-/// Beyond the groups of all shards.
+/// The id of the list's group, which is higher than that of any shard.
 pub const LIST_GROUP: GroupId = GroupId(RaftGroup::SuppressionList.number());
 
-/// Between two looks at the members.
-const ROUND_EVERY: Duration = Duration::from_millis(100);
+/// How often the membership is checked.
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The wait before a replica that did not start is tried again.
-const TRY_AGAIN_AFTER: Duration = Duration::from_secs(1);
+const START_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// How long a call waits for a group that is being founded.
+/// How long a call waits for the local replica to start.
 const START_WAIT_MAX: Duration = Duration::from_secs(2);
 
-/// How long the removal of a node waits for the list to follow.
+/// How long the removal of a node waits for the list's membership to reflect it.
 const REMOVAL_WAIT_MAX: Duration = Duration::from_secs(3);
 
 impl SuppressionList {
-    /// Starts the replica here, if the group is founded and the replica does not run yet.
+    /// Starts the local replica, if the group has been created and the replica is not running yet.
     pub async fn start(&self, groups: &RaftGroups, records: &Arc<ReplicaStore>) -> Result<(), CreateGroupError> {
         let topology = self.system.topology();
         let Some(ListGroup { founders, first, .. }) = topology.list_group.as_ref().filter(|_| self.group().is_none())
@@ -44,7 +46,7 @@ impl SuppressionList {
         };
         let replica = self.system.group().replica_id();
         let beginning = if founders.iter().any(|node| node.system_replica == replica) {
-            let members = founders.iter().map(|node| (node.system_replica, member_of(node))).collect();
+            let members = founders.iter().map(|node| (node.system_replica, raft_member(node))).collect();
             ReplicaStartMode::Bootstrap { members, first_candidate: *first }
         } else {
             ReplicaStartMode::Join
@@ -60,14 +62,14 @@ impl SuppressionList {
         Ok(())
     }
 
-    /// Starts the replica as soon as the group is founded, and reconciles its members whenever it leads.
-    pub async fn keep_group(self: Arc<Self>, groups: RaftGroups, records: Arc<ReplicaStore>) {
+    /// Starts the replica as soon as the group is created, and reconciles the membership whenever this node leads.
+    pub async fn run_group(self: Arc<Self>, groups: RaftGroups, records: Arc<ReplicaStore>) {
         if self.system.watch_topology().wait_for(|topology| topology.list_group.is_some()).await.is_err() {
             return;
         }
         while let Err(error) = self.start(&groups, &records).await {
             tracing::error!(%error, "failed to start the suppression list on this node");
-            sleep(TRY_AGAIN_AFTER).await;
+            sleep(START_RETRY_DELAY).await;
         }
         while let Some(group) = self.group() {
             if leads(&group)
@@ -75,11 +77,11 @@ impl SuppressionList {
             {
                 tracing::debug!(%error, "failed to reconcile the members of the suppression list group; will retry");
             }
-            sleep(ROUND_EVERY).await;
+            sleep(RECONCILE_INTERVAL).await;
         }
     }
 
-    /// The term in which this node leads the group.
+    /// Returns the Raft term if this node leads the group.
     pub fn term(&self) -> Option<u64> {
         if let GroupLeadership::Leading { term } = *self.group()?.leadership().borrow() { Some(term) } else { None }
     }
@@ -93,25 +95,25 @@ impl SuppressionList {
         }
     }
 
-    /// The replica here, as soon as it runs.
-    pub(super) async fn running(&self) -> Result<GroupHandle, ListError> {
+    /// Returns the local replica, waiting up to `START_WAIT_MAX` for it to start.
+    pub(super) async fn wait_for_group(&self) -> Result<GroupHandle, SuppressionError> {
         if let Some(group) = self.group() {
             return Ok(group);
         }
         let _ = timeout(START_WAIT_MAX, self.group.subscribe().wait_for(Option::is_some)).await;
-        self.group().ok_or_else(|| ListError::of("it has not started on this node"))
+        self.group().ok_or_else(|| SuppressionError::new("it has not started on this node"))
     }
 
     /// Waits a few seconds for a removed node to lose its vote, so that it can be stopped.
-    pub async fn until_without(&self, node: NodeId) {
+    pub async fn wait_for_voter_removal(&self, node: NodeId) {
         let votes = |group: GroupHandle| {
             let members = group.members();
-            let is_its = |voter| members.all.get(voter).is_some_and(|member| member.node == node);
-            members.joint || !members.committed || members.voters.iter().any(is_its)
+            let is_on_node = |voter| members.all.get(voter).is_some_and(|member| member.node == node);
+            members.joint || !members.committed || members.voters.iter().any(is_on_node)
         };
-        let end = Instant::now() + REMOVAL_WAIT_MAX;
-        while self.group().is_some_and(votes) && Instant::now() < end {
-            sleep(ROUND_EVERY).await;
+        let deadline = Instant::now() + REMOVAL_WAIT_MAX;
+        while self.group().is_some_and(votes) && Instant::now() < deadline {
+            sleep(RECONCILE_INTERVAL).await;
         }
     }
 
@@ -119,30 +121,30 @@ impl SuppressionList {
         let topology = self.system.topology();
         let members = group.members();
         for node in
-            topology.nodes.values().filter(|node| members.all.get(&node.system_replica) != Some(&member_of(node)))
+            topology.nodes.values().filter(|node| members.all.get(&node.system_replica) != Some(&raft_member(node)))
         {
-            group.add_learner(node.system_replica, member_of(node)).await?;
+            group.add_learner(node.system_replica, raft_member(node)).await?;
         }
         if members.joint {
             return group.change_voters(members.voters).await;
         }
-        // A node that this copy of the topology does not know yet is not gone.
-        let gone: BTreeSet<ReplicaId> = members
+        // A node that is merely missing from a stale topology must not be treated as removed.
+        let removed: BTreeSet<ReplicaId> = members
             .all
             .iter()
             .filter(|(_, member)| topology.was_removed(member.node))
             .map(|(replica, _)| *replica)
             .collect();
-        let of_system = self.system.group().members();
-        let is_ready = of_system.voters.difference(&members.voters).all(|replica| caught_up(group, *replica));
+        let system_members = self.system.group().members();
+        let is_ready = system_members.voters.difference(&members.voters).all(|replica| is_caught_up(group, *replica));
         // While the system group is still adding voters, the list keeps those that it has.
-        let is_complete = of_system.voters.len() >= members.voters.len().min(3);
-        let is_settled = of_system.committed && !of_system.joint && is_complete;
-        let wanted = &(if is_ready && is_settled { of_system.voters } else { members.voters.clone() }) - &gone;
+        let is_complete = system_members.voters.len() >= members.voters.len().min(3);
+        let is_settled = system_members.committed && !system_members.joint && is_complete;
+        let wanted = &(if is_ready && is_settled { system_members.voters } else { members.voters.clone() }) - &removed;
         if !wanted.is_empty() && wanted != members.voters {
             return group.change_voters(wanted).await;
         }
-        for replica in gone {
+        for replica in removed {
             group.remove_learner(replica).await?;
         }
         Ok(())

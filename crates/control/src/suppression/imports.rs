@@ -1,4 +1,5 @@
-//! Imports into the list, and how they are undone.
+//! Imports suppressed addresses in bulk, and undoes imports. A *statement* is a request to activate or lift one entry
+//! of the suppression list.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -7,17 +8,17 @@ use baton_model::format::DataFormat;
 use baton_model::suppression::{ImportId, SuppressionAction, SuppressionStatement};
 use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange, SuppressionEffect};
 
-use super::{ListError, SuppressionList};
+use super::{SuppressionError, SuppressionList};
 
-/// The addresses that one step of an undo reads. Its changes are one batch, for which opt-outs wait.
-const UNDO_PAGE: usize = 2_000;
+/// The number of addresses that one step of an undo reads. Bounded, because opt-outs wait for the step's batch.
+const UNDO_PAGE_SIZE: usize = 2_000;
 
 /// What an imported statement does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ImportEffect {
     /// The entry is already active.
     Unchanged,
-    /// The entry was lifted, and the statement is not known to be newer.
+    /// The entry stays lifted, because the statement is not known to be newer than the lift.
     LiftKept,
     /// The entry becomes active.
     Activated,
@@ -25,12 +26,12 @@ pub enum ImportEffect {
 
 /// The result of one step of an undo.
 #[derive(Debug, Default)]
-pub struct Undone {
-    /// Entries that were removed.
+pub struct UndoProgress {
+    /// The number of entries removed.
     pub removed: u32,
-    /// Entries that another statement has touched.
+    /// The number of entries kept, because another statement has touched them since the import.
     pub kept: u32,
-    /// Where to continue.
+    /// The cursor for the next step, or `None` after the last page.
     pub next: Option<ListKey>,
 }
 
@@ -41,7 +42,7 @@ impl SuppressionList {
         statements: Vec<SuppressionStatement>,
         name: &str,
         dry_run: bool,
-    ) -> Result<Vec<ImportEffect>, ListError> {
+    ) -> Result<Vec<ImportEffect>, SuppressionError> {
         if statements.is_empty() {
             return Ok(Vec::new());
         }
@@ -62,16 +63,18 @@ impl SuppressionList {
     }
 
     /// Undoes an import for the next page of addresses.
-    pub async fn undo_import(&self, name: &str, after: Option<ListKey>) -> Result<Undone, ListError> {
+    pub async fn undo_import(&self, name: &str, after: Option<ListKey>) -> Result<UndoProgress, SuppressionError> {
         let ImportId(import) = ImportId::from_name(name);
         self.catch_up().await?;
-        let page: Vec<_> = self.read(move |records, _| rows::records(records, after).take(UNDO_PAGE).collect()).await?;
-        let mut undone = Undone { next: page.get(UNDO_PAGE - 1).map(|(key, _)| *key), ..Undone::default() };
-        let concerned: Vec<_> =
+        let page: Vec<_> =
+            self.read(move |records, _| rows::records(records, after).take(UNDO_PAGE_SIZE).collect()).await?;
+        let mut undone =
+            UndoProgress { next: page.get(UNDO_PAGE_SIZE - 1).map(|(key, _)| *key), ..UndoProgress::default() };
+        let affected: Vec<_> =
             page.iter().filter(|(_, record)| record.imports.iter().any(|it| it.import == import)).collect();
         let effects =
-            self.write(concerned.iter().map(|(key, _)| SuppressionChange::UndoImport(*key, import)).collect()).await?;
-        for ((_, record), effect) in concerned.into_iter().zip(effects) {
+            self.write(affected.iter().map(|(key, _)| SuppressionChange::UndoImport(*key, import)).collect()).await?;
+        for ((_, record), effect) in affected.into_iter().zip(effects) {
             for imported in record.imports.iter().filter(|it| it.import == import) {
                 if effect == SuppressionEffect::Toggled && !imported.is_touched {
                     undone.removed += 1;
@@ -87,7 +90,7 @@ impl SuppressionList {
         &self,
         statements: Vec<SuppressionStatement>,
         import: ImportId,
-    ) -> Result<Vec<ImportEffect>, ListError> {
+    ) -> Result<Vec<ImportEffect>, SuppressionError> {
         let now = self.clock.now();
         self.catch_up().await?;
         let forecast = self.read(move |records, hasher| {
@@ -97,7 +100,7 @@ impl SuppressionList {
                 let key = hasher.address(statement.address.kind, &statement.address.text);
                 let record = match copies.entry(key.0) {
                     Entry::Occupied(copy) => copy.into_mut(),
-                    Entry::Vacant(place) => place.insert(rows::record(records, key)?.unwrap_or_default()),
+                    Entry::Vacant(vacant) => vacant.insert(rows::record(records, key)?.unwrap_or_default()),
                 };
                 let is_activated = record.import(statement, import, now);
                 effects.push(match &statement.action {

@@ -1,9 +1,10 @@
-//! All copying between stores that an upgrade needs.
+//! Migrates opt-outs into the suppression list after an upgrade to data format 8, or a restore of an older backup.
 //!
-//! Copies into the list what was stored before format 8, or comes from a backup of that time: the numbers that replied STOP, which are in the
-//! system group, and the bounces, complaints, unsubscribes by link and push tokens, which are in profiles.
+//! Older formats store the phone numbers that replied STOP in the system group (the Raft group for cluster-wide state),
+//! and bounces, complaints, unsubscribes by link and push tokens in customers' profiles.
 //!
-//! Each statement keeps its time, so copying it again, or after a newer one, changes nothing. Until it is copied it applies where it is.
+//! Each *statement* (a change to the list) keeps its original time, so copying it again, or after a newer one, changes
+//! nothing. Until an opt-out is copied, it applies from its old location.
 
 mod audit;
 mod profiles;
@@ -28,32 +29,36 @@ use baton_storage::records::suppression_list::{self as rows, ListGroup, TokenOwn
 use baton_storage::records::{opt_out, opt_out_deletion, opt_outs};
 use tokio::time::sleep;
 
-use self::profiles::{Stored, read_page};
+use self::profiles::{LegacyCustomer, read_page};
 use super::group::leads;
-use super::{LedReplicas, ListError, SuppressionList};
+use super::{LedReplicas, SuppressionError, SuppressionList};
 use crate::definitions::DefinitionStore;
 
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Numbers or customers that are copied in one batch.
-const AT_ONCE: usize = 500;
+/// The number of phone numbers or customers that are copied in one batch.
+const BATCH_SIZE: usize = 500;
 
-/// By then no node still sends on a confirmation from before the copy was complete.
-const FORGET_AFTER: Duration = Duration::from_secs(10);
+/// The delay before copied numbers are deleted from the system group. By then, every node that still sends knows that
+/// the copy is complete.
+const DELETE_DELAY: Duration = Duration::from_secs(10);
 
-/// Who states what a profile says.
+/// The author of migrated statements.
 const BY: &str = "migration";
 
 impl SuppressionList {
-    /// Copies the numbers of the system group whenever this node leads it, and then removes them there.
+    /// Moves the phone numbers from the system group to the list. Acts only while this node leads the system group.
     pub async fn migrate_opt_outs(self: Arc<Self>) {
         loop {
-            sleep(LOOK_EVERY).await;
+            sleep(POLL_INTERVAL).await;
             let Some(group) = self.system.topology().list_group.clone().filter(|_| leads(self.system.group())) else {
                 continue;
             };
-            let done =
-                if group.lacks_opt_outs { self.copy_opt_outs(group).await } else { self.forget_opt_outs().await };
+            let done = if group.lacks_opt_outs {
+                self.copy_opt_outs(group).await
+            } else {
+                self.delete_legacy_opt_outs().await
+            };
             match done {
                 Ok(true) => return,
                 Ok(false) => {}
@@ -62,16 +67,17 @@ impl SuppressionList {
         }
     }
 
-    /// Copies from the profiles of each shard that this node leads, until all shards are copied. A backup that is taken afterwards says so,
-    /// and is not copied again: a profile tells less exactly than the list which address opted out, and of what.
+    /// Copies from the profiles of each shard that this node leads, until all shards are copied. Later backups record
+    /// the completion and are not migrated again, because a profile is less exact than the list about which address
+    /// opted out of what.
     pub async fn migrate_profiles(
         self: Arc<Self>,
         led: impl Fn() -> LedReplicas + Sync,
         definitions: Arc<DefinitionStore>,
     ) {
         loop {
-            sleep(LOOK_EVERY).await;
-            // A restore brings the documents last, after the list, and only they say which type a channel has.
+            sleep(POLL_INTERVAL).await;
+            // Wait for the documents, which define the types of channels. A restore writes them last, after the list.
             if self.group().is_none() || definitions.version() == DefinitionsVersion(0) {
                 continue;
             }
@@ -85,8 +91,14 @@ impl SuppressionList {
         }
     }
 
-    /// Below format 9 a profile does not name its former addresses, so support's correction copies their opt-outs to the new one.
-    pub async fn copy_to_corrected(&self, kind: ChannelKind, profile: &Profile, new: &str) -> Result<(), ListError> {
+    /// Copies a customer's opt-outs to the `new` address when support corrects it. Only needed below format 9, where a
+    /// profile does not record former addresses.
+    pub async fn copy_to_corrected(
+        &self,
+        kind: ChannelKind,
+        profile: &Profile,
+        new: &str,
+    ) -> Result<(), SuppressionError> {
         let new = self
             .destination(kind, new, &profile.country_traits())
             .filter(|_| self.system.format() < DataFormat::PERSONAL_OPT_OUTS);
@@ -108,32 +120,37 @@ impl SuppressionList {
             detail: "copied from the customer's previous address".to_owned(),
         };
         let copies = old.iter().flat_map(RecipientSuppressions::personal_entries).cloned().map(copy).collect();
-        self.state(copies).await.map(drop)
+        self.write_statements(copies).await.map(drop)
     }
 
-    /// What the system group has about a number that is not copied yet.
-    pub(super) async fn record_of_system(
+    /// Builds a phone number's record from the opt-outs that are still in the system group.
+    pub(super) async fn legacy_record(
         &self,
         destination: &DestinationAddress,
-    ) -> Result<SuppressionRecord, ListError> {
-        let mut of_system = SuppressionRecord::default();
+    ) -> Result<SuppressionRecord, SuppressionError> {
+        let mut record = SuppressionRecord::default();
         let kind = destination.address.kind;
         let spellings = destination::spellings(&destination.address).into_iter().map(|it| it.as_str().to_owned());
         let digits = spellings.chain(destination.other_digits.clone());
         let numbers: Vec<OptOutNumber> =
             digits.filter_map(|digits| OptOutNumber::new(kind, &format!("00{digits}"))).collect();
-        let said = self.system.read(move |records| {
-            let of = |number: OptOutNumber| opt_out(records, &number).map(|said| Some((number, said?))).transpose();
-            numbers.into_iter().filter_map(of).collect::<Result<Vec<_>, _>>()
+        let stored = self.system.read(move |records| {
+            let read_number =
+                |number: OptOutNumber| opt_out(records, &number).map(|stored| Some((number, stored?))).transpose();
+            numbers.into_iter().filter_map(read_number).collect::<Result<Vec<_>, _>>()
         });
-        for (number, said) in said.await.map_err(ListError::of)? {
-            of_system.apply(&statement_of_opt_out(&number, said), self.clock.now());
+        for (number, stored) in stored.await.map_err(SuppressionError::new)? {
+            record.apply(&statement_from_opt_out(&number, stored), self.clock.now());
         }
-        Ok(of_system)
+        Ok(record)
     }
 
     /// Returns whether all shards are copied.
-    async fn copy_profiles(&self, led: impl Fn() -> LedReplicas, taxonomy: &Taxonomy) -> Result<bool, ListError> {
+    async fn copy_profiles(
+        &self,
+        led: impl Fn() -> LedReplicas,
+        taxonomy: &Taxonomy,
+    ) -> Result<bool, SuppressionError> {
         let is_copied = async |shard| self.read(move |records, _| rows::is_copied(records, shard)).await;
         if !is_copied(None).await? {
             self.catch_up().await?;
@@ -157,35 +174,39 @@ impl SuppressionList {
         Ok(false)
     }
 
-    async fn copy_opt_outs(&self, group: ListGroup) -> Result<bool, ListError> {
+    async fn copy_opt_outs(&self, group: ListGroup) -> Result<bool, SuppressionError> {
         let mut after: Option<OptOutNumber> = None;
         loop {
             let page = self
                 .system
-                .read(move |records| opt_outs(records, after.as_ref(), AT_ONCE))
+                .read(move |records| opt_outs(records, after.as_ref(), BATCH_SIZE))
                 .await
-                .map_err(ListError::of)?;
+                .map_err(SuppressionError::new)?;
             let Some((last, _)) = page.last() else { break };
             after = Some(last.clone());
-            self.state(page.into_iter().map(|(number, said)| statement_of_opt_out(&number, said)).collect()).await?;
+            self.write_statements(
+                page.into_iter().map(|(number, stored)| statement_from_opt_out(&number, stored)).collect(),
+            )
+            .await?;
         }
-        let mut writer = self.system.writer().await.map_err(ListError::of)?;
+        let mut writer = self.system.writer().await.map_err(SuppressionError::new)?;
         let row = rows::group_write(&ListGroup { lacks_opt_outs: false, ..group });
-        writer.write(vec![row], writer.version()).await.map_err(ListError::of)?;
+        writer.write(vec![row], writer.version()).await.map_err(SuppressionError::new)?;
         tracing::info!("moved the phone numbers that replied STOP to the suppression list");
         Ok(false)
     }
 
-    async fn forget_opt_outs(&self) -> Result<bool, ListError> {
-        sleep(FORGET_AFTER).await;
+    async fn delete_legacy_opt_outs(&self) -> Result<bool, SuppressionError> {
+        sleep(DELETE_DELAY).await;
         loop {
-            let page = self.system.read(|records| opt_outs(records, None, AT_ONCE)).await.map_err(ListError::of)?;
+            let page =
+                self.system.read(|records| opt_outs(records, None, BATCH_SIZE)).await.map_err(SuppressionError::new)?;
             if page.is_empty() {
                 return Ok(true);
             }
-            let mut writer = self.system.writer().await.map_err(ListError::of)?;
+            let mut writer = self.system.writer().await.map_err(SuppressionError::new)?;
             let rows = page.iter().map(|(number, _)| opt_out_deletion(number)).collect();
-            writer.write(rows, writer.version()).await.map_err(ListError::of)?;
+            writer.write(rows, writer.version()).await.map_err(SuppressionError::new)?;
         }
     }
 
@@ -194,29 +215,29 @@ impl SuppressionList {
         shard: ShardId,
         replica: &Arc<dyn Replica>,
         taxonomy: &Taxonomy,
-    ) -> Result<(), ListError> {
+    ) -> Result<(), SuppressionError> {
         let done = rows::copied_write(Some(shard));
         let mut after: Option<CustomerId> = None;
         loop {
             let page = read_rows_ahead(Arc::clone(replica), move |records| read_page(records, after.as_ref()));
-            let page = page.await.map_err(ListError::of)?.map_err(ListError::of)?;
+            let page = page.await.map_err(SuppressionError::new)?.map_err(SuppressionError::new)?;
             let Some(last) = page.last() else { return self.write(vec![done.into()]).await.map(drop) };
             after = Some(last.id.clone());
-            self.state(page.iter().flat_map(|stored| stored.statements(self, taxonomy)).collect()).await?;
+            self.write_statements(page.iter().flat_map(|stored| stored.statements(self, taxonomy)).collect()).await?;
             let devices = page
                 .iter()
-                .flat_map(|Stored { id, profile, .. }| profile.devices.iter().map(move |device| (id, device)));
+                .flat_map(|LegacyCustomer { id, profile, .. }| profile.devices.iter().map(move |device| (id, device)));
             let claims = devices.map(|(customer, (token, device))| {
                 (token.clone(), TokenOwner { customer: customer.clone(), at: device.seen_at })
             });
             let claims = claims.collect();
-            self.claim(claims).await?;
+            self.claim_tokens(claims).await?;
         }
     }
 }
 
-/// What a row of the system group says about a number.
-pub fn statement_of_opt_out(
+/// Converts an opt-out row of the system group to a statement.
+pub fn statement_from_opt_out(
     number: &OptOutNumber,
     NumberOptOut { is_stopped, at, by }: NumberOptOut,
 ) -> SuppressionStatement {

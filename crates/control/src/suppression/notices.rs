@@ -1,7 +1,7 @@
-//! Changes of the list that customers must hear of.
+//! Propagates changes of the suppression list to customers' profiles.
 //!
-//! The list is checked before each attempt, so no customer needs to hear of a new entry. But a profile remembers its own bounces and its
-//! devices, and must hear when those no longer hold.
+//! New entries need no notice, because the list is checked before each delivery attempt. But a profile stores its own
+//! bounces and devices, and must be updated when those no longer apply.
 
 use std::time::Duration;
 
@@ -12,31 +12,37 @@ use jiff::Timestamp;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-use super::{ListError, SuppressionList};
+use super::{SuppressionError, SuppressionList};
 
 /// How long a caller waits for a notice to be delivered.
-const NOTICE_MAX: Duration = Duration::from_secs(8);
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Notices that are delivered at once.
-const AT_ONCE: usize = 64;
+/// The most notices that are delivered concurrently.
+const CONCURRENCY_MAX: usize = 64;
 
-/// What customers are to hear, and who waits for that.
-pub(super) struct Notice {
+/// A notice, and the channel on which its caller awaits the result.
+pub(super) struct QueuedNotice {
     notice: CustomerNotice,
-    done: oneshot::Sender<Result<(), ListError>>,
+    done: oneshot::Sender<Result<(), SuppressionError>>,
 }
 
-/// What customers are told.
+/// A change that profiles must reflect.
 pub enum CustomerNotice {
-    /// The address has no bounce or complaint. That customer has it, beside those who are found by it.
+    /// The address no longer has a bounce or complaint. Applies to the customers who are found by that address, and to
+    /// the given customer, if any.
     Lifted(CanonicalAddress, Option<CustomerId>),
-    /// Another customer registered the token at that instant.
+    /// The customer has lost this push token, because another customer registered it at this time.
     TokenLost(CustomerId, String, Timestamp),
 }
 
 impl SuppressionList {
-    /// After a lift: if no bounce or complaint is left, the customers who have the address forget theirs.
-    pub async fn tell_lifted(&self, address: CanonicalAddress, customer: Option<CustomerId>) -> Result<(), ListError> {
+    /// Call after lifting an entry. If the list has no bounce or complaint left for the address, clears them from
+    /// profiles too.
+    pub async fn notify_lifted(
+        &self,
+        address: CanonicalAddress,
+        customer: Option<CustomerId>,
+    ) -> Result<(), SuppressionError> {
         self.catch_up().await?;
         let entries = self.record(address.clone()).await?.entries;
         if entries.iter().any(|entry| {
@@ -44,12 +50,12 @@ impl SuppressionList {
         }) {
             return Ok(());
         }
-        self.tell(CustomerNotice::Lifted(address, customer)).await
+        self.notify(CustomerNotice::Lifted(address, customer)).await
     }
 
     /// Removes a device from the customer who had it before.
-    pub(super) async fn tell_token_lost(&self, customer: CustomerId, token: String, at: Timestamp) {
-        if let Err(error) = self.tell(CustomerNotice::TokenLost(customer, token, at)).await {
+    pub(super) async fn notify_token_lost(&self, customer: CustomerId, token: String, at: Timestamp) {
+        if let Err(error) = self.notify(CustomerNotice::TokenLost(customer, token, at)).await {
             tracing::warn!(
                 %error,
                 "failed to remove a device from its previous owner's profile; that customer's messages to the device \
@@ -58,29 +64,30 @@ impl SuppressionList {
         }
     }
 
-    async fn tell(&self, notice: CustomerNotice) -> Result<(), ListError> {
-        let (done, told) = oneshot::channel();
-        let tell = async {
-            self.notices.sender.send(Notice { notice, done }).await.map_err(ListError::of)?;
-            told.await.map_err(ListError::of)?
+    async fn notify(&self, notice: CustomerNotice) -> Result<(), SuppressionError> {
+        let (done, receiver) = oneshot::channel();
+        let delivery = async {
+            self.notices.sender.send(QueuedNotice { notice, done }).await.map_err(SuppressionError::new)?;
+            receiver.await.map_err(SuppressionError::new)?
         };
-        timeout(NOTICE_MAX, tell)
+        timeout(NOTICE_TIMEOUT, delivery)
             .await
-            .unwrap_or_else(|_| Err(ListError::of("timed out updating the customers who have this address")))
+            .unwrap_or_else(|_| Err(SuppressionError::new("timed out updating the customers who have this address")))
     }
 
-    /// Has `deliver` deliver notices, until the node stops. A task does this, because delivering leads back to what holds the list.
-    pub async fn keep_telling<F, E>(&self, deliver: impl Fn(CustomerNotice) -> F)
+    /// Passes queued notices to `deliver`, until the node stops. A separate task avoids a dependency cycle, because
+    /// `deliver` uses the components that own the list.
+    pub async fn run_notices<F, E>(&self, deliver: impl Fn(CustomerNotice) -> F)
     where
         F: Future<Output = Result<(), E>>,
         E: std::fmt::Display,
     {
         let mut waiting = self.notices.receiver.lock().await;
-        let deliver = |Notice { notice, done }| {
+        let deliver = |QueuedNotice { notice, done }| {
             let delivered = deliver(notice);
             // The caller may have given up.
-            async { drop(done.send(delivered.await.map_err(ListError::of))) }
+            async { drop(done.send(delivered.await.map_err(SuppressionError::new))) }
         };
-        stream::poll_fn(|context| waiting.poll_recv(context)).for_each_concurrent(AT_ONCE, deliver).await;
+        stream::poll_fn(|context| waiting.poll_recv(context)).for_each_concurrent(CONCURRENCY_MAX, deliver).await;
     }
 }

@@ -1,8 +1,10 @@
-//! Removes the owners of push tokens that are no longer in use. Apps get new tokens all the time, and a profile keeps only the newest.
+//! Removes the suppression list's ownership rows for push tokens that are no longer in use. Apps get new tokens all the
+//! time, and a profile keeps only the newest.
 //!
-//! Age alone does not tell: while a profile has the token, its row is what takes it away when another customer registers it. So each node
-//! compares the old rows of its copy with the profiles of the shards that it leads. It also removes the rows of customers who no longer
-//! exist, because an erasure knows only the tokens in the profile and the retained events.
+//! Age alone is not enough: while a profile has the token, the row is needed to remove it from there when another
+//! customer registers it. So each node compares the old rows with the profiles of the shards that it leads. It also
+//! removes the rows of customers who no longer exist, because an erasure knows only the tokens in the profile and the
+//! retained events.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,14 +17,14 @@ use baton_storage::records::{ReadRowError, is_known_customer, profile_of};
 use jiff::{SignedDuration, Timestamp};
 use tokio::time::sleep;
 
-use super::{LedReplicas, ListError, SuppressionList};
+use super::{LedReplicas, SuppressionError, SuppressionList};
 
-/// The rows of one page, and the wait before each: a million tokens take a quarter of an hour.
+/// The rows in one page. At one page per `PAGE_INTERVAL`, a million tokens take a quarter of an hour.
 const PAGE_ROWS: usize = 1_000;
-const PAGE_EVERY: Duration = Duration::from_secs(1);
+const PAGE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Between the starts of two passes, in customer time.
-const PASS_EVERY: SignedDuration = SignedDuration::from_hours(24);
+/// The time between the starts of two passes, in customer time, which tests can advance.
+const PASS_INTERVAL: SignedDuration = SignedDuration::from_hours(24);
 
 impl SuppressionList {
     /// Makes a pass after the node has started and then once a day, until the node stops.
@@ -30,10 +32,10 @@ impl SuppressionList {
         let mut began = None::<Timestamp>;
         let mut after = None;
         loop {
-            sleep(PAGE_EVERY).await;
+            sleep(PAGE_INTERVAL).await;
             let now = self.clock.now();
-            let is_due = after.is_some() || began.is_none_or(|began| now.duration_since(began) >= PASS_EVERY);
-            // A restore brings the documents last. Until then the profiles are incomplete.
+            let is_due = after.is_some() || began.is_none_or(|began| now.duration_since(began) >= PASS_INTERVAL);
+            // A restore writes the documents last. Until then the profiles are incomplete.
             let has_profiles = self.system.group().gate().definitions_version > DefinitionsVersion(0);
             if !is_due || !has_profiles || self.group().is_none() || led().is_empty() {
                 continue;
@@ -49,8 +51,8 @@ impl SuppressionList {
         }
     }
 
-    /// Makes a pass over those shards now.
-    pub async fn release_unused_tokens(&self, led: LedReplicas) -> Result<(), ListError> {
+    /// Makes a full pass over the `led` shards now, without pauses.
+    pub async fn release_unused_tokens(&self, led: LedReplicas) -> Result<(), SuppressionError> {
         self.catch_up().await?;
         let mut after = self.release_page(led.clone(), None, self.clock.now()).await?;
         while after.is_some() {
@@ -59,13 +61,13 @@ impl SuppressionList {
         Ok(())
     }
 
-    /// Returns the last key of the page, unless it is the last page.
+    /// Removes the unused tokens of one page. Returns the cursor for the next page, or `None` after the last.
     async fn release_page(
         &self,
         led: LedReplicas,
         after: Option<ListKey>,
         now: Timestamp,
-    ) -> Result<Option<ListKey>, ListError> {
+    ) -> Result<Option<ListKey>, SuppressionError> {
         let Some(cluster) = self.system.topology().cluster.clone() else { return Ok(None) };
         let history = SignedDuration::from_hours(24 * i64::from(cluster.history_days));
         let page = self.read(move |records, _| rows::token_owners(records, after, PAGE_ROWS)).await?;
@@ -92,7 +94,7 @@ impl SuppressionList {
                 }
                 Ok::<_, ReadRowError>(unused)
             });
-            unused.extend(found.await.map_err(ListError::of)?.map_err(ListError::of)?);
+            unused.extend(found.await.map_err(SuppressionError::new)?.map_err(SuppressionError::new)?);
         }
         if !unused.is_empty() {
             self.write(unused).await?;

@@ -1,4 +1,5 @@
-//! The last checks before a request to a provider: kill switches, the suppression list, and whose device it is.
+//! The last checks before a message goes to a provider: kill switches, the suppression list, and the ownership of a
+//! push token.
 
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::permission::CustomerRecipient;
@@ -13,50 +14,51 @@ use baton_ports::courier::Screening;
 use baton_storage::records::suppression_list as rows;
 use jiff::Timestamp;
 
-use super::freshness::Freshness;
-use super::{Addresses, ListError, SuppressionList};
+use super::freshness::ListFreshness;
+use super::{RecipientAddresses, SuppressionError, SuppressionList};
 
-/// Why a request is not made.
+/// Why a message must not be handed to its provider.
 #[derive(Debug)]
-pub enum Refusal {
-    /// Not now, for that reason.
+pub enum ScreeningRefusal {
+    /// The message must wait, for this reason.
     Later(String),
-    /// The message must not go there.
+    /// The message must not be sent to this address at all.
     Never(Reason),
 }
 
-impl From<ListError> for Refusal {
-    fn from(error: ListError) -> Self {
+impl From<SuppressionError> for ScreeningRefusal {
+    fn from(error: SuppressionError) -> Self {
         Self::Later(error.to_string())
     }
 }
 
 impl SuppressionList {
-    /// Whether a request may be made at this moment. Copies to suppressed addresses are removed.
+    /// Checks that a message may be sent now. Removes suppressed addresses from an email's CC and BCC.
     pub async fn screen(
         &self,
         delivery: &mut Delivery,
         screening: Screening,
         taxonomy: &Taxonomy,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), ScreeningRefusal> {
         let Screening { journey, destination, contact, profile } = screening;
-        // Taken first and judged last: all that is read in between is at least as new.
+        // Capture how current the local data is first, and check it last. Everything read in between is at least as
+        // new.
         let freshness = *self.freshness.borrow();
         let topology = self.system.topology();
         let now = self.clock.now();
-        let holds = |KillSwitch { scope, hold }: &&KillSwitch| {
+        let blocks = |KillSwitch { scope, hold }: &&KillSwitch| {
             let applies = match scope {
                 KillSwitchScope::Everything => true,
-                KillSwitchScope::Journey(held) => journey.as_ref() == Some(held),
-                KillSwitchScope::Channel(held) => *held == delivery.channel,
+                KillSwitchScope::Journey(paused) => journey.as_ref() == Some(paused),
+                KillSwitchScope::Channel(paused) => *paused == delivery.channel,
             };
             applies
                 && hold.applies_to(contact.category)
                 && journey.is_some()
                 && hold.until.is_none_or(|until| now < until)
         };
-        if let Some(switch) = topology.kill_switches.on.iter().find(holds) {
-            return Err(Refusal::Later(format!("the kill switch for {} is on", switch.scope)));
+        if let Some(switch) = topology.kill_switches.on.iter().find(blocks) {
+            return Err(ScreeningRefusal::Later(format!("the kill switch for {} is on", switch.scope)));
         }
         let unpublished = Channel::placeholder(destination.as_ref().map_or(ChannelKind::Email, |it| it.address.kind));
         let channel = taxonomy.channels.get(&delivery.channel).unwrap_or(&unpublished);
@@ -75,7 +77,7 @@ impl SuppressionList {
         if let Rendered::Email(email) = &mut delivery.message {
             for copies in [&mut email.extras.cc, &mut email.extras.bcc] {
                 for copy in std::mem::take(copies) {
-                    let listed = self.look_up_listed(self.addresses_of_copy(&copy), freshness).await?;
+                    let listed = self.look_up_listed(self.cc_addresses(&copy), freshness).await?;
                     if may_contact(
                         &contact,
                         ContactTarget { channel, person: None, suppressions: &listed },
@@ -91,28 +93,28 @@ impl SuppressionList {
                 }
             }
         }
-        let is_taken = freshness.reads_list && self.is_another_customers(delivery).await?;
+        let is_reassigned = freshness.reads_list && self.is_device_reassigned(delivery).await?;
         if !freshness.allows(contact.category) {
-            return Err(Refusal::Later(self.why_not_current().to_owned()));
+            return Err(ScreeningRefusal::Later(self.staleness_reason().to_owned()));
         }
-        if is_taken {
-            return Err(Refusal::Never(Reason::new(
+        if is_reassigned {
+            return Err(ScreeningRefusal::Never(Reason::new(
                 ReasonCode::SuppressionList,
                 "another customer has since registered the device",
             )));
         }
-        permission.map_err(Refusal::Never)
+        permission.map_err(ScreeningRefusal::Never)
     }
 
-    /// Those of an email's copies that the list permitted at a time.
+    /// Returns those CC or BCC addresses in `copies` that the list permitted at time `at`.
     pub async fn permitted_copies(
         &self,
         copies: Vec<String>,
         contact: &ContactIntent,
         at: Timestamp,
         taxonomy: &Taxonomy,
-    ) -> Result<Vec<String>, ListError> {
-        let all = self.listed(copies.iter().map(|copy| self.addresses_of_copy(copy)).collect()).await?;
+    ) -> Result<Vec<String>, SuppressionError> {
+        let all = self.listed(copies.iter().map(|copy| self.cc_addresses(copy)).collect()).await?;
         let channel = &Channel::placeholder(ChannelKind::Email);
         let permitted = |(copy, mut listed): (String, RecipientSuppressions)| {
             listed.own = listed.own.into_iter().map(|record| record.as_of(at)).collect();
@@ -128,32 +130,32 @@ impl SuppressionList {
         Ok(copies.into_iter().zip(all).filter_map(permitted).collect())
     }
 
-    fn addresses_of_copy(&self, copy: &str) -> Addresses {
+    fn cc_addresses(&self, copy: &str) -> RecipientAddresses {
         self.addresses(ChannelKind::Email, self.destination(ChannelKind::Email, copy, &Fields::new()), None)
     }
 
     async fn look_up_listed(
         &self,
-        addresses: Addresses,
-        freshness: Freshness,
-    ) -> Result<RecipientSuppressions, ListError> {
-        let of_system = match &addresses.own {
-            Some(own) if freshness.reads_system => self.record_of_system(own).await?,
+        addresses: RecipientAddresses,
+        freshness: ListFreshness,
+    ) -> Result<RecipientSuppressions, SuppressionError> {
+        let legacy = match &addresses.own {
+            Some(own) if freshness.reads_system => self.legacy_record(own).await?,
             _ => SuppressionRecord::default(),
         };
         let mut listed = RecipientSuppressions::default();
         if freshness.reads_list {
             listed = self.look_up(move |records, hasher| hasher.listed(records, &addresses)).await?;
         }
-        // A START in the list may be newer.
+        // Merge, because a START reply in the list may override a STOP that is still stored in the system group.
         match listed.own.first_mut() {
-            Some(first) => first.merge(of_system),
-            None => listed.own.push(of_system),
+            Some(first) => first.merge(legacy),
+            None => listed.own.push(legacy),
         }
         Ok(listed)
     }
 
-    async fn is_another_customers(&self, delivery: &Delivery) -> Result<bool, ListError> {
+    async fn is_device_reassigned(&self, delivery: &Delivery) -> Result<bool, SuppressionError> {
         let Some(device) = &delivery.device else { return Ok(false) };
         let token = delivery.message.to().to_owned();
         let owner = self.look_up(move |records, hasher| rows::token_owner(records, hasher.token(&token))).await?;

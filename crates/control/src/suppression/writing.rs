@@ -1,4 +1,5 @@
-//! Changes go to the leader of the list, which applies all that wait as one batch.
+//! Writes to the suppression list. Changes are forwarded to the list's leader, which commits the queued ones as one
+//! batch.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,76 +14,78 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::group::leads;
-use super::{ListError, SuppressionList};
+use super::{SuppressionError, SuppressionList};
 use crate::sole_writer::SoleWriter;
 
-/// For how long a write is repeated. It outlives an election.
-const WRITE_MAX: Duration = Duration::from_secs(5);
+/// How long a write is retried. Longer than an election.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long one leader may take. One that is paused or cut off has been replaced by then.
-const TRY_MAX: Duration = Duration::from_secs(2);
+/// The timeout of one attempt. A leader that is paused or partitioned has been replaced by then.
+const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
 
-const TRY_AGAIN_AFTER: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
-/// A batch takes no further write once it has so many changes, so that an opt-out waits for little during an import.
+/// A batch accepts no more writes once it has this many changes, so that an import delays opt-outs only briefly.
 const BATCH_CHANGES_MAX: usize = 1_000;
 
 /// Changes that wait for the next batch.
-pub(super) struct Write {
+pub(super) struct QueuedWrite {
     changes: Vec<SuppressionChange>,
-    done: oneshot::Sender<Result<Vec<SuppressionEffect>, ListError>>,
+    done: oneshot::Sender<Result<Vec<SuppressionEffect>, SuppressionError>>,
 }
 
-/// Where the leader of a group is.
-pub(crate) enum Leader {
-    Here,
-    At(String),
+/// Where the leader of a Raft group runs. `Remote` has its peer address.
+pub(crate) enum LeaderLocation {
+    Local,
+    Remote(String),
     Unknown,
 }
 
-impl Leader {
-    pub(crate) fn of(group: &GroupHandle) -> Self {
+impl LeaderLocation {
+    pub(crate) fn for_group(group: &GroupHandle) -> Self {
         let node = match &*group.leadership().borrow() {
-            GroupLeadership::Leading { .. } => return Self::Here,
+            GroupLeadership::Leading { .. } => return Self::Local,
             GroupLeadership::Following { leader: Some(leader) } => leader.member.clone(),
             GroupLeadership::Following { leader: None } | GroupLeadership::Stopped => None,
         };
-        node.map_or(Self::Unknown, |member| Self::At(member.address))
+        node.map_or(Self::Unknown, |member| Self::Remote(member.address))
     }
 }
 
 impl SuppressionList {
-    /// Makes statements durable. Tells for each whether it turned an entry on or off.
-    pub async fn state(&self, statements: Vec<SuppressionStatement>) -> Result<Vec<bool>, ListError> {
+    /// Commits statements, each of which suppresses an address or lifts a suppression. Returns for each whether it
+    /// turned an entry on or off.
+    pub async fn write_statements(&self, statements: Vec<SuppressionStatement>) -> Result<Vec<bool>, SuppressionError> {
         let hasher = self.hasher()?;
         let effects = self.write(statements.into_iter().map(|statement| hasher.change(statement)).collect()).await?;
         Ok(effects.into_iter().map(|effect| effect == SuppressionEffect::Toggled).collect())
     }
 
     /// Makes changes durable, and returns the effect of each.
-    pub async fn write(&self, changes: Vec<SuppressionChange>) -> Result<Vec<SuppressionEffect>, ListError> {
+    pub async fn write(&self, changes: Vec<SuppressionChange>) -> Result<Vec<SuppressionEffect>, SuppressionError> {
         if changes.is_empty() {
             return Ok(Vec::new());
         }
-        let end = Instant::now() + WRITE_MAX;
-        let group = self.running().await?;
+        let deadline = Instant::now() + WRITE_TIMEOUT;
+        let group = self.wait_for_group().await?;
         loop {
-            let tried = timeout_at(end.min(Instant::now() + TRY_MAX), self.try_write(&group, &changes)).await;
-            match tried.unwrap_or_else(|_| Err(ListError::of("its leader is not responding"))) {
-                Err(_) if Instant::now() + TRY_AGAIN_AFTER < end => sleep(TRY_AGAIN_AFTER).await,
+            let tried =
+                timeout_at(deadline.min(Instant::now() + ATTEMPT_TIMEOUT), self.try_write(&group, &changes)).await;
+            match tried.unwrap_or_else(|_| Err(SuppressionError::new("its leader is not responding"))) {
+                Err(_) if Instant::now() + RETRY_DELAY < deadline => sleep(RETRY_DELAY).await,
                 written => return written,
             }
         }
     }
 
     /// Applies another node's changes, if this node leads.
-    pub async fn write_encoded(&self, changes: &[u8]) -> Result<Bytes, ListError> {
-        let changes = rows::decode_changes(changes).map_err(ListError::of)?;
-        Ok(rows::encode_effects(&self.write_here(changes).await?))
+    pub async fn write_encoded(&self, changes: &[u8]) -> Result<Bytes, SuppressionError> {
+        let changes = rows::decode_changes(changes).map_err(SuppressionError::new)?;
+        Ok(rows::encode_effects(&self.write_as_leader(changes).await?))
     }
 
-    /// Writes the batches of this node, until it stops.
-    pub async fn keep_writing(self: Arc<Self>) {
+    /// Commits queued writes in batches, until the node stops.
+    pub async fn run_writer(self: Arc<Self>) {
         let mut waiting = self.writes.receiver.lock().await;
         let Ok(Some(group)) = self.group.subscribe().wait_for(Option::is_some).await.map(|group| group.clone()) else {
             return;
@@ -98,7 +101,8 @@ impl SuppressionList {
             let mut callers = Vec::new();
             let mut next = Some(first);
             while let Some(write) = next.take() {
-                // A caller that has given up repeats its write elsewhere, maybe after newer ones.
+                // Skip the write of a caller that has timed out. It retries elsewhere, so this copy could follow newer
+                // writes.
                 if !write.done.is_closed() {
                     callers.push((write.changes.len(), write.done));
                     changes.extend(write.changes);
@@ -117,33 +121,36 @@ impl SuppressionList {
         &self,
         group: &GroupHandle,
         changes: &Vec<SuppressionChange>,
-    ) -> Result<Vec<SuppressionEffect>, ListError> {
-        match Leader::of(group) {
-            Leader::Here => self.write_here(changes.clone()).await,
-            Leader::At(address) => {
+    ) -> Result<Vec<SuppressionEffect>, SuppressionError> {
+        match LeaderLocation::for_group(group) {
+            LeaderLocation::Local => self.write_as_leader(changes.clone()).await,
+            LeaderLocation::Remote(address) => {
                 let effects = change_suppressions(&self.peers, &address, rows::encode_changes(changes)).await;
-                rows::decode_effects(&effects.map_err(ListError::of)?).map_err(ListError::of)
+                rows::decode_effects(&effects.map_err(SuppressionError::new)?).map_err(SuppressionError::new)
             }
-            Leader::Unknown => Err(ListError::of("it has no leader")),
+            LeaderLocation::Unknown => Err(SuppressionError::new("it has no leader")),
         }
     }
 
-    /// Like [`write`](Self::write), but fails unless this node leads, and is not repeated.
-    pub async fn write_here(&self, changes: Vec<SuppressionChange>) -> Result<Vec<SuppressionEffect>, ListError> {
+    /// Like [`write`](Self::write), but fails unless this node leads, and does not retry.
+    pub async fn write_as_leader(
+        &self,
+        changes: Vec<SuppressionChange>,
+    ) -> Result<Vec<SuppressionEffect>, SuppressionError> {
         if !self.group().is_some_and(|group| leads(&group)) {
-            return Err(ListError::of("this node is not its leader"));
+            return Err(SuppressionError::new("this node is not its leader"));
         }
         let (done, effects) = oneshot::channel();
-        self.writes.sender.send(Write { changes, done }).await.map_err(ListError::of)?;
-        effects.await.map_err(ListError::of)?
+        self.writes.sender.send(QueuedWrite { changes, done }).await.map_err(SuppressionError::new)?;
+        effects.await.map_err(SuppressionError::new)?
     }
 
     async fn write_batch(
         &self,
         writer: &SoleWriter,
         changes: Vec<SuppressionChange>,
-    ) -> Result<Vec<SuppressionEffect>, ListError> {
-        let mut writer = writer.lock().await.map_err(ListError::of)?;
+    ) -> Result<Vec<SuppressionEffect>, SuppressionError> {
+        let mut writer = writer.lock().await.map_err(SuppressionError::new)?;
         let now = self.clock.now();
         let format = self.system.format();
         let position = writer.feed_position();
@@ -155,8 +162,8 @@ impl SuppressionList {
             Ok((writes, effects))
         });
         let (writes, effects) = applied.await?;
-        // Also without rows: only a committed batch proves that the rows which were read are the newest.
-        writer.write(writes, writer.version()).await.map_err(ListError::of)?;
+        // Commit even an empty batch, because only a commit proves that the rows which were read are the newest.
+        writer.write(writes, writer.version()).await.map_err(SuppressionError::new)?;
         Ok(effects)
     }
 }

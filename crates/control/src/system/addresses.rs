@@ -1,6 +1,7 @@
 //! Changes the peer address of a node that was started with a new one.
 //!
-//! Another node must first reach it there. A node cannot prove that to itself, because a loopback address would always pass.
+//! Another node must first reach it there. A node cannot prove that to itself, because a loopback address would always
+//! pass.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,16 +15,16 @@ use baton_rpc::peer::system::{self, SystemWrite};
 use futures::future::join_all;
 
 use super::SystemGroup;
-use super::audit::Call;
+use super::audit::AuditedCall;
 
-/// How long the proof may take.
-const PROOF_MAX: Duration = Duration::from_secs(2);
+/// How long a node may take to respond at its new address.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The pause between two attempts.
-const RETRY_AFTER: Duration = Duration::from_millis(500);
+const RETRY_DELAY: Duration = Duration::from_millis(500);
 
 impl SystemGroup {
-    /// Returns once the cluster has stored this node's configured address.
+    /// Announces this node's configured peer address until the cluster has stored it.
     pub async fn announce_address(self: Arc<Self>, address: String) {
         let mut last_error = None;
         loop {
@@ -45,7 +46,7 @@ impl SystemGroup {
                 }
                 None => {}
             }
-            tokio::time::sleep(RETRY_AFTER).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
@@ -59,25 +60,27 @@ impl SystemGroup {
                 other.node
             )));
         }
-        read_clock(&self.local.channels, node, address, PROOF_MAX).await.map_err(ClusterError::unavailable)?;
+        read_clock(&self.local.channels, node, address, PROBE_TIMEOUT).await.map_err(ClusterError::unavailable)?;
         self.store_address(node, address).await
     }
 
     async fn try_announce(&self, address: &str) -> Result<(), String> {
         let topology = self.topology();
         let others = topology.current_nodes().filter(|other| other.node != self.node);
-        let ask = |other| system::write(&self.local.channels, other, SystemWrite::Address(address.to_owned()));
-        let proofs = join_all(others.map(|other| ask(&other.peer_address))).await;
+        let announce = |other| system::write(&self.local.channels, other, SystemWrite::Address(address.to_owned()));
+        let proofs = join_all(others.map(|other| announce(&other.peer_address))).await;
         proofs.into_iter().reduce(Result::or).unwrap_or(Ok(()))?;
         self.store_address(self.node, address).await.map_err(|error| error.to_string())
     }
 
     async fn store_address(&self, node: NodeId, address: &str) -> Result<(), ClusterError> {
-        if self.led().is_none() || self.topology().nodes.get(&node).is_some_and(|known| known.peer_address == address) {
+        if self.leader_term().is_none()
+            || self.topology().nodes.get(&node).is_some_and(|known| known.peer_address == address)
+        {
             return Ok(());
         }
-        self.administer(Call::new("configure", &AuditActor::node(node)), |placing| {
-            placing.change_address(node, address)
+        self.administer(AuditedCall::new("configure", &AuditActor::node(node)), |update| {
+            update.change_address(node, address)
         })
         .await
     }

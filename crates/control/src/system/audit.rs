@@ -1,4 +1,5 @@
-//! What operators asked for, and what became of it: written with the rows that it changed, or with the reason why there are none.
+//! The audit log of administrative calls. An entry is written atomically with the changes that it describes, or records
+//! why the call was refused.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -22,26 +23,26 @@ use baton_storage::records::{
 use jiff::SignedDuration;
 
 use super::topology::Topology;
-use super::{SystemGroup, SystemRowsError, WriteError};
-use crate::system::placing::link_key;
+use super::{GroupWriteError, SystemGroup, SystemReadError};
+use crate::system::update::link_key;
 
-/// Digits of a hash that tell it from another one.
-const HASH_SHOWN: usize = 8;
+/// How many digits of a hash are shown: enough to tell two hashes apart.
+const HASH_DIGITS_SHOWN: usize = 8;
 
-/// How often old entries are looked for, and how many are deleted in one write.
-const EXPIRE_EVERY: Duration = Duration::from_secs(10);
-const EXPIRED_AT_ONCE: usize = 1_000;
+/// How often the leader checks for old entries to delete.
+const EXPIRY_INTERVAL: Duration = Duration::from_secs(10);
+const EXPIRY_BATCH_SIZE: usize = 1_000;
 
-/// Who asked for what.
+/// The caller and the action of an audit entry.
 #[derive(Debug, Clone)]
-pub struct Call {
+pub struct AuditedCall {
     /// A person, a service, or the balancer.
     pub(super) by: String,
-    /// A verb of `baton cluster`, or of the balancer.
+    /// The name of the action, such as a subcommand of `baton cluster`.
     pub action: String,
 }
 
-impl Call {
+impl AuditedCall {
     /// A call of `action` by `by`.
     pub fn new(action: impl Into<String>, by: &AuditActor) -> Self {
         Self { by: by.to_string(), action: action.into() }
@@ -49,16 +50,21 @@ impl Call {
 }
 
 impl SystemGroup {
-    /// The newest entries, newest first, all of them older than `before` if there is one.
-    pub async fn audit(&self, before: Option<u64>, max: usize) -> Result<Vec<AuditRecord>, SystemRowsError> {
+    /// Returns up to `max` entries, newest first. With `before`, returns only entries with a lower number.
+    pub async fn audit_entries(&self, before: Option<u64>, max: usize) -> Result<Vec<AuditRecord>, SystemReadError> {
         self.read(move |records| audit(records, before, max)).await
     }
 
-    /// The next entry, for something that was done. Only for the writer, which writes it.
-    pub async fn entry(&self, call: Call, changes: Vec<AuditChange>) -> Result<AuditRecord, SystemRowsError> {
-        let newest = self.audit(None, 1).await?;
+    /// Builds the next entry, for a successful call. The caller must hold the group's writer until it has written the
+    /// entry, so that the number is unique.
+    pub async fn next_audit_entry(
+        &self,
+        call: AuditedCall,
+        changes: Vec<AuditChange>,
+    ) -> Result<AuditRecord, SystemReadError> {
+        let newest = self.audit_entries(None, 1).await?;
         let number = newest.first().map_or(0, |entry| entry.number) + 1;
-        let Call { by, action } = call;
+        let AuditedCall { by, action } = call;
         Ok(AuditRecord { number, at: self.now(), by, action, changes, refused: None })
     }
 
@@ -66,14 +72,18 @@ impl SystemGroup {
     pub async fn expire_audit_entries(self: Arc<Self>) -> Result<(), ClusterError> {
         let mut checked = 0;
         loop {
-            tokio::time::sleep(EXPIRE_EVERY).await;
-            let newest =
-                self.audit(None, 1).await.map_err(ClusterError::unavailable)?.first().map_or(0, |entry| entry.number);
-            if newest < checked + EXPIRED_AT_ONCE as u64 {
+            tokio::time::sleep(EXPIRY_INTERVAL).await;
+            let newest = self
+                .audit_entries(None, 1)
+                .await
+                .map_err(ClusterError::unavailable)?
+                .first()
+                .map_or(0, |entry| entry.number);
+            if newest < checked + EXPIRY_BATCH_SIZE as u64 {
                 continue;
             }
             let deletions = self.read(|records| audit_expiry(records)).await.map_err(ClusterError::unavailable)?;
-            for rows in deletions.chunks(EXPIRED_AT_ONCE) {
+            for rows in deletions.chunks(EXPIRY_BATCH_SIZE) {
                 let mut writer = self.writer().await.map_err(ClusterError::unavailable)?;
                 writer.write(rows.to_vec(), writer.version()).await.map_err(ClusterError::unavailable)?;
             }
@@ -81,20 +91,20 @@ impl SystemGroup {
         }
     }
 
-    /// Notes something that changes no row. Only the leader can.
-    pub async fn note(&self, call: Call, changes: Vec<AuditChange>) -> Result<(), WriteError> {
+    /// Audits a call that changes no other row. Fails unless this node leads the system group.
+    pub async fn write_audit_entry(&self, call: AuditedCall, changes: Vec<AuditChange>) -> Result<(), GroupWriteError> {
         let mut writer = self.writer().await?;
-        let entry = self.entry(call, changes).await;
-        let entry = entry.map_err(|error| WriteError::Unknown { reason: error.to_string() })?;
+        let entry = self.next_audit_entry(call, changes).await;
+        let entry = entry.map_err(|error| GroupWriteError::OutcomeUnknown { reason: error.to_string() })?;
         let version = writer.version();
         writer.write(vec![audit_write(&entry)], version).await
     }
 }
 
-/// What differs between two states of the cluster, in words.
+/// Describes the differences between two states of the cluster.
 pub(super) fn changes(before: &Topology, after: &Topology) -> Vec<AuditChange> {
-    let mut before = in_words(before);
-    let after = in_words(after);
+    let mut before = describe_topology(before);
+    let after = describe_topology(after);
     let mut changes: Vec<AuditChange> = Vec::new();
     for (what, now) in after {
         let was = before.remove(&what).unwrap_or_default();
@@ -106,8 +116,8 @@ pub(super) fn changes(before: &Topology, after: &Topology) -> Vec<AuditChange> {
     changes
 }
 
-/// Everything that operators change.
-fn in_words(topology: &Topology) -> BTreeMap<String, String> {
+/// Describes everything that operators can change, as a map from each subject to its state.
+fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
     let Topology {
         cluster,
         nodes,
@@ -135,15 +145,16 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
     } = topology;
     let numbers =
         |nodes: &mut dyn Iterator<Item = NodeId>| nodes.map(|node| node.to_string()).collect::<Vec<_>>().join(" ");
-    let places = nodes.values().map(|node| {
+    let node_configs = nodes.values().map(|node| {
         let NodeRecord { grpc_address, peer_address, zone, capacity, .. } = node;
         (
             format!("configuration of node {}", node.node),
             format!("{grpc_address} in failure zone `{zone}`, capacity {capacity}, peer address {peer_address}"),
         )
     });
-    let places: Vec<_> = places.collect();
-    let nodes = nodes.keys().map(|node| (format!("node {node}"), duties.get(node).map_or("active".to_owned(), duty)));
+    let node_configs: Vec<_> = node_configs.collect();
+    let nodes =
+        nodes.keys().map(|node| (format!("node {node}"), duties.get(node).map_or("active".to_owned(), describe_duty)));
     let shards = shards.values().map(|record| {
         let replicas = numbers(&mut record.replicas.iter().map(|placed| placed.node));
         let pin = placement.pins.iter().find(|pin| pin.shard == record.shard);
@@ -151,25 +162,26 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         (format!("shard {}", record.shard), format!("on nodes {replicas}{pinned}"))
     });
     let operations = operations.values().filter(|operation| !operation.state.is_over());
-    let operations = operations.map(|one| (format!("operation {}", one.id), operation(one)));
-    let mut words: BTreeMap<String, String> = nodes.chain(shards).chain(operations).collect();
-    words.extend(places);
-    words.extend(splits.values().filter(|one| !one.state.is_over()).map(split));
-    words.extend(rebuilds.values().map(rebuild));
-    words.extend(cluster.iter().flat_map(settings));
-    words.extend(identity_settings(merge, *retention, scrubs.erase_days));
-    words.extend(scrubs.last.iter().map(|scrub| ("last scrub".to_owned(), format!("started at {}", scrub.started_at))));
-    words.extend(balancer_in_words(balancer));
-    words.extend(link_key.iter().map(|key| ("link signing key".to_owned(), link_key::fingerprint(key))));
-    words.extend(
+    let operations = operations.map(|one| (format!("operation {}", one.id), describe_operation(one)));
+    let mut descriptions: BTreeMap<String, String> = nodes.chain(shards).chain(operations).collect();
+    descriptions.extend(node_configs);
+    descriptions.extend(splits.values().filter(|one| !one.state.is_over()).map(describe_split));
+    descriptions.extend(rebuilds.values().map(describe_rebuild));
+    descriptions.extend(cluster.iter().flat_map(describe_settings));
+    descriptions.extend(describe_identity_settings(merge, *retention, scrubs.erase_days));
+    descriptions
+        .extend(scrubs.last.iter().map(|scrub| ("last scrub".to_owned(), format!("started at {}", scrub.started_at))));
+    descriptions.extend(describe_balancer(balancer));
+    descriptions.extend(link_key.iter().map(|key| ("link signing key".to_owned(), link_key::fingerprint(key))));
+    descriptions.extend(
         restore_source
             .archive
             .iter()
             .map(|(address, round)| ("restored archive".to_owned(), format!("{address}, round {round}"))),
     );
-    words.extend(restore_source.is_rehearsal.then(|| ("rehearsal".to_owned(), "on".to_owned())));
-    words.insert("access".to_owned(), if keyring.is_secured { "secured" } else { "unsecured" }.to_owned());
-    words.extend(keyring.keys.values().map(|key| {
+    descriptions.extend(restore_source.is_rehearsal.then(|| ("rehearsal".to_owned(), "on".to_owned())));
+    descriptions.insert("access".to_owned(), if keyring.is_secured { "secured" } else { "unsecured" }.to_owned());
+    descriptions.extend(keyring.keys.values().map(|key| {
         let until = key.expires_at.map_or_else(String::new, |end| format!(" until {end}"));
         let may = key.browser.as_ref().map_or_else(
             || Role::join(&key.roles, ", "),
@@ -177,7 +189,7 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         );
         (format!("API key {}", key.name), format!("[{may}] from {}{until}", key.issued_at))
     }));
-    words.extend(restoration.and_then(|restoration| restoration.catch_up).map(|catch_up| {
+    descriptions.extend(restoration.and_then(|restoration| restoration.catch_up).map(|catch_up| {
         let state = match catch_up.finish.map(|finish| finish.drop_before) {
             None => format!("from a backup of {}", catch_up.backup_at),
             Some(None) => "finished".to_owned(),
@@ -185,22 +197,22 @@ fn in_words(topology: &Topology) -> BTreeMap<String, String> {
         };
         ("catch-up".to_owned(), state)
     }));
-    words.extend(kill_switches.on.iter().filter(|switch| !topology.is_backed_up(switch)).map(|switch| {
+    descriptions.extend(kill_switches.on.iter().filter(|switch| !topology.is_backed_up(switch)).map(|switch| {
         let SendingPause { by, reason, until, .. } = &switch.hold;
         let until = until.map_or_else(String::new, |until| format!(" until {until}"));
-        (format!("kill switch for {}", switch.scope), format!("turned on by {by}{until}{}", because(reason)))
+        (format!("kill switch for {}", switch.scope), format!("turned on by {by}{until}{}", reason_suffix(reason)))
     }));
-    words
+    descriptions
 }
 
-fn split(SplitRecord { id, shard, first, second, state, .. }: &SplitRecord) -> (String, String) {
+fn describe_split(SplitRecord { id, shard, first, second, state, .. }: &SplitRecord) -> (String, String) {
     (
         format!("operation {id}"),
         format!("shard {shard} into shards {} and {}: {}", first.shard, second.shard, state.as_str()),
     )
 }
 
-fn rebuild(RebuildRecord { shard, survivor, catch_up, .. }: &RebuildRecord) -> (String, String) {
+fn describe_rebuild(RebuildRecord { shard, survivor, catch_up, .. }: &RebuildRecord) -> (String, String) {
     let state = match catch_up.finish.map(|finish| finish.drop_before) {
         None => format!("from node {}, complete until {}", survivor.node, catch_up.backup_at),
         Some(None) => "released".to_owned(),
@@ -209,8 +221,12 @@ fn rebuild(RebuildRecord { shard, survivor, catch_up, .. }: &RebuildRecord) -> (
     (format!("rebuild of shard {shard}"), state)
 }
 
-/// The settings for merging and erasing customers.
-fn identity_settings(merge: &MergeSettings, retention: CustomerRetention, erase_days: u32) -> [(String, String); 5] {
+/// Returns the names and values of the settings for merging and erasing customers.
+fn describe_identity_settings(
+    merge: &MergeSettings,
+    retention: CustomerRetention,
+    erase_days: u32,
+) -> [(String, String); 5] {
     [
         ("merge", merge.mode.to_string()),
         ("merge_blocked_ids", merge.blocked_ids.join(", ")),
@@ -221,8 +237,8 @@ fn identity_settings(merge: &MergeSettings, retention: CustomerRetention, erase_
     .map(|(name, value)| (name.to_owned(), value))
 }
 
-/// What is equal on every node, under the names that it has in the configuration.
-fn settings(cluster: &ClusterRecord) -> [(String, String); 7] {
+/// Returns the names and values of the cluster-wide settings.
+fn describe_settings(cluster: &ClusterRecord) -> [(String, String); 7] {
     let settings = [
         ("format", cluster.format.to_string()),
         ("fallback_zone", cluster.fallback_zone.clone()),
@@ -230,45 +246,45 @@ fn settings(cluster: &ClusterRecord) -> [(String, String); 7] {
         ("dedup_days", cluster.dedup_days.to_string()),
         ("history_days", cluster.history_days.to_string()),
         ("records_days", cluster.records_days.to_string()),
-        ("hash of the join token", cluster.token_hash.chars().take(HASH_SHOWN).collect()),
+        ("hash of the join token", cluster.token_hash.chars().take(HASH_DIGITS_SHOWN).collect()),
     ];
     settings.map(|(name, value)| (name.to_owned(), value))
 }
 
-/// What an operator keeps a node from, in words.
-pub fn duty(record: &NodeRestrictionRecord) -> String {
+/// Describes a node's maintenance or decommissioning, with its operator and reason.
+pub fn describe_duty(record: &NodeRestrictionRecord) -> String {
     let NodeRestrictionRecord { duty, by, reason, .. } = record;
     let what = match duty {
         NodeRestriction::Maintenance => "maintenance",
         NodeRestriction::Decommissioning => "decommissioned",
     };
-    format!("{what} by {by}{}", because(reason))
+    format!("{what} by {by}{}", reason_suffix(reason))
 }
 
-fn operation(operation: &Operation) -> String {
+fn describe_operation(operation: &Operation) -> String {
     let Operation { shard, from, to, state, cancelled, .. } = operation;
     let from = from.map_or_else(String::new, |from| format!(" from node {}", from.node));
     let cancelled = if *cancelled { ", being cancelled" } else { "" };
     format!("shard {shard}{from} to node {}: {}{cancelled}", to.node, state.as_str())
 }
 
-fn balancer_in_words(balancer: &Balancer) -> [(String, String); 5] {
+fn describe_balancer(balancer: &Balancer) -> [(String, String); 5] {
     let Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
     let paused = paused.as_ref().map_or_else(
         || "running".to_owned(),
-        |pause| format!("paused by {} until {}{}", pause.by, pause.until, because(&pause.reason)),
+        |pause| format!("paused by {} until {}{}", pause.by, pause.until, reason_suffix(&pause.reason)),
     );
     let rate = snapshot_mib_per_second.map_or_else(|| "as configured".to_owned(), |rate| format!("{rate} MiB/s"));
-    let words = [
+    let descriptions = [
         ("balancer", paused),
         ("down after", format!("{:#}", SignedDuration::from_millis((*patience_ms).into()))),
         ("max concurrent moves", moves_at_once.to_string()),
         ("max concurrent moves per node", moves_per_node.to_string()),
         ("snapshot rate", rate),
     ];
-    words.map(|(what, value)| (what.to_owned(), value))
+    descriptions.map(|(what, value)| (what.to_owned(), value))
 }
 
-fn because(reason: &str) -> String {
+fn reason_suffix(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(": {reason}") }
 }

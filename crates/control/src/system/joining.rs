@@ -1,4 +1,5 @@
-//! Taking a node into the cluster: a row with its number and the id of its replica. The rest is reconciled afterwards.
+//! Admits a node to the cluster by storing its node id and replica id. The `reconcile` task then adds its replica to
+//! the system group (the Raft group for cluster-wide state).
 
 use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId};
@@ -12,9 +13,12 @@ use crate::membership::address_proof;
 use crate::membership::join_secrets::{hash, is_nonce};
 
 impl SystemGroup {
-    /// Gives the caller its number. The same nonce gets the same one; a node whose disk was wiped has another nonce and
-    /// becomes another node, because what its old replica promised is forgotten. At the address of a member it may join only while that
-    /// member is silent and the address leads to the caller, and then replaces it.
+    /// Assigns the caller a node id. A retry has the same nonce (a random id on the caller's disk), and gets the same
+    /// id. A node whose disk was wiped has a new nonce and becomes a new node, because it has lost its Raft votes and
+    /// log.
+    ///
+    /// The caller may join at a member's address only if that member is unreachable and the address leads to the
+    /// caller. It then replaces the member.
     pub async fn join(&self, request: JoinRequest, peers: &PeerChannels) -> Result<JoinResponse, MembershipError> {
         if !is_nonce(&request.nonce) {
             let message = "is invalid: generate 32 random hexadecimal digits, and store them before calling".to_owned();
@@ -23,11 +27,11 @@ impl SystemGroup {
         check_address("peer_address", &request.peer_address)?;
         check_address("grpc_address", &request.grpc_address)?;
         let unavailable = |reason: String| MembershipError::Unavailable { reason };
-        // Before the writer is locked, because a probe can take seconds.
+        // Probe before locking the writer, because a probe can take seconds.
         let has_taken_over = self.has_taken_over_address(&request, peers).await;
         let mut writer = self.writer().await.map_err(|error| unavailable(error.to_string()))?;
         let topology = self.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
-        let away = self.away(&topology);
+        let unreachable = self.silent_nodes(&topology);
         let Some(mut cluster) = topology.cluster else {
             return Err(unavailable("the cluster is still being initialised".to_owned()));
         };
@@ -47,14 +51,9 @@ impl SystemGroup {
         }
         let id = cluster.cluster;
         let shard_count = cluster.shard_count;
-        let is_closed = topology.keyring.is_secured;
-        let joined = |node, system_replica| JoinResponse {
-            cluster: Some(id),
-            node,
-            system_replica,
-            shard_count,
-            is_secured: is_closed,
-        };
+        let is_secured = topology.keyring.is_secured;
+        let joined =
+            |node, system_replica| JoinResponse { cluster: Some(id), node, system_replica, shard_count, is_secured };
         if let Some(known) = topology.nodes.values().find(|node| node.nonce == request.nonce) {
             return Ok(joined(known.node, known.system_replica));
         }
@@ -67,7 +66,8 @@ impl SystemGroup {
                 local.node, local.peer_address
             )));
         }
-        let is_in_use = |node: &&NodeRecord| node.peer_address == request.peer_address && !away.contains(&node.node);
+        let is_in_use =
+            |node: &&NodeRecord| node.peer_address == request.peer_address && !unreachable.contains(&node.node);
         if let Some(NodeRecord { node, peer_address, .. }) = topology.nodes.values().find(is_in_use) {
             return Err(unavailable(format!(
                 "node {node} is still running at {peer_address}: stop it if this node replaces it, or correct \
@@ -100,12 +100,13 @@ impl SystemGroup {
         Ok(joined(record.node, record.system_replica))
     }
 
-    /// Whether the caller answers at the address of a silent member. Only a caller with the join token is probed.
+    /// Returns whether the caller listens at the address of an unreachable member. Only a caller with the join token is
+    /// probed.
     async fn has_taken_over_address(&self, request: &JoinRequest, peers: &PeerChannels) -> bool {
         let topology = self.topology();
-        let is_there = |node: &NodeId| topology.nodes[node].peer_address == request.peer_address;
+        let has_same_address = |node: &NodeId| topology.nodes[node].peer_address == request.peer_address;
         topology.cluster.as_ref().is_some_and(|cluster| cluster.token_hash == hash(&request.token))
-            && self.away(&topology).iter().any(is_there)
+            && self.silent_nodes(&topology).iter().any(has_same_address)
             && address_proof::leads_to(peers.dial_address(&request.peer_address), &request.nonce).await
     }
 }

@@ -1,4 +1,5 @@
-//! Collects the [observed state](ObservedState): nodes ask each other for their status every second.
+//! Collects the [observed state](ObservedState) of the cluster: each node's reachability, free disk space and replicas.
+//! Nodes poll each other for it every second.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -21,12 +22,12 @@ use super::topology::Topology;
 use crate::load::LoadMeters;
 use crate::peer_watch::PeerWatch;
 
-const POLL_EVERY: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How long a peer may take, including the connection that may have to be opened.
-const RESPONSE_MAX: Duration = Duration::from_secs(1);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The parts of this node with which it observes itself and reaches others.
+/// The handles that this node needs to report its own status and to poll its peers.
 #[derive(Clone)]
 pub struct LocalNode {
     /// Its replicas.
@@ -42,12 +43,12 @@ pub struct LocalNode {
 }
 
 impl SystemGroup {
-    /// The parts of this node.
+    /// Returns this node's handles.
     pub fn local(&self) -> &LocalNode {
         &self.local
     }
 
-    /// What is known of the other nodes.
+    /// Returns the tracker of the peers' reachability and status.
     pub fn peers(&self) -> &Arc<PeerWatch> {
         &self.peers
     }
@@ -65,7 +66,7 @@ impl SystemGroup {
                 .map(|shard| self.local.loads.read(shard))
                 .unwrap_or_default();
             let status = ReplicaStatus {
-                // A follower's lag reaches a whole heartbeat interval, however long that is configured to be.
+                // Discount the lag that even a healthy follower has, which can reach a whole heartbeat interval.
                 lag: group.lag().map(|lag| lag.saturating_sub(group.election_timeout())),
                 leads: group.leads_quorum(),
                 bytes: group.disk_bytes(),
@@ -87,7 +88,7 @@ impl SystemGroup {
             Some((name, members.voters.iter().filter_map(|voter| Some(members.all.get(voter)?.node)).collect()))
         };
         let voters = [RaftGroup::System, RaftGroup::SuppressionList].into_iter().filter_map(voters_of).collect();
-        topology.complete(ObservedState {
+        topology.complete_observed(ObservedState {
             unreachable: self.unreachable(topology),
             statuses,
             voters,
@@ -95,64 +96,67 @@ impl SystemGroup {
         })
     }
 
-    /// For clusters whose clocks are not compared. Otherwise the comparison polls.
-    pub async fn keep_polling_peers(self: Arc<Self>) {
+    /// Polls the peers periodically. Only needed if clocks are not compared, because the comparison also polls.
+    pub async fn run_peer_polling(self: Arc<Self>) {
         loop {
             self.poll_peers().await;
-            tokio::time::sleep(POLL_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
     /// Asks all nodes for their status now.
     pub async fn poll_peers(&self) {
         let topology = self.topology();
-        self.peers.forget_gone(&topology);
+        self.peers.forget_removed(&topology);
         join_all(topology.current_nodes().filter(|node| node.node != self.node).map(|node| self.poll(node))).await;
     }
 
-    /// Asks one node for its clock and status, and remembers the outcome.
+    /// Requests one node's clock and status, and records the outcome. Returns `None` if the request fails.
     pub async fn poll(&self, node: &NodeRecord) -> Option<PeerReport> {
-        match read_clock(&self.local.channels, node.node, &node.peer_address, RESPONSE_MAX).await {
+        match read_clock(&self.local.channels, node.node, &node.peer_address, RESPONSE_TIMEOUT).await {
             Ok(mut response) => {
                 if response.removed {
-                    self.note_removed();
+                    self.mark_removed();
                 }
-                // A node that returns leads no shard before it has heard a majority, so its old replicas are fenced in time.
+                // Fence off (disable) local replicas that predate a rebuild of their shard. This happens in time,
+                // because a returning node leads no shard until a majority has responded to it.
                 for (shard, first) in response.status.iter().flat_map(|status| &status.fences) {
                     self.local.groups.fence(GroupId(RaftGroup::Shard(*shard).number()), *first);
                 }
                 self.peers.set_status(node.node, response.status.take());
-                self.peers.answered(node.node, None, response.cannot_reach_caller);
+                self.peers.record_response(node.node, None, response.cannot_reach_caller);
                 Some(response)
             }
             Err(error) => {
                 if error.removed {
-                    self.note_removed();
+                    self.mark_removed();
                 }
                 if let Some(occupant) = error.responding_node {
-                    self.note_occupant(&node.peer_address, occupant).await;
+                    self.record_occupant(&node.peer_address, occupant).await;
                 }
-                self.peers.missed(node.node, &error);
+                self.peers.record_failure(node.node, &error);
                 None
             }
         }
     }
 
-    /// The leader goes by its heartbeats, which are more recent than a poll and do not miss a node that is merely slow.
+    /// Returns the unreachable nodes. The leader uses its Raft heartbeats, which are more recent than a poll and do not
+    /// count a node that is merely slow.
     fn unreachable(&self, topology: &Topology) -> BTreeSet<NodeId> {
-        if self.led().is_some() {
-            return self.away(topology);
+        if self.leader_term().is_some() {
+            return self.silent_nodes(topology);
         }
         let is_silent = |node: &&NodeRecord| {
-            topology.replacement_of(node).is_some() || self.peers.of(node.node).is_some_and(|peer| peer.away.is_some())
+            topology.replacement_of(node).is_some()
+                || self.peers.get(node.node).is_some_and(|peer| peer.outage.is_some())
         };
         topology.nodes.values().filter(is_silent).map(|node| node.node).collect()
     }
 }
 
 impl Topology {
-    /// Adds what is stored: the voters of shards, and the nodes in maintenance.
-    pub(super) fn complete(&self, mut observed: ObservedState) -> ObservedState {
+    /// Adds the stored facts to `observed`: the voters of each shard, and the nodes in maintenance.
+    pub(super) fn complete_observed(&self, mut observed: ObservedState) -> ObservedState {
         for shard in self.shards.values() {
             observed
                 .voters

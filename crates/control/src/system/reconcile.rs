@@ -1,8 +1,9 @@
-//! The leader of the system group reconciles it with its rows: every node's replica is in the group, the right ones vote, and the
-//! shards are placed once all wanted nodes are there.
+//! Reconciles the system group (the Raft group for cluster-wide state) with the stored list of nodes. It adds each
+//! node's replica, chooses the voters, and creates the shards and the suppression list once all expected nodes have
+//! joined.
 //!
-//! Each round compares what is with what the rows say and takes the next step, so that a new leader continues where the old
-//! one stopped.
+//! Each round compares the actual state with the stored one and takes the next step, so a new leader continues where
+//! the old one stopped.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,30 +23,29 @@ use baton_storage::records::{
 };
 
 use super::topology::Topology;
-use super::{SystemGroup, WriteError};
+use super::{GroupWriteError, SystemGroup};
 
-/// Between two rounds.
-const ROUND_EVERY: Duration = Duration::from_millis(200);
+const RECONCILE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Why a round did not take its step. The next one tries again.
+/// Why a round failed. The next round retries.
 #[derive(Debug, thiserror::Error)]
 enum ReconcileError {
     #[error(transparent)]
     Members(#[from] baton_consensus::group::membership::MembershipChangeError),
     #[error(transparent)]
-    Write(#[from] WriteError),
+    Write(#[from] GroupWriteError),
     #[error(transparent)]
-    Rows(#[from] super::SystemRowsError),
+    Rows(#[from] super::SystemReadError),
 }
 
 impl SystemGroup {
-    /// Runs on the leader.
+    /// Reconciles periodically. Must run on the leader.
     pub async fn reconcile(self: Arc<Self>) {
         loop {
             if let Err(error) = self.reconcile_once().await {
                 tracing::debug!(%error, "failed to reconcile the system group; will retry");
             }
-            tokio::time::sleep(ROUND_EVERY).await;
+            tokio::time::sleep(RECONCILE_INTERVAL).await;
         }
     }
 
@@ -53,18 +53,18 @@ impl SystemGroup {
         let topology = self.topology();
         let members = self.group().members();
         for node in topology.nodes.values() {
-            let member = member_of(node);
+            let member = raft_member(node);
             if members.all.get(&node.system_replica) != Some(&member) {
                 self.group().add_learner(node.system_replica, member).await?;
             }
         }
         if members.joint {
-            // The leader that began it died half way. Both sets of voters decide until it is over.
+            // Finish a joint consensus that an earlier leader began. Until then, commits need both sets of voters.
             return Ok(self.group().change_voters(members.voters).await?);
         }
         let is_known = |replica: &ReplicaId| topology.nodes.values().any(|node| node.system_replica == *replica);
-        if let Some(gone) = members.all.keys().find(|replica| !topology.nodes.is_empty() && !is_known(replica)) {
-            return self.let_go(*gone, members.voters).await;
+        if let Some(removed) = members.all.keys().find(|replica| !topology.nodes.is_empty() && !is_known(replica)) {
+            return self.remove_replica(*removed, members.voters).await;
         }
         if let Some(voters) = self.next_voters(&topology, &members.voters) {
             tracing::info!(before = ?members.voters, now = ?voters, "changing the voters of the system group");
@@ -80,17 +80,18 @@ impl SystemGroup {
             && !topology.shards.is_empty()
             && topology.format() >= Some(DataFormat::SUPPRESSION_LIST)
         {
-            self.found_suppression_list().await?;
+            self.create_suppression_list().await?;
         }
         Ok(())
     }
 
-    /// All nodes vote at first: each has just joined, or just said which format it reads.
-    async fn found_suppression_list(&self) -> Result<(), ReconcileError> {
+    /// Records the initial members of the suppression list's Raft group. All nodes start as voters, because each has
+    /// just joined or reported its data format, and so is known to be up.
+    async fn create_suppression_list(&self) -> Result<(), ReconcileError> {
         let mut writer = self.writer().await?;
         let topology = self.read_topology().await?;
         if topology.list_group.is_none() {
-            // None is written after this: the format has changed.
+            // This check stays valid, because under the new format no more opt-outs are written to the system group.
             let lacks_opt_outs = !self.read(|records| opt_outs(records, None, 1)).await?.is_empty();
             let founders = topology.current_nodes().cloned().collect();
             let group = ListGroup { founders, first: self.group().replica_id(), lacks_opt_outs };
@@ -99,18 +100,18 @@ impl SystemGroup {
         Ok(())
     }
 
-    /// A node was removed: its replica votes no more, and then leaves.
-    async fn let_go(&self, replica: ReplicaId, mut voters: BTreeSet<ReplicaId>) -> Result<(), ReconcileError> {
+    /// Demotes the replica of a removed node to a learner, and then removes it from the group.
+    async fn remove_replica(&self, replica: ReplicaId, mut voters: BTreeSet<ReplicaId>) -> Result<(), ReconcileError> {
         if voters.remove(&replica) {
             self.group().change_voters(voters).await?;
         }
         Ok(self.group().remove_learner(replica).await?)
     }
 
-    /// The next voters, if they are to change.
+    /// Returns the next set of voters, or `None` if no change is needed.
     fn next_voters(&self, topology: &Topology, voters: &BTreeSet<ReplicaId>) -> Option<BTreeSet<ReplicaId>> {
         let silence = self.silence(topology);
-        let away = self.away(topology);
+        let unreachable = self.silent_nodes(topology);
         let layout = topology.layout();
         let patience = Duration::from_millis(topology.balancer.patience_ms.into());
         let replicas = layout.replicas();
@@ -118,22 +119,26 @@ impl SystemGroup {
             let replica = node.system_replica;
             let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
             let duty = topology.duties.get(&node.node).map(|record| record.duty);
-            let leaves = duty == Some(NodeRestriction::Decommissioning);
-            let is_away = away.contains(&node.node);
-            let part = match voters.contains(&replica) {
+            let is_decommissioning = duty == Some(NodeRestriction::Decommissioning);
+            let is_unreachable = unreachable.contains(&node.node);
+            let role = match voters.contains(&replica) {
                 true if node.node == self.node() => Part::Leader,
                 // A node in maintenance is expected back.
                 true if duty == Some(NodeRestriction::Maintenance) => Part::Voter,
-                true if is_lost || (leaves && is_away) => Part::LostVoter,
-                true if is_away => Part::AbsentVoter,
-                true if leaves => Part::LeavingVoter,
+                true if is_lost || (is_decommissioning && is_unreachable) => Part::LostVoter,
+                true if is_unreachable => Part::AbsentVoter,
+                true if is_decommissioning => Part::LeavingVoter,
                 true => Part::Voter,
-                false if !leaves && caught_up(self.group(), replica) && self.peers.is_reached_by(node.node) => {
+                false
+                    if !is_decommissioning
+                        && is_caught_up(self.group(), replica)
+                        && self.peers.is_reached_by(node.node) =>
+                {
                     Part::Learner
                 }
                 false => Part::LaggingLearner,
             };
-            Candidate { replica, zone: &node.zone, part, has_shards: replicas[&node.node] > 0 }
+            Candidate { replica, zone: &node.zone, part: role, has_shards: replicas[&node.node] > 0 }
         });
         next_voters(&candidates.collect::<Vec<_>>())
     }
@@ -163,25 +168,28 @@ impl SystemGroup {
     }
 }
 
-/// How far the log of each member agrees with this leader's, of those that answer. The position of a dead one stays close for as long as
-/// little is written, and must not earn it a vote.
-pub fn answering(group: &GroupHandle) -> BTreeMap<ReplicaId, u64> {
+/// Returns the Raft match index of each member that responds to this leader. A dead member is left out, because its
+/// index stays close while little is written, and must not qualify it as a voter.
+pub fn responsive_match_indices(group: &GroupHandle) -> BTreeMap<ReplicaId, u64> {
     let silence = group.time_since_contact();
     let allowed = group.election_timeout();
-    let answers = |replica: &ReplicaId| {
+    let is_responsive = |replica: &ReplicaId| {
         *replica == group.replica_id()
             || silence.get(replica).copied().flatten().is_some_and(|silence| silence < allowed)
     };
-    let matched = group.matched().into_iter().filter(|(replica, _)| answers(replica));
+    let matched = group.matched().into_iter().filter(|(replica, _)| is_responsive(replica));
     matched.filter_map(|(replica, matched)| Some((replica, matched?))).collect()
 }
 
-/// Whether a replica may get a vote in a group that this node leads: it answers, and catches up while its vote is being added.
-pub(crate) fn caught_up(group: &GroupHandle, replica: ReplicaId) -> bool {
-    answering(group).get(&replica).is_some_and(|matched| Some(matched + LAG_MAX) >= group.status().last_log_index)
+/// Returns whether a replica may become a voter in a group that this node leads: it responds, and is close enough to
+/// catch up during its promotion.
+pub(crate) fn is_caught_up(group: &GroupHandle, replica: ReplicaId) -> bool {
+    responsive_match_indices(group)
+        .get(&replica)
+        .is_some_and(|matched| Some(matched + LAG_MAX) >= group.status().last_log_index)
 }
 
-/// A node as a member of groups.
-pub fn member_of(node: &NodeRecord) -> MemberLocation {
+/// Converts a node's record to a member of a Raft group.
+pub fn raft_member(node: &NodeRecord) -> MemberLocation {
     MemberLocation { node: node.node, address: node.peer_address.clone(), zone: node.zone.clone() }
 }

@@ -1,4 +1,5 @@
-//! Small records that any node can have the leader of the system group write: audit entries, job runs and ended sessions.
+//! Writes audit entries, job runs and ended console sessions from any node, by forwarding them to the leader of the
+//! system group (the Raft group for cluster-wide state).
 
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -16,38 +17,39 @@ use jiff::Timestamp;
 use tokio::time::{Instant, timeout};
 
 use super::SystemGroup;
-use super::audit::Call;
-use crate::suppression::writing::Leader;
+use super::audit::AuditedCall;
+use crate::suppression::writing::LeaderLocation;
 
-/// A leader that has lost its majority neither commits nor steps down.
+/// A timeout is needed because a leader that has lost its majority neither commits nor steps down.
 const COMMIT_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// The pages of an export count as one action for this long.
-const PAGED_ACTION_MAX: Duration = Duration::from_mins(10);
+const PAGED_ACTION_WINDOW: Duration = Duration::from_mins(10);
 
 /// The most paged actions that are remembered. Further ones get an entry for each page.
 const PAGED_ACTIONS_MAX: usize = 1_000;
 
 impl SystemGroup {
     /// Adds an entry to the audit log. Call it before the action, so that no action lacks one.
-    pub async fn record_audit(&self, call: Call, subject: String, detail: String) -> Result<(), ClusterError> {
-        if self.led().is_some() {
+    pub async fn record_audit(&self, call: AuditedCall, subject: String, detail: String) -> Result<(), ClusterError> {
+        if self.leader_term().is_some() {
             let change = AuditChange { what: subject, before: String::new(), after: detail };
-            let noted = timeout(COMMIT_WAIT_MAX, self.note(call, vec![change])).await;
-            let noted =
-                noted.map_err(|_| ClusterError::unavailable("no majority of the nodes has stored the audit entry"))?;
-            return noted.map_err(ClusterError::unavailable);
+            let written = timeout(COMMIT_WAIT_MAX, self.write_audit_entry(call, vec![change])).await;
+            let written = written
+                .map_err(|_| ClusterError::unavailable("no majority of the nodes has stored the audit entry"))?;
+            return written.map_err(ClusterError::unavailable);
         }
-        let Call { action, by } = call;
-        self.ask_leader(SystemWrite::Audit(pb::SupportAction { action, by, subject, reason: detail })).await
+        let AuditedCall { action, by } = call;
+        self.forward_to_leader(SystemWrite::Audit(pb::SupportAction { action, by, subject, reason: detail })).await
     }
 
-    /// Audits one page of an action, unless this node has just done so. Every page counts, because a caller can skip the first.
-    pub async fn record_paged_audit(&self, call: Call, subject: String) -> Result<(), ClusterError> {
+    /// Audits a paginated export, unless this node has recently audited the same one. Call it for every page, because a
+    /// client can skip the first.
+    pub async fn record_paged_audit(&self, call: AuditedCall, subject: String) -> Result<(), ClusterError> {
         let key = [call.by.clone(), call.action.clone(), subject.clone()];
         let recent = || {
             let mut recent = self.paged_actions.lock().unwrap_or_else(PoisonError::into_inner);
-            recent.retain(|_, at| at.elapsed() < PAGED_ACTION_MAX);
+            recent.retain(|_, at| at.elapsed() < PAGED_ACTION_WINDOW);
             recent
         };
         if recent().contains_key(&key) {
@@ -68,7 +70,8 @@ impl SystemGroup {
         self.record(Record::JobRun(run)).await
     }
 
-    /// Ends a console session on every node. During an upgrade this does nothing, because earlier releases would ignore it.
+    /// Ends a console session on every node. During an upgrade this does nothing, because earlier releases would ignore
+    /// it.
     pub async fn end_session(&self, id: u64, expires_at: Timestamp) -> Result<(), ClusterError> {
         if self.format() < DataFormat::ENDED_SESSIONS {
             return Ok(());
@@ -76,8 +79,8 @@ impl SystemGroup {
         self.record(Record::EndedSession(pb::EndedSession { id, expiry_unix_ms: expires_at.as_millisecond() })).await
     }
 
-    /// Writes a record. Only the leader can.
-    pub async fn record_here(&self, record: Record) -> Result<(), ClusterError> {
+    /// Writes a record. Fails unless this node leads the system group.
+    pub async fn record_as_leader(&self, record: Record) -> Result<(), ClusterError> {
         let mut writer = self.writer().await.map_err(ClusterError::unavailable)?;
         let row = match record {
             Record::JobRun(pb::JobRun { job, instance, occasion }) => {
@@ -95,15 +98,15 @@ impl SystemGroup {
     }
 
     async fn record(&self, record: Record) -> Result<(), ClusterError> {
-        if self.led().is_some() {
-            self.record_here(record).await
+        if self.leader_term().is_some() {
+            self.record_as_leader(record).await
         } else {
-            self.ask_leader(SystemWrite::Record(record)).await
+            self.forward_to_leader(SystemWrite::Record(record)).await
         }
     }
 
-    async fn ask_leader(&self, write: SystemWrite) -> Result<(), ClusterError> {
-        let Leader::At(address) = Leader::of(self.group()) else {
+    async fn forward_to_leader(&self, write: SystemWrite) -> Result<(), ClusterError> {
+        let LeaderLocation::Remote(address) = LeaderLocation::for_group(self.group()) else {
             return Err(ClusterError::unavailable("the system group has no leader"));
         };
         system::write(&self.local.channels, &address, write).await.map_err(ClusterError::unavailable)

@@ -1,4 +1,5 @@
-//! The cluster as its rows say: kept up to date on every node, as its replica of the system group applies them.
+//! The topology: an in-memory view of the cluster-wide state that the system Raft group stores. Every node reloads it
+//! as its replica applies changes.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -30,89 +31,90 @@ use baton_storage::records::{
 use jiff::Timestamp;
 use tokio::sync::watch;
 
-use super::audit::Call;
-use super::{SystemGroup, SystemRowsError, WriteError};
+use super::audit::AuditedCall;
+use super::{GroupWriteError, SystemGroup, SystemReadError};
 use crate::clock::TestClock;
 
-/// Who belongs to the cluster, and where its shards are.
+/// A snapshot of the cluster's members, shard placement and settings.
 #[derive(Debug, Clone, PartialEq, Default)]
 pub struct Topology {
-    /// The cluster, once it was founded.
+    /// The cluster's identity and settings. `None` until it is initialised.
     pub cluster: Option<ClusterRecord>,
-    /// Its nodes.
+    /// The member nodes.
     pub nodes: BTreeMap<NodeId, NodeRecord>,
-    /// Its shards; none before all wanted nodes are there.
+    /// The shards and their replicas. Empty until all expected nodes have joined.
     pub shards: BTreeMap<ShardId, ShardRecord>,
     /// Which shard owns which customers.
     pub slots: SlotTable,
-    /// The splits that are in progress, and those that ended last.
+    /// The shard splits that are in progress or ended recently.
     pub splits: BTreeMap<OperationId, SplitRecord>,
-    /// What is known of all placing.
+    /// The placement version, the last operation id, the pinned leaders and the shards that have moved.
     pub placement: PlacementRecord,
-    /// Replicas on their way, and those that arrived last.
+    /// The replica moves that are in progress or ended recently.
     pub operations: BTreeMap<OperationId, Operation>,
-    /// What nodes are kept from.
+    /// The nodes that are in maintenance or being decommissioned.
     pub duties: BTreeMap<NodeId, NodeRestrictionRecord>,
-    /// How replicas move by themselves.
+    /// The settings for automatic replica moves.
     pub balancer: Balancer,
-    /// What operators hold.
+    /// The switches with which operators pause sending.
     pub kill_switches: KillSwitches,
-    /// What signs links to customers; none below format 5.
+    /// The key that signs links in messages. `None` below data format 5.
     pub link_key: Option<LinkKey>,
-    /// Who may call.
+    /// The API keys, and whether they are required.
     pub keyring: Keyring,
-    /// The Raft group of the suppression list; none below format 8.
+    /// The Raft group of the suppression list. `None` below data format 8.
     pub list_group: Option<ListGroup>,
-    /// Its restore, if it was restored from format 8 on.
+    /// The record of the cluster's restore, if it was restored under data format 8 or later.
     pub restoration: Option<RestoreState>,
-    /// What it was restored from.
+    /// What the cluster was restored from.
     pub restore_source: RestoreSource,
-    /// How far it is archived.
+    /// The progress of the archive, the continuous backup.
     pub archive: Option<ArchiveStatus>,
     /// The removal of erased customers from disk.
     pub scrubs: ScrubSchedule,
     /// Whether events merge customers.
     pub merge: baton_model::identity::MergeSettings,
-    /// When silent customers are erased.
+    /// When inactive customers are erased.
     pub retention: baton_model::erasure::CustomerRetention,
-    /// The latest rebuild of each shard that has had one.
+    /// The latest rebuild (recovery from one surviving replica) of each shard that has had one.
     pub rebuilds: BTreeMap<ShardId, RebuildRecord>,
     /// The last runs of scheduled jobs.
     pub job_runs: Vec<JobRun>,
     /// The console sessions that were logged out.
     pub ended_sessions: EndedSessions,
-    /// Which node last answered this one at a peer address that several nodes have. It is observed here, and not stored.
+    /// The node that last responded at each peer address that several nodes share. Observed locally, and not stored.
     pub occupants: BTreeMap<String, NodeId>,
 }
 
 impl Topology {
-    /// Where customer time stands, if it was ever stepped.
+    /// Returns the time that the development clock was last stepped to, if any.
     pub fn test_clock(&self) -> Option<Timestamp> {
         self.cluster.as_ref()?.test_clock
     }
 
-    /// What nodes write for each other, once the cluster is known.
+    /// Returns the cluster's data format, or `None` until the cluster is initialised.
     pub fn format(&self) -> Option<DataFormat> {
         self.cluster.as_ref().map(|cluster| DataFormat(cluster.format))
     }
 
-    /// The catch-up after a restore, until the operator finishes it.
+    /// Returns the unfinished catch-up after a restore, during which shards store events and send nothing.
     pub fn catch_up(&self) -> Option<CatchUpPhase> {
         self.restoration?.unfinished_catch_up()
     }
 
-    /// The rebuild of a shard, until the operator releases it.
+    /// Returns a shard's rebuild if the operator has not yet released the shard to send again.
     pub fn unreleased_rebuild(&self, shard: ShardId) -> Option<&RebuildRecord> {
         self.rebuilds.get(&shard).filter(|rebuild| rebuild.catch_up.finish.is_none())
     }
 
-    /// The number of shards that the cluster was initialised with. Exports and the partitions of sources go by it.
+    /// Returns the number of shards that the cluster was initialised with. Exports and source partitions are divided by
+    /// this number, which splits do not change.
     pub fn initial_shard_count(&self) -> u32 {
         self.cluster.as_ref().map_or(1, |cluster| cluster.shard_count)
     }
 
-    /// The shard that reads a partition and keeps its offset.
-    pub fn reader_of(&self, partition: &PartitionId) -> ShardId {
+    /// Returns the shard that reads a broker partition and stores its offset.
+    pub fn partition_reader(&self, partition: &PartitionId) -> ShardId {
         let count = self.initial_shard_count();
         self.slots.owner(initial_slots(partition.initial_shard(count), count).start)
     }
@@ -130,7 +132,7 @@ impl Topology {
     }
 
     /// The running split of which a shard is a child.
-    pub fn split_into(&self, child: ShardId) -> Option<&SplitRecord> {
+    pub fn split_creating(&self, child: ShardId) -> Option<&SplitRecord> {
         self.running_splits().find(|split| split.child_ids().contains(&child))
     }
 
@@ -139,21 +141,22 @@ impl Topology {
         self.job_runs.iter().find(|run| run.job == job && run.instance == instance)
     }
 
-    /// Whether that was a node, and is none any more. One that joins is not known everywhere at once, but its number is not either.
+    /// Returns whether a node used to be a member. A newly joined node is not mistaken for a removed one, because a
+    /// topology that lacks it has not issued its id either.
     pub fn was_removed(&self, node: NodeId) -> bool {
         let was_there = self.cluster.as_ref().is_some_and(|cluster| node.0 > 0 && node.0 < cluster.next_node);
         was_there && !self.nodes.is_empty() && !self.nodes.contains_key(&node)
     }
 
-    /// The node that has the peer address of this one, if that is another: it replaces this one. It is the node that last answered there,
-    /// or else the one that joined last.
+    /// Returns the other node that has taken over `node`'s peer address, if any. An address belongs to the node that
+    /// last responded there, or else to the one that joined last.
     pub fn replacement_of(&self, node: &NodeRecord) -> Option<&NodeRecord> {
-        let answered = self.occupants.get(&node.peer_address).and_then(|occupant| self.nodes.get(occupant));
+        let responder = self.occupants.get(&node.peer_address).and_then(|occupant| self.nodes.get(occupant));
         let newest = || self.nodes.values().rfind(|other| other.peer_address == node.peer_address);
-        answered.or_else(newest).filter(|occupant| occupant.node != node.node)
+        responder.or_else(newest).filter(|occupant| occupant.node != node.node)
     }
 
-    /// The nodes that can be asked: all but those whose address now belongs to a replacement.
+    /// Returns all nodes except those whose address now belongs to a replacement.
     pub fn current_nodes(&self) -> impl Iterator<Item = &NodeRecord> {
         self.nodes.values().filter(|node| self.replacement_of(node).is_none())
     }
@@ -167,7 +170,7 @@ impl Topology {
 }
 
 impl SystemGroup {
-    /// The newest that this node knows.
+    /// Returns the latest topology that this node has loaded.
     pub fn topology(&self) -> Arc<Topology> {
         Arc::clone(&self.topology.borrow())
     }
@@ -177,18 +180,19 @@ impl SystemGroup {
         self.topology.borrow().slots.shard_of(customer)
     }
 
-    /// Whether the cluster may write an archive. One without documents may be waiting for a restore, or for a rehearsal.
+    /// Returns whether the cluster may write an archive. A rehearsal (a trial restore) may not, and nor may a cluster
+    /// without documents, which may be waiting for a restore.
     pub fn may_archive(&self) -> bool {
         self.group().gate().definitions_version.0 > 0 && !self.topology().restore_source.is_rehearsal
     }
 
-    /// The topology as it changes.
+    /// Subscribes to changes of the topology.
     pub fn watch_topology(&self) -> watch::Receiver<Arc<Topology>> {
         self.topology.subscribe()
     }
 
-    /// Reads the topology from the rows that are applied here.
-    pub async fn read_topology(&self) -> Result<Topology, SystemRowsError> {
+    /// Reads the topology from the local replica.
+    pub async fn read_topology(&self) -> Result<Topology, SystemReadError> {
         let occupants = self.topology().occupants.clone();
         self.read(|records| {
             let nodes = nodes(records)?.into_iter().map(|node| (node.node, node)).collect();
@@ -229,9 +233,9 @@ impl SystemGroup {
         .await
     }
 
-    /// Reads the topology now.
-    pub async fn refresh(&self) -> Result<(), SystemRowsError> {
-        let _in_turn = self.refreshing.lock().await;
+    /// Reloads the topology, and notifies subscribers if it has changed.
+    pub async fn refresh(&self) -> Result<(), SystemReadError> {
+        let _guard = self.refreshing.lock().await;
         let now = self.read_topology().await?;
         self.topology.send_if_modified(|before| {
             let changed = **before != now;
@@ -243,16 +247,16 @@ impl SystemGroup {
         Ok(())
     }
 
-    /// Notes that `node` answered at `address` when another node was asked.
-    pub async fn note_occupant(&self, address: &str, node: NodeId) {
-        let _in_turn = self.refreshing.lock().await;
+    /// Records that `node` responded at `address` to a request for another node.
+    pub async fn record_occupant(&self, address: &str, node: NodeId) {
+        let _guard = self.refreshing.lock().await;
         self.topology.send_if_modified(|topology| {
             topology.nodes.get(&node).is_some_and(|record| record.peer_address == address)
                 && Arc::make_mut(topology).occupants.insert(address.to_owned(), node) != Some(node)
         });
     }
 
-    /// Reads the topology now, and whenever something was applied, until the replica stops.
+    /// Reloads the topology now and whenever the replica applies entries, until the replica stops.
     pub async fn follow(self: Arc<Self>) {
         let mut applied = self.group().applied();
         loop {
@@ -265,24 +269,26 @@ impl SystemGroup {
         }
     }
 
-    /// Notes where customer time was stepped to. Only the leader can.
-    pub async fn write_test_clock(&self, to: Timestamp, by: &AuditActor) -> Result<(), WriteError> {
+    /// Stores the time that the test clock was stepped to, if it is later than the stored one. Fails unless this node
+    /// leads.
+    pub async fn write_test_clock(&self, to: Timestamp, by: &AuditActor) -> Result<(), GroupWriteError> {
         let mut writer = self.writer().await?;
-        let unread = |error: SystemRowsError| WriteError::Unknown { reason: error.to_string() };
-        let known = self.read_topology().await.map_err(unread)?;
+        let read_failed = |error: SystemReadError| GroupWriteError::OutcomeUnknown { reason: error.to_string() };
+        let known = self.read_topology().await.map_err(read_failed)?;
         let Some(mut cluster) = known.cluster.filter(|cluster| cluster.test_clock.is_none_or(|at| at < to)) else {
             return Ok(());
         };
         let before = cluster.test_clock.replace(to).map(|at| at.to_string()).unwrap_or_default();
         let change = AuditChange { what: "test clock".to_owned(), before, after: to.to_string() };
-        let entry = self.entry(Call::new("advance-clock", by), vec![change]).await.map_err(unread)?;
+        let entry =
+            self.next_audit_entry(AuditedCall::new("advance-clock", by), vec![change]).await.map_err(read_failed)?;
         let rows = std::iter::once(cluster_write(&cluster)).chain([audit_write(&entry)]);
         let version = writer.version();
         writer.write(rows.collect(), version).await
     }
 
-    /// Keeps a node's test clock where the cluster's stands, until the replica stops.
-    pub async fn keep_test_clock(self: Arc<Self>, clock: Arc<TestClock>) {
+    /// Keeps this node's test clock at the stored time, until the replica stops.
+    pub async fn sync_test_clock(self: Arc<Self>, clock: Arc<TestClock>) {
         let mut topology = self.watch_topology();
         loop {
             if let Some(at) = topology.borrow_and_update().test_clock() {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use baton_api::own_calls::KnownCustomer;
-use baton_control::suppression::{BY_PAGE, new_id};
+use baton_control::suppression::{BY_PAGE, new_statement_id};
 use baton_delivery::links::Named;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
 use baton_model::profile::{Profile, StatedFact, Subscription};
@@ -142,7 +142,7 @@ impl CustomerPreferences {
             address: address.clone(),
             action,
             at: None,
-            id: new_id(),
+            id: new_statement_id(),
             by: by.to_owned(),
             detail: String::new(),
         };
@@ -151,9 +151,9 @@ impl CustomerPreferences {
         // An opt-out must not wait for the audit log.
         statements.retain(|statement| audited.is_ok() || !matches!(statement.action, SuppressionAction::Lift(..)));
         let written = if is_gone {
-            self.list.state_concealed(statements).await
+            self.list.write_concealed_statements(statements).await
         } else {
-            self.list.state(statements).await.map(drop)
+            self.list.write_statements(statements).await.map(drop)
         };
         written.and(audited).map_err(unavailable)
     }

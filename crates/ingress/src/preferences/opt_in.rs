@@ -58,7 +58,7 @@ impl CustomerPreferences {
             return Ok(None);
         };
         let SentMessage { version, journey, step, .. } = message.clone();
-        let asked = self.definitions.blocking(move |library, _| {
+        let asked = self.definitions.run_blocking(move |library, _| {
             Ok(library.message_step(version, &journey, &step).and_then(|step| step.confirm.clone()))
         });
         Ok(asked.await.map_err(unavailable)?.map(|asked| Pending {

@@ -108,7 +108,7 @@ impl Sources {
 
     fn measure(&self, source: &Source) {
         let now = self.customers.clock.wall_now();
-        let lacks = self.credentials.lacks(source);
+        let lacks = self.credentials.configuration_problem(source);
         let state = self.activity.with(&source.id, |seen| {
             let partitions = || seen.partitions.values();
             let is_recent = |loss: &RecordLoss| now.duration_since(loss.at) < LOSS_TOLD_FOR;
@@ -199,7 +199,8 @@ impl TopicReading {
             let mut before = std::mem::take(&mut readers);
             for number in 0..now {
                 let id = PartitionId { source: self.source.clone(), topic: self.topic.path(), number };
-                let Some(served) = sources.customers.shards.get(sources.customers.system.topology().reader_of(&id))
+                let Some(served) =
+                    sources.customers.shards.get(sources.customers.system.topology().partition_reader(&id))
                 else {
                     continue;
                 };

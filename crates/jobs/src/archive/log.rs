@@ -94,8 +94,9 @@ impl Archiver {
             Ok((AppliedState::read(records)?, adopted.0))
         };
         // The copy may not have reached the offsets, and a restore of the next round takes them from this one.
-        let parent = shard
-            .and_then(|shard| self.customers.shards.group(self.customers.system.topology().split_into(shard)?.shard));
+        let parent = shard.and_then(|shard| {
+            self.customers.shards.group(self.customers.system.topology().split_creating(shard)?.shard)
+        });
         let offsets = parent
             .as_ref()
             .unwrap_or(&group)

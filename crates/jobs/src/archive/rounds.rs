@@ -109,7 +109,7 @@ impl Archiver {
             return self.write_log(round, self.led_shards()).await;
         }
         let goes_away = async {
-            while !system.away(&system.topology()).contains(&node.node) {
+            while !system.silent_nodes(&system.topology()).contains(&node.node) {
                 sleep(POLL_EVERY).await;
             }
         };

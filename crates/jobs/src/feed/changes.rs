@@ -1,6 +1,6 @@
 //! Turns entries and current state into `baton.v1.Change`, and reads the rows that entries refer to.
 
-use baton_control::suppression::Hasher;
+use baton_control::suppression::ListHasher;
 use baton_customer::{FeedItem, HistoryInput, HistoryRow, MessageState, PermissionState};
 use baton_model::decision::EnrolmentRef;
 use baton_model::feed::FeedPosition;
@@ -19,7 +19,7 @@ use jiff::Timestamp;
 /// Makes the changes of one page.
 pub(super) struct ChangeReader<'a> {
     pub(super) records: &'a dyn Records,
-    pub(super) hasher: &'a Hasher,
+    pub(super) hasher: &'a ListHasher,
     pub(super) query: &'a FeedQuery,
     pub(super) now: Timestamp,
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::feed::{CHANGE_TYPES, FeedCursor, FeedCursorError};
 use baton_model::format::DataFormat;
 use baton_ports::errors::ClusterError;
@@ -160,7 +160,10 @@ impl Feed {
             .provider
             .as_ref()
             .map_or_else(|| "read through the API".to_owned(), |name| format!("sent to provider {name}"));
-        self.customers.system.record_audit(Call::new(action, by), format!("consumer {}", settings.name), detail).await
+        self.customers
+            .system
+            .record_audit(AuditedCall::new(action, by), format!("consumer {}", settings.name), detail)
+            .await
     }
 
     fn parse(&self, request: &pb::CreateConsumerRequest) -> Result<ConsumerSettings, RequestError> {

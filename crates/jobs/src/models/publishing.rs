@@ -28,7 +28,7 @@ impl Models {
             Fitted::WithTable { mut fit, table } => {
                 self.backend.check_disk()?;
                 self.store().sweep_tables().await?;
-                let held = self.store().hold_tables().await;
+                let held = self.store().lock_tables().await;
                 fit.table = Some(self.store().store_table(&table).await?);
                 (fit, Some(held))
             }
@@ -96,7 +96,7 @@ impl Models {
             let message = format!("fit {number} was learned for other `predicts` or `signals`: choose a later one");
             return Err(invalid_field("number", message).into());
         }
-        let _held = self.store().hold_tables().await;
+        let _held = self.store().lock_tables().await;
         if let Some(digest) = &fit.table
             && self.store().stored_table(digest).await?.is_none()
         {
@@ -165,7 +165,12 @@ pub fn proposals_of<'p>(model: &Model<'_>, all: &'p [pb::Proposal]) -> Vec<&'p p
 
 fn request(fit: &Fit) -> ApplyRequest {
     let sources = vec![pb::DocumentFile { name: format!("Fit/{}", fit.id), text: fit.text() }];
-    ApplyRequest { sources, edited: Some(DefinitionsVersion(fit.based_on)), is_fit: true, ..ApplyRequest::default() }
+    ApplyRequest {
+        sources,
+        base_version: Some(DefinitionsVersion(fit.based_on)),
+        is_fit: true,
+        ..ApplyRequest::default()
+    }
 }
 
 /// The title and the reason of a proposal.

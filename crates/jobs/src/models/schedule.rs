@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::definitions::requests::{ApplyRequest, Deleting};
+use baton_control::definitions::requests::{ApplyRequest, DeleteSelection};
 use baton_journey::document::DocumentKind;
 use baton_model::format::DataFormat;
 use baton_model::text_id::FitId;
@@ -136,7 +136,7 @@ impl Models {
                 fits.is_ok_and(|fits| fits.iter().any(|(view, _)| now.duration_since(view.published_at) > UNUSED_AFTER))
             };
             if !used.contains(id) && is_old().await {
-                let delete = Deleting::Named(vec![(DocumentKind::Fit.name().to_owned(), id.to_string())]);
+                let delete = DeleteSelection::Named(vec![(DocumentKind::Fit.name().to_owned(), id.to_string())]);
                 self.backend
                     .publish(ApplyRequest { delete, by: AuditActor::component(LEARNING), ..ApplyRequest::default() })
                     .await?;

@@ -1,6 +1,6 @@
 //! What operators change about a sync: pause, resume, resync, confirm and abandon.
 
-use baton_control::system::audit::Call;
+use baton_control::system::audit::AuditedCall;
 use baton_model::format::DataFormat;
 use baton_model::sync::{BrakeState, ExternalList, SyncBrake};
 use baton_model::text_id::SyncId;
@@ -68,7 +68,7 @@ impl Syncs {
             .into());
         }
         let action = format!("sync {control:?}").to_lowercase();
-        self.system.record_audit(Call::new(action, by), format!("sync {id}"), "requested".to_owned()).await?;
+        self.system.record_audit(AuditedCall::new(action, by), format!("sync {id}"), "requested".to_owned()).await?;
         if matches!(control, Control::Pause | Control::Resume) {
             self.set_paused(&id, control == Control::Pause).await?;
         }
@@ -102,7 +102,7 @@ impl Syncs {
         }
         for target in former.keys() {
             let subject = format!("list {}/{}", target.provider, target.list);
-            self.system.record_audit(Call::new("sync abandon", by), subject, "abandoned".to_owned()).await?;
+            self.system.record_audit(AuditedCall::new("sync abandon", by), subject, "abandoned".to_owned()).await?;
             self.progress.update(target, |report| report.is_abandoned = true);
         }
         while self.lists().await?.keys().any(|target| former.contains_key(target)) {
@@ -145,7 +145,7 @@ impl Syncs {
         });
         let result = change(&mut control);
         if stored != Some(control) {
-            self.store.write_here(vec![rows::control_write(target, Some(control)).into()]).await?;
+            self.store.write_as_leader(vec![rows::control_write(target, Some(control)).into()]).await?;
         }
         Ok(result)
     }
@@ -162,6 +162,6 @@ impl Syncs {
                 paused[0]
             )));
         }
-        Ok(self.store.write_here(vec![rows::paused_write(&paused).into()]).await.map(drop)?)
+        Ok(self.store.write_as_leader(vec![rows::paused_write(&paused).into()]).await.map(drop)?)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_control::suppression::Hasher;
+use baton_control::suppression::ListHasher;
 use baton_model::format::DataFormat;
 use baton_model::sync::{BrakeState, ExternalList};
 use baton_ports::errors::ClusterError;
@@ -91,7 +91,7 @@ impl Syncs {
 
 fn refused_member(
     records: &dyn Records,
-    hasher: &Hasher,
+    hasher: &ListHasher,
     target: &ExternalList,
     key: &str,
 ) -> Result<pb::RefusedMember, ReadRowError> {

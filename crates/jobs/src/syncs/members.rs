@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use baton_control::suppression::{Addresses, Hasher, SuppressionList};
+use baton_control::suppression::{ListHasher, RecipientAddresses, SuppressionList};
 use baton_journey::sync::{Exclusion, KEY_BYTES_MAX, ListSync, address_kind};
 use baton_model::ids::ShardId;
 use baton_model::permission::{CustomerRecipient, RecipientSuppressions};
@@ -152,12 +152,12 @@ pub(super) fn keys_of(member: &SyncMember) -> Vec<String> {
 }
 
 /// The tag by which the holders of a key are found. For an address, it is also that of its row in the suppression list.
-pub(super) fn key_tag(hasher: &Hasher, target: &ExternalList, key: &str) -> u32 {
+pub(super) fn key_tag(hasher: &ListHasher, target: &ExternalList, key: &str) -> u32 {
     hasher.address(address_kind(target.field_of(key)).unwrap_or(ChannelKind::Webhook), key).tag()
 }
 
 /// What to look up for the value of a field. Only `email` and `phone` are addresses.
-pub(super) fn addresses_of(store: &SuppressionList, field: &str, value: &str) -> Addresses {
+pub(super) fn addresses_of(store: &SuppressionList, field: &str, value: &str) -> RecipientAddresses {
     let kind = address_kind(field);
     store.addresses(
         kind.unwrap_or(ChannelKind::Email),
@@ -169,11 +169,11 @@ pub(super) fn addresses_of(store: &SuppressionList, field: &str, value: &str) ->
 /// Applies the suppression list. With `ignore_consent` it excludes no member, but still makes the removal of a former one urgent.
 fn screen(
     records: &dyn Records,
-    hasher: &Hasher,
+    hasher: &ListHasher,
     sync: &ListSync,
     member: &mut SyncMember,
     person: Option<CustomerRecipient<'_>>,
-    addresses: &[Addresses],
+    addresses: &[RecipientAddresses],
 ) -> Result<(), ReadRowError> {
     let if_listed = match member.eligibility() {
         peer::Eligibility::Member if sync.purpose.is_none() => return Ok(()),

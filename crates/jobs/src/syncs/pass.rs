@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use baton_control::suppression::Hasher;
+use baton_control::suppression::ListHasher;
 use baton_journey::sync::EVERY;
 use baton_model::sync::{BrakeState, EditEffect, ExternalList};
 use baton_model::text_id::CustomerId;
@@ -299,7 +299,7 @@ impl Pass<'_> {
 
     pub(super) async fn read<T: Send + 'static>(
         &self,
-        read: impl FnOnce(&dyn Records, &Hasher, &ExternalList) -> Result<T, ReadRowError> + Send + 'static,
+        read: impl FnOnce(&dyn Records, &ListHasher, &ExternalList) -> Result<T, ReadRowError> + Send + 'static,
     ) -> Result<T, String> {
         let target = self.target().clone();
         self.service.store.read(move |records, hasher| read(records, hasher, &target)).await.map_err(text)
@@ -311,7 +311,7 @@ impl Pass<'_> {
             if self.service.term() != Some(self.term) {
                 return Err("the leader has changed".to_owned());
             }
-            self.service.store.write_here(part.iter().cloned().map(Into::into).collect()).await.map_err(text)?;
+            self.service.store.write_as_leader(part.iter().cloned().map(Into::into).collect()).await.map_err(text)?;
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::suppression::{Hasher, SuppressionList};
+use baton_control::suppression::{ListHasher, SuppressionList};
 use baton_model::erasure::ErasureId;
 use baton_model::feed::FeedCursor;
 use baton_model::sync::{KeyHolder, SyncEligibility};
@@ -329,7 +329,7 @@ impl HolderUpdate {
     fn apply(
         &self,
         records: &dyn Records,
-        hasher: &Hasher,
+        hasher: &ListHasher,
         member: SyncMember,
     ) -> Result<Option<Replacement>, ReadRowError> {
         let target = &self.list.record.target;

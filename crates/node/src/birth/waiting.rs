@@ -4,9 +4,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use baton_config::Config;
 use baton_console::Console;
-use baton_control::access::Guard;
+use baton_control::access::NodeGatekeeper;
 use baton_control::clock::WallClock;
-use baton_control::membership::identity::Identity;
+use baton_control::membership::identity::NodeIdentity;
 use baton_http::HttpServer;
 use baton_net::Certificates;
 use baton_ports::errors::MembershipError;
@@ -18,16 +18,23 @@ use tokio::sync::watch;
 use crate::start_error::StartError;
 
 /// Who is let in meanwhile. A node with a certificate is closed already and has no keys, so its cluster is founded over its socket.
-pub(super) fn guard(config: &Config, certificates: Option<&Arc<Certificates>>) -> Arc<Guard> {
-    Guard::new(&config.keys, certificates.cloned(), config.tls.is_on(), Arc::new(WallClock::default()), Arc::default())
+pub(super) fn guard(config: &Config, certificates: Option<&Arc<Certificates>>) -> Arc<NodeGatekeeper> {
+    NodeGatekeeper::new(
+        &config.keys,
+        certificates.cloned(),
+        config.tls.is_on(),
+        Arc::new(WallClock::default()),
+        Arc::default(),
+    )
 }
 
 /// Waits until an operator founds the cluster on this node.
-pub(super) async fn founded(config: &Config, guard: &Arc<Guard>) -> Result<Identity, StartError> {
+pub(super) async fn founded(config: &Config, guard: &Arc<NodeGatekeeper>) -> Result<NodeIdentity, StartError> {
     let (born, mut birth) = watch::channel(None);
     let folder = &config.storage.dir;
     std::fs::create_dir_all(folder).map_err(|source| StartError::Folder { folder: folder.clone(), source })?;
-    let server = BootstrapServer::bind(config.node.grpc, found_once(config.clone(), born), guard.entrance(config))?;
+    let server =
+        BootstrapServer::bind(config.node.grpc, found_once(config.clone(), born), guard.server_access(config))?;
     tracing::info!(grpc = %config.node.grpc, "this node is not part of a cluster: waiting for `baton cluster init`");
     let mut seen = birth.clone();
     let was_founded = Box::pin(async move {
@@ -45,7 +52,7 @@ pub(super) async fn founded(config: &Config, guard: &Arc<Guard>) -> Result<Ident
 /// Says over HTTP that this process lives and is not ready, and why, as long as `waiting` lasts.
 pub(super) async fn alive<T>(
     config: &Config,
-    guard: &Arc<Guard>,
+    guard: &Arc<NodeGatekeeper>,
     obstacle: Obstacle,
     waiting: impl Future<Output = Result<T, StartError>>,
 ) -> Result<T, StartError> {
@@ -72,14 +79,14 @@ pub(super) async fn alive<T>(
 }
 
 /// Founds a cluster, once.
-fn found_once(config: Config, born: watch::Sender<Option<Identity>>) -> InitCluster {
+fn found_once(config: Config, born: watch::Sender<Option<NodeIdentity>>) -> InitCluster {
     let founding = Mutex::new(());
     Arc::new(move |request| {
         let _founding = founding.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(cluster) = born.borrow().as_ref().and_then(Identity::cluster) {
+        if let Some(cluster) = born.borrow().as_ref().and_then(NodeIdentity::cluster) {
             return Err(MembershipError::Founded { cluster });
         }
-        let (identity, founded) = super::found(&config, &request)
+        let (identity, founded) = super::initialise(&config, &request)
             .map_err(|error| MembershipError::Unavailable { reason: error.to_string() })?;
         born.send_replace(Some(identity));
         Ok(founded)

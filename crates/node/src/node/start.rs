@@ -27,9 +27,9 @@ use std::sync::Arc;
 
 use baton_config::Config;
 use baton_config::address::Addresses;
-use baton_control::access::Guard;
+use baton_control::access::NodeGatekeeper;
 use baton_control::definitions::DefinitionStore;
-use baton_control::membership::identity::Identity;
+use baton_control::membership::identity::NodeIdentity;
 use baton_control::peer_watch::PeerWatch;
 use baton_control::source_credentials::SourceCredentials;
 use baton_delivery::providers::Providers;
@@ -66,7 +66,7 @@ pub(super) use self::servers::Servers;
 pub(super) fn check(config: &Config) -> Result<(), StartError> {
     Providers::of(&config.delivery)?;
     Target::of(&config.archive).map_err(StartError::Archive)?;
-    SourceCredentials::of(config, broker_client)?;
+    SourceCredentials::from_config(config, broker_client)?;
     load_certificates(config)?;
     birth::check(config)
 }
@@ -75,7 +75,7 @@ pub(super) fn check(config: &Config) -> Result<(), StartError> {
 pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, StartError> {
     let providers = Providers::of(&config.delivery)?;
     let archive = Target::of(&config.archive).map_err(StartError::Archive)?;
-    let credentials = SourceCredentials::of(&config, broker_client)?;
+    let credentials = SourceCredentials::from_config(&config, broker_client)?;
     let certificates = load_certificates(&config)?;
     open_files::allow()?;
     let _held_until_servers_listen = free_ports::hold(&mut config)?;
@@ -183,21 +183,26 @@ fn vitals(
 /// What every stage needs.
 struct Context {
     config: Config,
-    identity: Identity,
+    identity: NodeIdentity,
     addresses: Addresses,
     clocks: Clocks,
     metrics: Arc<Metrics>,
-    guard: Arc<Guard>,
+    guard: Arc<NodeGatekeeper>,
     jobs: JobRunner,
 }
 
 impl Context {
-    fn new(config: Config, identity: Identity, certificates: Option<Arc<Certificates>>) -> Self {
+    fn new(config: Config, identity: NodeIdentity, certificates: Option<Arc<Certificates>>) -> Self {
         let addresses = Addresses::of(&config);
         let clocks = Clocks::of(&config.clock);
         let metrics = Arc::<Metrics>::default();
-        let guard =
-            Guard::new(&config.keys, certificates, identity.closed, Arc::clone(&clocks.clock), Arc::clone(&metrics));
+        let guard = NodeGatekeeper::new(
+            &config.keys,
+            certificates,
+            identity.closed,
+            Arc::clone(&clocks.clock),
+            Arc::clone(&metrics),
+        );
         Self { config, identity, addresses, clocks, metrics, guard, jobs: JobRunner::default() }
     }
 

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_control::clock::exchange::{Exchange, reading};
-use baton_control::clock::{Verdict, WallClock, Witness};
+use baton_control::clock::comparison::{ClockComparison, reading};
+use baton_control::clock::{ClockReference, ClockVerdict, WallClock};
 use baton_control::system::SystemGroup;
 use baton_control::system::topology::Topology;
 use baton_model::ids::{Epoch, NodeId, ShardId};
@@ -38,7 +38,7 @@ const STEADY_AFTER: Duration = Duration::from_secs(2);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fitness {
     /// This node's own.
-    pub(crate) verdict: Verdict,
+    pub(crate) verdict: ClockVerdict,
     /// Whether there is room on this node's disk.
     pub(crate) has_room: bool,
     /// Whether this node can do its part.
@@ -57,12 +57,12 @@ impl Fitness {
         let steady = None;
         let silent = BTreeSet::new();
         let leaders = BTreeMap::new();
-        Self { verdict: Verdict::Agrees, has_room: true, is_well: true, steady, silent, leaders }
+        Self { verdict: ClockVerdict::Agrees, has_room: true, is_well: true, steady, silent, leaders }
     }
 
     /// Whether this node may lead shards.
     pub(crate) fn may_lead(&self) -> bool {
-        self.verdict == Verdict::Agrees && self.has_room && self.is_well
+        self.verdict == ClockVerdict::Agrees && self.has_room && self.is_well
     }
 
     /// Whether leadership may be transferred to a peer.
@@ -128,7 +128,7 @@ impl Agreement {
         let declining = BTreeSet::new();
         let silent = BTreeSet::new();
         let agreement = Self { clock, system, readiness, readings, right_since, declining, silent, leaders, fitness };
-        agreement.clock.ask(agreement.witness(&agreement.system.topology()));
+        agreement.clock.set_reference(agreement.witness(&agreement.system.topology()));
         agreement.conclude();
         agreement
     }
@@ -140,7 +140,7 @@ impl Agreement {
             let now = Arc::clone(&topology.borrow_and_update());
             self.compare(&now).await;
             self.conclude();
-            let first = self.clock.verdict() == Verdict::NotCompared;
+            let first = self.clock.verdict() == ClockVerdict::NotCompared;
             let wait = tokio::time::sleep(if first { ASK_FIRST_EVERY } else { ASK_EVERY });
             tokio::select! {
                 () = wait => {}
@@ -149,17 +149,17 @@ impl Agreement {
         }
     }
 
-    fn witness(&self, topology: &Topology) -> Witness {
-        if topology.nodes.keys().eq([&self.system.node()]) { Witness::Itself } else { Witness::Peers }
+    fn witness(&self, topology: &Topology) -> ClockReference {
+        if topology.nodes.keys().eq([&self.system.node()]) { ClockReference::Standalone } else { ClockReference::Peers }
     }
 
     async fn compare(&mut self, topology: &Topology) {
         let witness = self.witness(topology);
-        self.clock.ask(witness);
+        self.clock.set_reference(witness);
         // A step that was made before is seen before the first is asked.
         self.clock.now();
         let began = self.clock.machine_now();
-        self.system.peers().forget_gone(topology);
+        self.system.peers().forget_removed(topology);
         let others = topology.current_nodes().filter(|node| node.node != self.system.node());
         let answers = join_all(others.map(|node| self.read(node))).await;
         let read: Vec<(NodeId, Read)> = answers.iter().map(|(node, read, _)| (*node, *read)).collect();
@@ -175,10 +175,10 @@ impl Agreement {
         let nodes = topology.current_nodes().count();
         let answered: Vec<Timestamp> = read.iter().filter_map(|(_, read)| read.clock()).collect();
         let known = self.remember(&read, topology);
-        let exchange = Exchange::of(began.0, own, &answered, nodes);
-        let exchange = exchange.and_then(|_| Exchange::of(began.0, own, &known, nodes));
-        if let Some(exchange) = exchange.filter(|_| witness == Witness::Peers) {
-            self.clock.exchanged(exchange);
+        let exchange = ClockComparison::from_readings(began.0, own, &answered, nodes);
+        let exchange = exchange.and_then(|_| ClockComparison::from_readings(began.0, own, &known, nodes));
+        if let Some(exchange) = exchange.filter(|_| witness == ClockReference::Peers) {
+            self.clock.record_comparison(exchange);
             self.judge(exchange, &read);
         }
         let declines = |read: &Read| matches!(read, Read::Nothing | Read::Clock { declines: true, .. });
@@ -191,7 +191,7 @@ impl Agreement {
         let Some(response) = self.system.poll(node).await else { return (node.node, Read::Nothing, Vec::new()) };
         let read = reading(asked.0, self.clock.machine_now().0, response.wall_clock);
         let offset = read.map(|clock| clock.duration_since(self.clock.reading()));
-        self.system.peers().answered(node.node, offset, response.cannot_reach_caller);
+        self.system.peers().record_response(node.node, offset, response.cannot_reach_caller);
         let known = |wall| Read::Clock { wall, declines: response.declines_leadership };
         (node.node, read.map_or(Read::TooSlowly, known), response.led_shards)
     }
@@ -210,11 +210,11 @@ impl Agreement {
     }
 
     /// Notes since when the clocks of peers are right.
-    fn judge(&mut self, exchange: Exchange, read: &[(NodeId, Read)]) {
+    fn judge(&mut self, exchange: ClockComparison, read: &[(NodeId, Read)]) {
         let now = self.clock.machine_now();
         for (node, read) in read {
             match read {
-                Read::Clock { wall, declines: false } if exchange.differs(*wall).is_none() => {
+                Read::Clock { wall, declines: false } if exchange.excessive_offset(*wall).is_none() => {
                     self.right_since.entry(*node).or_insert(now);
                 }
                 Read::TooSlowly => {}
@@ -242,14 +242,14 @@ impl Agreement {
         self.system.local().groups.allow_leading(fitness.may_lead() && !self.readiness.is_stopping());
         let before = self.fitness.send_replace(fitness).verdict;
         match (before, verdict) {
-            (Verdict::Agrees | Verdict::NotCompared, Verdict::Differs(by)) => {
+            (ClockVerdict::Agrees | ClockVerdict::NotCompared, ClockVerdict::Differs(by)) => {
                 let by_ms = by.as_millis();
                 tracing::warn!(
                     by_ms,
                     "this node's clock differs from the cluster's, so it will not lead any shards: check NTP"
                 );
             }
-            (Verdict::Differs(_), Verdict::Agrees) => {
+            (ClockVerdict::Differs(_), ClockVerdict::Agrees) => {
                 tracing::info!("this node's clock is back in sync with the cluster");
             }
             _ => {}

@@ -2,7 +2,7 @@
 //! ends, so that whoever watches over it starts the next.
 
 use baton_consensus::group::failure::GroupFatalError;
-use baton_control::membership::incarnations::WrongDisk;
+use baton_control::membership::incarnations::DiskConflictError;
 use baton_storage::engine::fail_stop::StoreFailedError;
 use baton_storage::log::error::LogFailedError;
 use tokio::sync::watch;
@@ -21,7 +21,7 @@ pub enum NodeFailure {
     Group(#[from] GroupFatalError),
     /// The disk and those of others do not fit together.
     #[error(transparent)]
-    Disk(#[from] WrongDisk),
+    Disk(#[from] DiskConflictError),
 }
 
 /// Everybody who may tell of one.
@@ -36,7 +36,7 @@ pub struct Failures {
     /// The Raft groups.
     pub groups: watch::Receiver<Option<GroupFatalError>>,
     /// The comparison of this disk with the peers' records.
-    pub disk: watch::Receiver<Option<WrongDisk>>,
+    pub disk: watch::Receiver<Option<DiskConflictError>>,
 }
 
 impl Failures {

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
-use baton_control::clock::Verdict;
+use baton_control::clock::ClockVerdict;
 use baton_ports::readiness::{Obstacle, Readiness};
 use baton_storage::log::RaftLog;
 use baton_storage::log::disk_guard::{DiskGuard, DiskSpace};
@@ -180,15 +180,15 @@ fn low_disk(free_bytes: u64, missing_bytes: u64) -> String {
 }
 
 /// What is wrong with the clock.
-fn clock_obstacle(verdict: Verdict) -> Option<Obstacle> {
+fn clock_obstacle(verdict: ClockVerdict) -> Option<Obstacle> {
     let detail = match verdict {
-        Verdict::Agrees => return None,
-        Verdict::NotCompared => {
+        ClockVerdict::Agrees => return None,
+        ClockVerdict::NotCompared => {
             "the clock has not been compared with a majority of the nodes yet: if this persists, check that this node \
              can reach their peer ports"
                 .to_owned()
         }
-        Verdict::Differs(by) => {
+        ClockVerdict::Differs(by) => {
             let (by, side) = (by.unsigned_abs().as_millis(), if by.is_positive() { "ahead of" } else { "behind" });
             format!(
                 "the clock is {by} ms {side} the median of the cluster's clocks, and the limit is 500 ms: check NTP \

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_consensus::group::GroupHandle;
 use baton_consensus::group::leadership::GroupLeadership;
-use baton_control::peer_watch::{Peer, PeerWatch};
+use baton_control::peer_watch::{PeerHealth, PeerWatch};
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId};
 use baton_placement::operation::State;
@@ -98,7 +98,7 @@ impl Vitals {
         let shards = shards.all().into_iter();
         let shards = shards.map(|one| (one.shard, shard(one.group.has_quorum(), one.handle.status().leading)));
         let others = topology.nodes.keys().filter(|node| **node != system.node());
-        let peers = others.filter_map(|node| Some((*node, peer(self.peers.of(*node)?, lags.get(node).copied()))));
+        let peers = others.filter_map(|node| Some((*node, peer(self.peers.get(*node)?, lags.get(node).copied()))));
         let (moves, move_age_seconds) = self.moves(&topology);
         NodeState {
             obstacles: self.readiness.obstacles().into_iter().map(|obstacle| obstacle.reason).collect(),
@@ -143,9 +143,9 @@ impl Vitals {
     }
 }
 
-fn peer(peer: Peer, lag: Option<u64>) -> PeerState {
+fn peer(peer: PeerHealth, lag: Option<u64>) -> PeerState {
     PeerState {
-        is_reachable: peer.away.is_none(),
+        is_reachable: peer.outage.is_none(),
         lag_entries: lag.unwrap_or(0),
         clock_offset_seconds: peer.clock_offset.map(|offset| offset.as_secs_f64()),
     }

@@ -115,7 +115,7 @@ impl Job {
                 occasion: occasion(&state),
                 start: starter(move || run(Arc::clone(&state))),
             };
-            controller.led().map(instance).into_iter().collect()
+            controller.leader_term().map(instance).into_iter().collect()
         });
         Self::new(name, Scope::Controller, Work::Scheduled { system: Arc::clone(system), poll_every, instances })
     }
@@ -168,7 +168,7 @@ impl Job {
     /// Runs a continuous job only on the leader of the system group.
     pub fn on_controller(self, system: &Arc<SystemGroup>) -> Self {
         let system = Arc::clone(system);
-        self.while_leading(Scope::Controller, move || system.led().map(|(term, _)| term))
+        self.while_leading(Scope::Controller, move || system.leader_term().map(|(term, _)| term))
     }
 
     /// Names one of several continuous jobs that a job of that scope starts.

@@ -1,8 +1,8 @@
 //! The steps of a move that the leader of a shard makes, when the controller asks for them.
 
 use baton_consensus::group::leadership::GroupLeadership;
-use baton_control::controller::operations::Steer;
-use baton_control::system::reconcile::{answering, member_of};
+use baton_control::controller::operations::MembershipExecutor;
+use baton_control::system::reconcile::{raft_member, responsive_match_indices};
 use baton_model::ids::ShardId;
 use baton_placement::operation::{Seen, Sending, Step};
 use baton_ports::errors::ClusterError;
@@ -14,8 +14,8 @@ use super::ShardLeadership;
 use crate::shards::ServedShard;
 use crate::split;
 
-impl Steer for ShardLeadership {
-    fn steer(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>> {
+impl MembershipExecutor for ShardLeadership {
+    fn execute_step(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>> {
         let steer = async move {
             let Some(served) = self.shards.get(shard) else {
                 let Some(child) = self.shards.group(shard) else { return Ok(ShardReplicaReport::default()) };
@@ -52,8 +52,8 @@ impl ShardLeadership {
             Step::Add(seat) => {
                 let topology = self.system.topology();
                 // The controller may not know yet that the operation has ended, or this node not yet that it has begun.
-                let comes = topology.arrives(served.shard, seat);
-                let member = topology.nodes.get(&seat.node).filter(|_| comes).map(member_of);
+                let comes = topology.is_incoming(served.shard, seat);
+                let member = topology.nodes.get(&seat.node).filter(|_| comes).map(raft_member);
                 let member = member.ok_or_else(|| {
                     unavailable(format!("no replica of this shard is being moved to node {}", seat.node))
                 })?;
@@ -86,7 +86,7 @@ impl ShardLeadership {
             voters: members.voters,
             joint: members.joint,
             last_index: group.status().last_log_index.unwrap_or(0),
-            matched: answering(group),
+            matched: responsive_match_indices(group),
             sending: group
                 .snapshot_progress()
                 .into_iter()

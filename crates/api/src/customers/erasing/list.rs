@@ -35,7 +35,7 @@ impl CustomerService {
         }
         self.list.catch_up().await?;
         let hashed = self.list.read(move |records, hasher| {
-            let each = destinations.iter().map(|(one, is_current)| hasher.hashed(records, one, *is_current));
+            let each = destinations.iter().map(|(one, is_current)| hasher.hashed_addresses(records, one, *is_current));
             each.collect::<Result<Vec<_>, _>>()
         });
         let mut hashed = hashed.await?.concat();

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_control::suppression::Hasher;
+use baton_control::suppression::ListHasher;
 use baton_model::erasure::Tombstone;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
@@ -27,7 +27,7 @@ pub(super) struct PartReader<'a> {
     pub(super) query: &'a peer::HistoryQuery,
     pub(super) now: Timestamp,
     pub(super) links: &'a SignedLinks,
-    pub(super) hasher: &'a Hasher,
+    pub(super) hasher: &'a ListHasher,
     pub(super) state: Option<StateReader<'a>>,
 }
 

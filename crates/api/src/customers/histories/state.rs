@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_control::suppression::{Hasher, SuppressionList};
+use baton_control::suppression::{ListHasher, SuppressionList};
 use baton_customer::{Customer, HistoryInput, HistoryRow};
 use baton_journey::step::call::CALL;
 use baton_model::decision::DecisionOutcome;
@@ -26,7 +26,7 @@ use super::rows::time;
 pub(super) struct StateReader<'a> {
     pub(super) list: &'a SuppressionList,
     pub(super) list_records: &'a dyn Records,
-    pub(super) hasher: &'a Hasher,
+    pub(super) hasher: &'a ListHasher,
     pub(super) taxonomy: &'a Taxonomy,
 }
 

@@ -1,4 +1,4 @@
-//! Customer time beside the clock that drives it.
+//! Tests that `ScaledClock` speeds up only customer time (the time of rules and timers), using a manual inner clock.
 
 use std::sync::Mutex;
 
@@ -6,10 +6,10 @@ use super::*;
 
 const START: &str = "2024-01-08T09:00:00Z";
 
-/// Stands where it was put; one time for all purposes.
-struct Hand(Mutex<Timestamp>);
+/// A clock that the test sets. Customer, wall and machine time all derive from its one timestamp.
+struct ManualClock(Mutex<Timestamp>);
 
-impl Clock for Hand {
+impl Clock for ManualClock {
     fn now(&self) -> Timestamp {
         *self.0.lock().unwrap()
     }
@@ -27,22 +27,23 @@ impl Clock for Hand {
     }
 }
 
-/// Lets `millis` pass at `scale`, and says where customer time is and how long until `instant`.
+/// Advances the inner clock by `millis`. Asserts that the scaled clock shows `now`, and that the real wait for
+/// `instant` is `until`.
 #[track_caller]
 fn check(scale: u32, millis: i64, now: &str, instant: &str, until: Duration) {
     let start: Timestamp = START.parse().unwrap();
-    let hand = Arc::new(Hand(Mutex::new(start)));
-    let clock = ScaledClock::new(Arc::clone(&hand) as _, scale);
-    let passed = SignedDuration::from_millis(millis);
-    *hand.0.lock().unwrap() = start + passed;
+    let inner = Arc::new(ManualClock(Mutex::new(start)));
+    let clock = ScaledClock::new(Arc::clone(&inner) as _, scale);
+    let elapsed = SignedDuration::from_millis(millis);
+    *inner.0.lock().unwrap() = start + elapsed;
     assert_eq!(clock.now().to_string(), now, "{scale} × {millis} ms");
     assert_eq!(clock.until(instant.parse().unwrap()), Some(until), "{scale} × {millis} ms");
-    assert_eq!(clock.machine_now(), hand.machine_now(), "machine time is not touched");
-    assert_eq!(clock.wall_now(), hand.now(), "nor is the wall clock");
+    assert_eq!(clock.machine_now(), inner.machine_now(), "machine time is not touched");
+    assert_eq!(clock.wall_now(), inner.now(), "nor is the wall clock");
 }
 
 #[test]
-fn customer_time_runs_so_much_faster_and_sleeps_are_so_much_shorter() {
+fn scale_speeds_up_customer_time_and_shortens_sleeps() {
     check(1, 1_500, "2024-01-08T09:00:01.5Z", "2024-01-08T09:00:02Z", Duration::from_millis(500));
     check(60, 1_000, "2024-01-08T09:01:00Z", "2024-01-08T09:02:00Z", Duration::from_secs(1));
     check(86_400, 2_000, "2024-01-10T09:00:00Z", "2024-01-11T09:00:00Z", Duration::from_secs(1));
@@ -52,6 +53,6 @@ fn customer_time_runs_so_much_faster_and_sleeps_are_so_much_shorter() {
 }
 
 #[test]
-fn the_end_of_time_is_the_end() {
+fn customer_time_saturates_at_the_maximum_timestamp() {
     check(1_000_000, 300_000_000_000, &to_millis(Timestamp::MAX).to_string(), START, Duration::ZERO);
 }

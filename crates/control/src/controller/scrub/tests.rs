@@ -1,4 +1,7 @@
-//! When a scrub starts, and what keeps it from finishing.
+//! Tests when a scrub (the removal of erased customers' data from disk) starts, and what blocks it.
+//!
+//! In a scrub, shards delete references (sweeping), nodes rewrite their files, and shards issue receipts (confirming).
+//! The deadline of an erasure is 168 hours.
 
 use baton_model::ids::ReplicaId;
 use baton_placement::operation::{Operation, OperationId, Seat, State};
@@ -9,8 +12,8 @@ use super::*;
 
 const SHARD: ShardId = ShardId(0);
 
-/// Two nodes, of which the first leads the only shard.
-struct Cluster {
+/// The cluster state and scrub reports of two nodes, of which the first leads the only shard.
+struct Fixture {
     topology: Topology,
     reports: Reports,
 }
@@ -19,7 +22,7 @@ fn hour(hour: i64) -> Timestamp {
     Timestamp::from_second(hour * 3_600).unwrap()
 }
 
-impl Cluster {
+impl Fixture {
     fn with_an_erasure_at_hour_0() -> Self {
         let record = |node: NodeId| NodeRecord {
             node,
@@ -44,7 +47,7 @@ impl Cluster {
         let mut cluster = Self::with_an_erasure_at_hour_0();
         cluster.advance(84);
         *cluster.shard() =
-            ShardScrubReport { swept: cluster.id(), covered: Some(hour(0)), ..ShardScrubReport::default() };
+            ShardScrubReport { swept: cluster.scrub_id(), covered: Some(hour(0)), ..ShardScrubReport::default() };
         assert_eq!(cluster.advance(84), Some(ScrubStage::Rewriting));
         cluster
     }
@@ -57,14 +60,17 @@ impl Cluster {
         self.node(1).shards.entry(SHARD).or_default()
     }
 
-    fn id(&self) -> ScrubId {
+    fn scrub_id(&self) -> ScrubId {
         self.topology.scrubs.last.as_ref().unwrap().id
     }
 
+    /// Reports that `node` has rewritten its files, when the newest replica moved to it had the id `newest` (0 for
+    /// none).
     fn rewrite(&mut self, node: u64, newest: u64) {
-        self.node(node).rewritten = Some((self.id(), ReplicaId(newest)));
+        self.node(node).rewritten = Some((self.scrub_id(), ReplicaId(newest)));
     }
 
+    /// Runs the scheduler at hour `to`, and returns the stage of the latest scrub, if there is one.
     fn advance(&mut self, to: i64) -> Option<ScrubStage> {
         self.topology.scrubs = advance(&self.topology, &self.reports, hour(to), hour(to));
         self.topology.scrubs.last.as_ref().map(|scrub| scrub.stage)
@@ -77,17 +83,17 @@ impl Cluster {
 
 #[test]
 fn a_scrub_starts_halfway_to_the_deadline_and_only_after_an_erasure() {
-    let mut cluster = Cluster::with_an_erasure_at_hour_0();
+    let mut cluster = Fixture::with_an_erasure_at_hour_0();
     assert_eq!([83, 84].map(|at| cluster.advance(at)), [None, Some(ScrubStage::Sweeping)]);
 
-    let mut idle = Cluster::with_an_erasure_at_hour_0();
+    let mut idle = Fixture::with_an_erasure_at_hour_0();
     idle.shard().waiting = None;
     assert_eq!(idle.advance(10_000), None);
 }
 
 #[test]
-fn an_unreachable_node_holds_the_receipts_back_and_is_named() {
-    let mut cluster = Cluster::rewriting();
+fn unreachable_node_delays_the_receipts_and_is_reported() {
+    let mut cluster = Fixture::rewriting();
     cluster.rewrite(1, 0);
     cluster.reports.remove(&NodeId(2));
     assert_eq!(cluster.advance(170), Some(ScrubStage::Rewriting));
@@ -105,7 +111,7 @@ fn an_unreachable_node_holds_the_receipts_back_and_is_named() {
 
 #[test]
 fn a_node_that_receives_a_replica_rewrites_its_files_again() {
-    let mut cluster = Cluster::rewriting();
+    let mut cluster = Fixture::rewriting();
     cluster.rewrite(2, 0);
     cluster.advance(85);
     let operation = Operation {
@@ -133,7 +139,7 @@ fn a_node_that_receives_a_replica_rewrites_its_files_again() {
 
 #[test]
 fn a_newer_erasure_replaces_a_scrub_that_is_blocked_but_not_one_that_is_slow() {
-    let mut cluster = Cluster::rewriting();
+    let mut cluster = Fixture::rewriting();
     cluster.shard().waiting = Some(hour(100));
     cluster.rewrite(1, 0);
     assert_eq!(cluster.advance(184), Some(ScrubStage::Rewriting));
@@ -142,8 +148,8 @@ fn a_newer_erasure_replaces_a_scrub_that_is_blocked_but_not_one_that_is_slow() {
 }
 
 #[test]
-fn a_shard_without_a_leader_holds_the_scrub_and_its_erasures_still_become_overdue() {
-    let mut cluster = Cluster::with_an_erasure_at_hour_0();
+fn leaderless_shard_blocks_the_scrub_and_its_erasures_become_overdue() {
+    let mut cluster = Fixture::with_an_erasure_at_hour_0();
     cluster.advance(84);
     cluster.node(1).shards.clear();
     assert_eq!(cluster.advance(169), Some(ScrubStage::Sweeping));
@@ -153,14 +159,14 @@ fn a_shard_without_a_leader_holds_the_scrub_and_its_erasures_still_become_overdu
 
 #[test]
 fn zones_take_turns_unless_one_is_blocked_or_time_is_short() {
-    let mut cluster = Cluster::rewriting();
+    let mut cluster = Fixture::rewriting();
     for (node, zone) in cluster.topology.nodes.values_mut().zip(["a", "b"]) {
         node.zone = zone.to_owned();
     }
     assert_eq!(zone_in_turn(&cluster.topology, |_| false, hour(85)), Some("a"));
     assert_eq!(zone_in_turn(&cluster.topology, |node| node == NodeId(1), hour(85)), Some("b"));
     assert_eq!(zone_in_turn(&cluster.topology, |_| false, hour(126)), None);
-    cluster.node(1).rewritten = Some((cluster.id(), ReplicaId(0)));
+    cluster.node(1).rewritten = Some((cluster.scrub_id(), ReplicaId(0)));
     cluster.advance(86);
     assert_eq!(zone_in_turn(&cluster.topology, |_| false, hour(86)), Some("b"));
 }

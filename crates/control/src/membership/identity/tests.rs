@@ -1,61 +1,62 @@
-//! What each kind of disk is answered.
+//! Tests the identity file (`node.json`), which records the cluster and node that own a data directory, with empty,
+//! foreign and damaged directories.
 
 use super::*;
 
 #[test]
-fn a_disk_remembers_whose_it_is() {
-    let folder = tempfile::tempdir().unwrap();
-    let data = folder.path().join("data");
-    assert_eq!(Identity::read(&data).unwrap(), None);
-    let identity = Identity::new(ClusterId(7), NodeId(1), ReplicaId(1), 32, None);
+fn identity_round_trips() {
+    let temp_dir = tempfile::tempdir().unwrap();
+    let data = temp_dir.path().join("data");
+    assert_eq!(NodeIdentity::read(&data).unwrap(), None);
+    let identity = NodeIdentity::new(ClusterId(7), NodeId(1), ReplicaId(1), 32, None);
     identity.write(&data).unwrap();
-    assert_eq!(Identity::read(&data).unwrap(), Some(identity));
+    assert_eq!(NodeIdentity::read(&data).unwrap(), Some(identity));
 }
 
 #[test]
-fn a_disk_on_which_nobody_was_born_is_taken() {
-    let identity = Identity::new(ClusterId(7), NodeId(1), ReplicaId(1), 32, None);
-    let whole = serde_json::to_string(&identity).unwrap();
-    for (left, text) in [(UNFINISHED, ""), (UNFINISHED, &whole[..20]), (UNFINISHED, &whole), (NONCE_FILE, "0123")] {
-        let folder = tempfile::tempdir().unwrap();
+fn directory_with_only_harmless_leftovers_counts_as_empty() {
+    let identity = NodeIdentity::new(ClusterId(7), NodeId(1), ReplicaId(1), 32, None);
+    let json = serde_json::to_string(&identity).unwrap();
+    for (leftover, text) in [(TEMP_FILE, ""), (TEMP_FILE, &json[..20]), (TEMP_FILE, &json), (NONCE_FILE, "0123")] {
+        let temp_dir = tempfile::tempdir().unwrap();
         for directory in ["lost+found", ".snapshot", "@eaDir"] {
-            fs::create_dir(folder.path().join(directory)).unwrap();
+            fs::create_dir(temp_dir.path().join(directory)).unwrap();
         }
-        fs::write(folder.path().join(".bashrc"), "").unwrap();
-        fs::write(folder.path().join(left), text).unwrap();
-        assert_eq!(Identity::read(folder.path()).unwrap(), None, "{left}: {text}");
-        identity.write(folder.path()).unwrap();
-        assert_eq!(Identity::read(folder.path()).unwrap().as_ref(), Some(&identity));
-        fs::remove_file(folder.path().join(FILE)).unwrap();
-        fs::create_dir(folder.path().join("log")).unwrap();
-        assert!(matches!(Identity::read(folder.path()), Err(IdentityError::Foreign { .. })), "the file was lost");
+        fs::write(temp_dir.path().join(".bashrc"), "").unwrap();
+        fs::write(temp_dir.path().join(leftover), text).unwrap();
+        assert_eq!(NodeIdentity::read(temp_dir.path()).unwrap(), None, "{leftover}: {text}");
+        identity.write(temp_dir.path()).unwrap();
+        assert_eq!(NodeIdentity::read(temp_dir.path()).unwrap().as_ref(), Some(&identity));
+        fs::remove_file(temp_dir.path().join(FILE)).unwrap();
+        fs::create_dir(temp_dir.path().join("log")).unwrap();
+        assert!(matches!(NodeIdentity::read(temp_dir.path()), Err(IdentityError::Foreign { .. })), "the file was lost");
     }
 }
 
 #[test]
-fn the_number_of_shards_is_that_of_the_cluster_or_left_out() {
-    let founded = Founding { closed: false, nodes: 3, token_hash: String::new(), token: None, by: String::new() };
+fn shard_count_must_match_unless_a_joined_node_uses_the_default() {
+    let init = InitSettings { closed: false, nodes: 3, token_hash: String::new(), token: None, by: String::new() };
     let default = ClusterConfig::default().shard_count;
-    for (founding, on_disk, configured, is_taken) in [
-        (Some(founded.clone()), 64, 64, true),
-        (Some(founded), 64, default, false),
+    for (init_settings, on_disk, configured, is_accepted) in [
+        (Some(init.clone()), 64, 64, true),
+        (Some(init), 64, default, false),
         (None, 64, 64, true),
         (None, 64, default, true),
         (None, default, 64, false),
     ] {
-        let identity = Identity::new(ClusterId(7), NodeId(2), ReplicaId(2), on_disk, founding);
+        let identity = NodeIdentity::new(ClusterId(7), NodeId(2), ReplicaId(2), on_disk, init_settings);
         let config = ClusterConfig { shard_count: configured, ..ClusterConfig::default() };
-        assert_eq!(identity.check(&config).is_ok(), is_taken, "{identity:?} and {configured}");
+        assert_eq!(identity.check(&config).is_ok(), is_accepted, "{identity:?} and {configured}");
     }
 }
 
 #[test]
 fn a_foreign_or_damaged_disk_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    fs::write(folder.path().join("photos.zip"), "x").unwrap();
-    let error = Identity::read(folder.path()).unwrap_err().to_string();
+    let temp_dir = tempfile::tempdir().unwrap();
+    fs::write(temp_dir.path().join("photos.zip"), "x").unwrap();
+    let error = NodeIdentity::read(temp_dir.path()).unwrap_err().to_string();
     assert!(error.contains("contains `photos.zip` but no node.json"), "{error}");
-    for (text, said) in [
+    for (text, expected) in [
         ("{", "EOF"),
         (
             r#"{"format":2,"cluster":"00000000000000000000000000000007","node":1,"system_replica":1,"shard_count":1}"#,
@@ -63,8 +64,8 @@ fn a_foreign_or_damaged_disk_is_refused() {
         ),
         (r#"{"format":1,"cluster":"x","node":1,"system_replica":1,"shard_count":1}"#, "not a cluster id"),
     ] {
-        fs::write(folder.path().join(FILE), text).unwrap();
-        let error = Identity::read(folder.path()).unwrap_err().to_string();
-        assert!(error.contains(said), "{text}: {error}");
+        fs::write(temp_dir.path().join(FILE), text).unwrap();
+        let error = NodeIdentity::read(temp_dir.path()).unwrap_err().to_string();
+        assert!(error.contains(expected), "{text}: {error}");
     }
 }

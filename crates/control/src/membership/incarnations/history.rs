@@ -1,66 +1,70 @@
-//! Each start of a node on its disk, and how far it came. A disk that is put back has only those up to its copy.
+//! The history of a node's starts on one disk, used to detect that the disk was restored from a copy.
+//!
+//! An *incarnation* is a point in this history: a start, and a counter (the *beat*) that grows while the node runs. A
+//! copy lacks the incarnations after it was made.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_rpc::peer::recall::Incarnation;
 use serde::{Deserialize, Serialize};
 
-/// The starts that are kept. Who was away for more of them can no longer tell whether the disk is older than what it remembers.
+/// The most starts that are retained. A peer that was down for more of them can no longer detect a rollback.
 const STARTS_MAX: usize = 256;
 
-/// What a disk knows of itself.
+/// The starts of a node on this disk, by sequence number.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct History {
-    starts: BTreeMap<u64, Start>,
-    /// Starts that it forgot, and that an operator let go.
+pub(super) struct StartHistory {
+    starts: BTreeMap<u64, StartRecord>,
+    /// The ids of starts that the disk has lost, and whose loss an operator has accepted.
     accepted: BTreeSet<u64>,
 }
 
+/// One start. Its random id distinguishes it from the start with the same number on a copy of the disk.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Start {
+struct StartRecord {
     id: u64,
     /// The last beat that is on the disk.
     beat: u64,
 }
 
-impl History {
-    /// The node is started again.
+impl StartHistory {
+    /// Records a new start with the random `id`.
     pub(super) fn begin(&mut self, id: u64) {
         let start = self.starts.last_key_value().map_or(1, |(start, _)| start + 1);
-        self.starts.insert(start, Start { id, beat: 0 });
+        self.starts.insert(start, StartRecord { id, beat: 0 });
         if self.starts.len() > STARTS_MAX {
             self.starts.pop_first();
         }
     }
 
-    /// Time has passed since the start.
+    /// Increments the beat of the latest start.
     pub(super) fn beat(&mut self) {
         if let Some(mut last) = self.starts.last_entry() {
             last.get_mut().beat += 1;
         }
     }
 
-    /// Nobody asks for this any more.
+    /// Accepts the loss of an incarnation, so that `contains` returns `true` for it.
     pub(super) fn accept(&mut self, known: Incarnation) {
         self.accepted.insert(known.id);
     }
 
-    /// How far it is.
+    /// Returns the latest incarnation, or `None` before the first start.
     pub(super) fn newest(&self) -> Option<Incarnation> {
-        self.starts.last_key_value().map(|(start, Start { id, beat })| Incarnation {
+        self.starts.last_key_value().map(|(start, StartRecord { id, beat })| Incarnation {
             start_count: *start,
             id: *id,
             tick: *beat,
         })
     }
 
-    /// Whether the disk ever came to that, as far as is known.
-    pub(super) fn holds(&self, known: Incarnation) -> bool {
-        let is_forgotten = self.starts.len() == STARTS_MAX
+    /// Returns whether this disk has reached `known`. Also `true` if that start has been pruned, or its loss accepted.
+    pub(super) fn contains(&self, known: Incarnation) -> bool {
+        let is_pruned = self.starts.len() == STARTS_MAX
             && self.starts.first_key_value().is_some_and(|(oldest, _)| known.start_count < *oldest);
         let start = self.starts.get(&known.start_count);
-        let is_let_go = is_forgotten || self.accepted.contains(&known.id);
-        is_let_go || start.is_some_and(|start| start.id == known.id && known.tick <= start.beat)
+        let is_exempt = is_pruned || self.accepted.contains(&known.id);
+        is_exempt || start.is_some_and(|start| start.id == known.id && known.tick <= start.beat)
     }
 }
 
@@ -69,8 +73,8 @@ mod tests {
     use super::*;
 
     /// A disk on which a node was started with these ids, one beat each.
-    fn disk(ids: impl IntoIterator<Item = u64>) -> History {
-        let mut history = History::default();
+    fn disk(ids: impl IntoIterator<Item = u64>) -> StartHistory {
+        let mut history = StartHistory::default();
         for id in ids {
             history.begin(id);
             history.beat();
@@ -79,32 +83,32 @@ mod tests {
     }
 
     #[test]
-    fn a_disk_knows_what_it_came_to_and_no_copy_knows_what_came_later() {
-        let mut now = disk([7, 8]);
-        let mut copy = now.clone();
-        let heard = copy.newest().unwrap();
-        assert_eq!(heard, Incarnation { start_count: 2, id: 8, tick: 1 });
-        assert!(now.holds(heard) && now.holds(Incarnation { start_count: 1, id: 7, tick: 0 }));
+    fn copy_lacks_the_later_incarnations_of_the_original() {
+        let mut original = disk([7, 8]);
+        let mut copy = original.clone();
+        let at_copy = copy.newest().unwrap();
+        assert_eq!(at_copy, Incarnation { start_count: 2, id: 8, tick: 1 });
+        assert!(original.contains(at_copy) && original.contains(Incarnation { start_count: 1, id: 7, tick: 0 }));
 
-        // The node runs on, and its copy is put back.
-        now.beat();
-        assert!(now.holds(heard) && !copy.holds(now.newest().unwrap()));
-        // Both are started again, as often as one likes.
-        now.begin(9);
+        // The original keeps running, so the copy falls behind.
+        original.beat();
+        assert!(original.contains(at_copy) && !copy.contains(original.newest().unwrap()));
+        // The two stay distinguishable however often each is restarted.
+        original.begin(9);
         copy.begin(10);
         copy.begin(11);
-        assert!(!copy.holds(now.newest().unwrap()) && !now.holds(copy.newest().unwrap()));
-        assert!(!History::default().holds(heard), "a disk that knows nothing is older");
-        copy.accept(now.newest().unwrap());
-        assert!(copy.holds(now.newest().unwrap()));
+        assert!(!copy.contains(original.newest().unwrap()) && !original.contains(copy.newest().unwrap()));
+        assert!(!StartHistory::default().contains(at_copy), "a disk that knows nothing is older");
+        copy.accept(original.newest().unwrap());
+        assert!(copy.contains(original.newest().unwrap()));
     }
 
     #[test]
-    fn who_was_away_for_very_long_accuses_nobody() {
+    fn incarnations_older_than_the_retained_starts_are_accepted() {
         let ids = 0..STARTS_MAX as u64 + 10;
-        let now = disk(ids);
-        assert_eq!(now.starts.len(), STARTS_MAX);
-        assert!(now.holds(Incarnation { start_count: 3, id: 2, tick: 1 }));
-        assert!(!now.holds(Incarnation { start_count: 20, id: 2, tick: 1 }));
+        let original = disk(ids);
+        assert_eq!(original.starts.len(), STARTS_MAX);
+        assert!(original.contains(Incarnation { start_count: 3, id: 2, tick: 1 }));
+        assert!(!original.contains(Incarnation { start_count: 20, id: 2, tick: 1 }));
     }
 }

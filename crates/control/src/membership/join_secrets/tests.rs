@@ -1,22 +1,22 @@
-//! What tells a repeated join from another node survives a crash at any instant.
+//! Tests that the join nonce, the random id that distinguishes a retried join from a new node, is safe against crashes.
 
 use super::*;
 
 #[test]
-fn a_nonce_is_kept_and_one_that_was_half_written_is_not_used() {
-    let folder = tempfile::tempdir().unwrap();
-    let first = nonce(folder.path()).unwrap();
+fn nonce_is_reused_unless_partially_written() {
+    let directory = tempfile::tempdir().unwrap();
+    let first = load_or_create_nonce(directory.path()).unwrap();
     assert!(is_nonce(&first));
-    assert_eq!(nonce(folder.path()).unwrap(), first, "asking again is a repetition");
+    assert_eq!(load_or_create_nonce(directory.path()).unwrap(), first, "asking again is a repetition");
     for left_by_a_crash in [&b""[..], &first.as_bytes()[..7], &[0xff; 32]] {
-        fs::write(folder.path().join(NONCE_FILE), left_by_a_crash).unwrap();
-        let another = nonce(folder.path()).unwrap();
+        fs::write(directory.path().join(NONCE_FILE), left_by_a_crash).unwrap();
+        let another = load_or_create_nonce(directory.path()).unwrap();
         assert!(is_nonce(&another) && another != first, "{another}");
     }
 }
 
 #[test]
-fn nothing_else_is_a_nonce() {
+fn malformed_nonces_are_rejected() {
     for other in ["", "0", &"g".repeat(32), &"0".repeat(33)] {
         assert!(!is_nonce(other), "{other}");
     }

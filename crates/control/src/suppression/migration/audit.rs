@@ -1,4 +1,5 @@
-//! Replaces the addresses that earlier releases wrote into the audit log by [references](super::super::audit).
+//! Replaces the recipients' addresses that earlier releases wrote into the audit log with
+//! [references](super::super::audit) to the suppression list, from which they can be erased.
 
 use std::sync::Arc;
 
@@ -10,16 +11,16 @@ use baton_model::value::Fields;
 use baton_storage::records::audit_write;
 use tokio::time::sleep;
 
-use super::{AT_ONCE, LOOK_EVERY};
-use crate::suppression::audit::{REFERENCE, reference_to};
-use crate::suppression::{ListError, SuppressionList};
+use super::{BATCH_SIZE, POLL_INTERVAL};
+use crate::suppression::audit::{REFERENCE_PREFIX, reference_to};
+use crate::suppression::{SuppressionError, SuppressionList};
 
 impl SuppressionList {
     /// Rewrites the entries once, when this node leads the system group and no older node can add another.
     pub async fn migrate_audit_log(self: Arc<Self>) {
         loop {
-            sleep(LOOK_EVERY).await;
-            if self.system.format() >= DataFormat::PERSONAL_OPT_OUTS && self.system.led().is_some() {
+            sleep(POLL_INTERVAL).await;
+            if self.system.format() >= DataFormat::PERSONAL_OPT_OUTS && self.system.leader_term().is_some() {
                 match self.rewrite_audit_log().await {
                     Ok(()) => return,
                     Err(error) => tracing::debug!(%error, "cannot remove addresses from the audit log yet"),
@@ -28,32 +29,33 @@ impl SuppressionList {
         }
     }
 
-    async fn rewrite_audit_log(&self) -> Result<(), ListError> {
+    async fn rewrite_audit_log(&self) -> Result<(), SuppressionError> {
         let mut before = None;
         loop {
-            let page = self.system.audit(before, AT_ONCE).await.map_err(ListError::of)?;
+            let page = self.system.audit_entries(before, BATCH_SIZE).await.map_err(SuppressionError::new)?;
             let Some(oldest) = page.last() else { return Ok(()) };
             before = Some(oldest.number);
             for mut entry in page {
                 let mut is_changed = false;
                 for change in &mut entry.changes {
-                    let Some((written, address)) = self.address_in(&entry.action, change) else { continue };
-                    // An address without a record may be that of a customer who is already erased, so it gets none.
+                    let Some((written, address)) = self.find_address(&entry.action, change) else { continue };
+                    // Do not create a list record for the address, because it may belong to a customer who is already
+                    // erased.
                     let reference = reference_to(self.hasher()?.address(address.kind, &address.text));
                     change.what = change.what.replace(&written, &reference);
                     change.after = change.after.replace(&written, &reference);
                     is_changed = true;
                 }
                 if is_changed {
-                    let mut writer = self.system.writer().await.map_err(ListError::of)?;
-                    writer.write(vec![audit_write(&entry)], writer.version()).await.map_err(ListError::of)?;
+                    let mut writer = self.system.writer().await.map_err(SuppressionError::new)?;
+                    writer.write(vec![audit_write(&entry)], writer.version()).await.map_err(SuppressionError::new)?;
                 }
             }
         }
     }
 
     /// The readable address in a change, as it is written and in its canonical form.
-    fn address_in(&self, action: &str, change: &AuditChange) -> Option<(String, CanonicalAddress)> {
+    fn find_address(&self, action: &str, change: &AuditChange) -> Option<(String, CanonicalAddress)> {
         let (kind, written) = if action.starts_with("suppression ") {
             let (name, written) = change.what.split_once(' ')?;
             (SUPPRESSIBLE_KINDS.into_iter().find(|kind| kind.name() == name)?, written)
@@ -62,7 +64,8 @@ impl SuppressionList {
             let is_number = !written.contains(char::is_alphabetic);
             (if written.contains('@') { ChannelKind::Email } else { is_number.then_some(ChannelKind::Sms)? }, written)
         };
-        let destination = self.destination(kind, written, &Fields::new()).filter(|_| !written.contains(REFERENCE))?;
+        let destination =
+            self.destination(kind, written, &Fields::new()).filter(|_| !written.contains(REFERENCE_PREFIX))?;
         Some((written.to_owned(), destination.address))
     }
 }

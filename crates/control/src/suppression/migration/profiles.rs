@@ -1,4 +1,5 @@
-//! The bounces, complaints and unsubscribes in a profile, each for the address that the customer had at the time.
+//! Extracts bounces, complaints and unsubscribes from profiles that predate the suppression list (data format 8). Each
+//! is attributed to the address that the customer had at the time.
 
 use baton_customer::HistoryInput;
 use baton_model::address::AddressHash;
@@ -10,33 +11,37 @@ use baton_ports::record_store::Records;
 use baton_storage::records::{CustomerScan, ReadRowError, ScanDetail, erasures, inputs};
 use jiff::Timestamp;
 
-use super::{AT_ONCE, BY};
+use super::{BATCH_SIZE, BY};
 use crate::suppression::{BY_LINK, BY_PAGE, SuppressionList};
 
-/// How many of a customer's newest inputs are searched for former addresses.
+/// How many of a customer's newest stored inputs, such as events, are searched for former addresses.
 const INPUTS_MAX: usize = 2_000;
 
-/// One customer.
-pub(super) struct Stored {
+/// A customer whose opt-outs are to be migrated.
+pub(super) struct LegacyCustomer {
     pub(super) id: CustomerId,
     pub(super) profile: Profile,
-    /// The traits that events have brought, newest first. Read only if a former address may matter.
-    changes: Vec<(Timestamp, Profile)>,
+    /// The traits that each event set, with its time, newest first. Read only if a former address may matter.
+    trait_changes: Vec<(Timestamp, Profile)>,
 }
 
-/// The next customers of a shard.
-pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Result<Vec<Stored>, ReadRowError> {
+/// Reads the next page of a shard's customers.
+pub(super) fn read_page(
+    records: &dyn Records,
+    after: Option<&CustomerId>,
+) -> Result<Vec<LegacyCustomer>, ReadRowError> {
     let mut page = Vec::new();
     for customer in CustomerScan::new(records, after, ScanDetail::State).with_aliases() {
         let customer = customer?;
         let profile = Profile::clone(customer.sections().profile);
-        page.push(Stored { id: customer.id().clone(), profile, changes: Vec::new() });
-        if page.len() >= AT_ONCE {
+        page.push(LegacyCustomer { id: customer.id().clone(), profile, trait_changes: Vec::new() });
+        if page.len() >= BATCH_SIZE {
             break;
         }
     }
-    for Stored { id, profile, changes } in &mut page {
-        // A restore has repeated this erasure, and its tombstone has brought the opt-outs without the addresses.
+    for LegacyCustomer { id, profile, trait_changes: changes } in &mut page {
+        // Skip a customer whom a restore is erasing again. The erasure has already listed their opt-outs, without the
+        // addresses.
         if erasures::is_pending(records, id)? {
             *profile = Profile::default();
         }
@@ -53,7 +58,8 @@ pub(super) fn read_page(records: &dyn Records, after: Option<&CustomerId>) -> Re
     Ok(page)
 }
 
-impl Stored {
+impl LegacyCustomer {
+    /// Returns the changes that add this customer's opt-outs to the list.
     pub(super) fn statements(&self, list: &SuppressionList, taxonomy: &Taxonomy) -> Vec<SuppressionStatement> {
         let Self { profile, .. } = self;
         let statement = |channel: &Channel, written: &str, action, at: Timestamp, detail: &str| {
@@ -92,12 +98,13 @@ impl Stored {
         bounced.chain(unsubscribed).collect()
     }
 
-    /// What was unsubscribed by link. Before format 8, "Unsubscribe from all" left only a statement about each topic.
+    /// Returns the scopes that the customer unsubscribed from by link. Before format 8, "Unsubscribe from all" was
+    /// stored only as one unsubscribe for each topic.
     fn unsubscribed(&self, taxonomy: &Taxonomy) -> impl Iterator<Item = (SuppressionScope, &StatedFact<Subscription>)> {
         let subscriptions = &self.profile.subscriptions;
         let on_page = |topic| subscriptions.get(topic).filter(|stated| is_by_link(stated) && stated.source == BY_PAGE);
-        let of_all: Option<Vec<_>> = taxonomy.topics.keys().map(on_page).collect();
-        let all = of_all
+        let all_topics: Option<Vec<_>> = taxonomy.topics.keys().map(on_page).collect();
+        let all = all_topics
             .into_iter()
             .flatten()
             .max_by_key(|stated| stated.at)
@@ -115,18 +122,18 @@ impl Stored {
         each.chain(all)
     }
 
-    /// The address at that time; else the oldest that is known.
+    /// Returns the customer's address at time `at`, or else the oldest known one.
     fn address_at(&self, channel: &Channel, at: Timestamp) -> Option<String> {
         let then = self.addresses(channel).find(|(since, _)| *since <= at).or_else(|| self.addresses(channel).last());
         then.map(|(_, address)| address).or_else(|| channel.address(&self.profile).map(Into::into))
     }
 
     fn addresses(&self, channel: &Channel) -> impl Iterator<Item = (Timestamp, String)> {
-        self.changes.iter().filter_map(move |(at, traits)| Some((*at, channel.address(traits)?.into_owned())))
+        self.trait_changes.iter().filter_map(move |(at, traits)| Some((*at, channel.address(traits)?.into_owned())))
     }
 }
 
-/// `None` for a push token that has ended.
+/// Parses why a profile suppresses an address. Returns `None` for an unregistered push token.
 fn cause(stated: &StatedFact<String>) -> Option<SuppressionCause> {
     match stated.value.as_str() {
         "unregistered" => None,

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_config::ClockConfig;
-use baton_control::clock::{ScaledClock, TestClock, Wall, WallClock, Witness};
+use baton_control::clock::{ClockReference, ScaledClock, SystemClock, TestClock, WallClock};
 use baton_control::system::SystemGroup;
 use baton_ports::clock::Clock;
 use baton_worker::health::clock_agreement::{Agreement, Fitness};
@@ -27,11 +27,11 @@ impl Clocks {
             return Self { clock: Arc::clone(&clock) as _, test_clock: Some(clock), wall_clock: None };
         }
         if config.time_scale != 1 {
-            let behind = Arc::new(WallClock::new(Wall::new(config), Witness::Itself));
+            let behind = Arc::new(WallClock::new(SystemClock::new(config), ClockReference::Standalone));
             let clock = Arc::new(ScaledClock::new(behind, config.time_scale));
             return Self { clock, test_clock: None, wall_clock: None };
         }
-        let clock = Arc::new(WallClock::new(Wall::new(config), Witness::Peers));
+        let clock = Arc::new(WallClock::new(SystemClock::new(config), ClockReference::Peers));
         Self { clock: Arc::clone(&clock) as _, test_clock: None, wall_clock: Some(clock) }
     }
 
@@ -39,7 +39,7 @@ impl Clocks {
     pub(super) fn follow(&self, system: &Arc<SystemGroup>, jobs: &JobRunner) {
         if let Some(clock) = self.test_clock.clone() {
             jobs.spawn(Job::continuous("test-clock", &(Arc::clone(system), clock), |(system, clock)| {
-                system.keep_test_clock(clock)
+                system.sync_test_clock(clock)
             }));
         }
     }
@@ -58,7 +58,7 @@ impl Clocks {
             let agreement = Agreement::new(Arc::clone(clock), Arc::clone(system), Arc::clone(readiness), told);
             Job::continuous("peers", &agreement, Agreement::keep)
         } else {
-            Job::continuous("peers", system, SystemGroup::keep_polling_peers)
+            Job::continuous("peers", system, SystemGroup::run_peer_polling)
         };
         jobs.spawn(job.essential());
         fitness

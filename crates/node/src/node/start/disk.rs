@@ -7,7 +7,7 @@ use std::time::Duration;
 use baton_config::{RecordEngine, StorageConfig};
 use baton_consensus::group::groups::RaftGroups;
 use baton_consensus::state_machine::generations::ReplicaStore;
-use baton_control::membership::incarnations::{Incarnations, Start};
+use baton_control::membership::incarnations::{IncarnationConfig, IncarnationTracker};
 use baton_ports::clock::Clock;
 use baton_storage::engine::StorageEngine;
 use baton_storage::engine::fail_stop::{FailStopStore, StoreFailedError};
@@ -37,7 +37,7 @@ pub(super) struct Disk {
     /// Watches the log and the free space.
     pub(super) readiness: Arc<NodeReadiness>,
     /// What this node remembers of its disk and of others'.
-    pub(super) incarnations: Arc<Incarnations>,
+    pub(super) incarnations: Arc<IncarnationTracker>,
     system_failed: watch::Receiver<Option<StoreFailedError>>,
     customers_failed: watch::Receiver<Option<StoreFailedError>>,
 }
@@ -68,19 +68,19 @@ impl Disk {
 }
 
 /// Before a group begins: a disk that is older than it was must not take part.
-async fn begin_incarnation(context: &Context) -> Result<Arc<Incarnations>, StartError> {
+async fn begin_incarnation(context: &Context) -> Result<Arc<IncarnationTracker>, StartError> {
     let config = &context.config;
-    let start = Start {
-        folder: config.storage.dir.clone(),
+    let start = IncarnationConfig {
+        directory: config.storage.dir.clone(),
         node: context.node(),
         address: context.here().peer_address,
         seeds: config.cluster.seeds.clone(),
         lease: Duration::from_millis(config.raft.election_max_ms),
-        is_accepted: config.storage.accept_old_disk,
+        accept_old_disk: config.storage.accept_old_disk,
         clock: context.clock(),
         metrics: Arc::clone(&context.metrics),
     };
-    Ok(Incarnations::begin(start, &context.peers()).await?)
+    Ok(IncarnationTracker::begin(start, &context.peers()).await?)
 }
 
 pub(super) fn disk_guard(config: &StorageConfig) -> std::io::Result<DiskGuard> {

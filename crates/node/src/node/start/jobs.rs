@@ -5,10 +5,10 @@ use std::sync::Arc;
 use baton_actors::MergeWork;
 use baton_api::Api;
 use baton_control::controller::balancer::balance;
-use baton_control::controller::operations::Controller;
-use baton_control::controller::{places, scrub, upgrade};
+use baton_control::controller::operations::PlacementController;
+use baton_control::controller::{node_config, scrub, upgrade};
 use baton_control::definitions::DefinitionStore;
-use baton_control::settings::{keep_snapshots, tell_what_is_ignored};
+use baton_control::settings::{sync_snapshot_settings, warn_about_ignored_settings};
 use baton_control::system::SystemGroup;
 use baton_delivery::reputation;
 use baton_ingress::holders;
@@ -42,17 +42,17 @@ fn membership(context: &Context, api: &Arc<Api>) -> Vec<Job> {
         Job::continuous("documents", &api.definitions, DefinitionStore::follow).essential(),
         Job::continuous("document-eviction", &api.definitions, DefinitionStore::unload_idle),
         Job::continuous("ignored-settings", api, |api| {
-            tell_what_is_ignored(api.system.clone(), api.config.cluster.clone())
+            warn_about_ignored_settings(api.system.clone(), api.config.cluster.clone())
         }),
         Job::continuous("snapshot-rate", api, |api| {
-            keep_snapshots(
+            sync_snapshot_settings(
                 api.system.clone(),
                 api.system.local().groups.clone(),
                 api.config.raft.snapshot_mib_per_second,
             )
         }),
         Job::continuous("disk-comparison", api, |api| {
-            api.incarnations.clone().keep(api.system.clone(), api.peers.clone())
+            api.incarnations.clone().run(api.system.clone(), api.peers.clone())
         }),
         Job::continuous("peer-address", api, |api| {
             api.system.clone().announce_address(api.routing.here().peer_address)
@@ -64,7 +64,7 @@ fn membership(context: &Context, api: &Arc<Api>) -> Vec<Job> {
             &(api.clone(), founding, context.first_node(), context.identity.shard_count),
             |(api, founding, node, shard_count)| {
                 let settings = api.config.cluster.clone();
-                api.system.clone().found_once_leading(api.customers.cluster, shard_count, founding, node, settings)
+                api.system.clone().initialise_when_leader(api.customers.cluster, shard_count, founding, node, settings)
             },
         ));
     }
@@ -75,7 +75,7 @@ fn access(context: &Context, api: &Arc<Api>) -> Vec<Job> {
     let mut jobs = vec![
         Job::continuous("key-freshness", api, |api| api.guard.clone().watch_freshness(api.system.clone())).essential(),
         Job::continuous("secured-marker", &(api.clone(), context.identity.clone()), |(api, identity)| {
-            api.guard.clone().note_closing(api.system.clone(), identity, api.config.storage.dir.clone())
+            api.guard.clone().persist_when_secured(api.system.clone(), identity, api.config.storage.dir.clone())
         }),
     ];
     if let Some(certificates) = context.guard.certificates.clone() {
@@ -83,7 +83,7 @@ fn access(context: &Context, api: &Arc<Api>) -> Vec<Job> {
             keep_certificates(certificates, api.metrics.clone(), api.readiness.clone())
         }));
         jobs.push(Job::continuous("unknown-peers", api, |api| {
-            api.guard.clone().ask_about_strangers(api.peers.clone(), api.config.cluster.seeds.clone())
+            api.guard.clone().resolve_unknown_nodes(api.peers.clone(), api.config.cluster.seeds.clone())
         }));
     }
     jobs
@@ -134,21 +134,21 @@ fn delivery(api: &Arc<Api>) -> Vec<Job> {
 }
 
 fn controller(api: &Arc<Api>) -> Vec<Job> {
-    let moves = Controller {
+    let moves = PlacementController {
         system: api.system.clone(),
         list: api.list.clone(),
         peers: api.peers.clone(),
-        here: Arc::new(api.vitals.leadership.clone()),
+        local: Arc::new(api.vitals.leadership.clone()),
         waits: api.waits.clone(),
     };
     let jobs = [
         Job::continuous("system-members", &api.system, SystemGroup::reconcile),
-        Job::continuous("replica-moves", &moves, Controller::run),
-        Job::continuous("shard-splits", &moves, Controller::run_splits),
+        Job::continuous("replica-moves", &moves, PlacementController::run),
+        Job::continuous("shard-splits", &moves, PlacementController::run_splits),
         Job::continuous("balancer", &api.system, balance),
         Job::continuous("audit-retention", &api.system, SystemGroup::expire_audit_entries),
         Job::continuous("node-settings", api, |api| {
-            places::keep(api.system.clone(), api.peers.clone(), api.configured.clone())
+            node_config::run(api.system.clone(), api.peers.clone(), api.configured.clone())
         }),
         Job::continuous("scrub-schedule", api, |api| {
             scrub::schedule(api.system.clone(), api.peers.clone(), api.clock.clone(), move |hold| {
@@ -156,7 +156,7 @@ fn controller(api: &Arc<Api>) -> Vec<Job> {
             })
         }),
         Job::continuous("format-upgrade", api, |api| {
-            upgrade::raise(api.system.clone(), api.peers.clone(), DataFormat(api.config.cluster.format_max))
+            upgrade::run(api.system.clone(), api.peers.clone(), DataFormat(api.config.cluster.format_max))
         }),
     ];
     jobs.into_iter().map(|job| job.on_controller(&api.system)).collect()

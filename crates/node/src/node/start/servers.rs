@@ -41,7 +41,7 @@ pub(super) fn open(context: &Context, raft: &Raft, api: &Arc<Api>, web: Web) -> 
     let all = Arc::clone(api);
     let services = RpcServices {
         register: Arc::new(move |routes| all.add_to(routes)),
-        options: context.guard.entrance(&context.config),
+        options: context.guard.server_access(&context.config),
         readiness: Arc::clone(&api.readiness) as _,
         observer: Arc::clone(&api.observer),
     };

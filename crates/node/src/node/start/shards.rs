@@ -8,7 +8,7 @@ use baton_config::Config;
 use baton_control::budgets::NodeBudgets;
 use baton_control::definitions::DefinitionStore;
 use baton_control::rule_health::FailingRules;
-use baton_control::settings::SettingsKeeper;
+use baton_control::settings::SettingsUpdater;
 use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_delivery::courier::{CourierParts, NodeCourier};
@@ -41,7 +41,7 @@ const MERGE_WORK_MAX: usize = 4_096;
 pub(super) struct StartedShards {
     pub(super) shards: Arc<Shards>,
     pub(super) arbiters: Arc<Arbiters>,
-    pub(super) settings: Arc<SettingsKeeper>,
+    pub(super) settings: Arc<SettingsUpdater>,
     pub(super) items: Arc<CatalogItems>,
     pub(super) budgets: Arc<NodeBudgets>,
     pub(super) courier: NodeCourier,
@@ -61,9 +61,9 @@ pub(super) async fn start(
     let capabilities = providers.capabilities();
     let accounts = providers.accounts.clone();
     let country = context.config.delivery.default_country.clone();
-    let keeper = Arc::new(SettingsKeeper::new(Arc::clone(system), capabilities, country));
+    let keeper = Arc::new(SettingsUpdater::new(Arc::clone(system), capabilities, country));
     definitions.update_before_loading(&keeper);
-    context.jobs.spawn(Job::continuous("settings", &keeper, SettingsKeeper::run).essential());
+    context.jobs.spawn(Job::continuous("settings", &keeper, SettingsUpdater::run).essential());
     let links = Arc::new(Links { system: Arc::clone(system), url: context.config.public.url.clone() });
     let courier = providers.courier(context.clock(), Some(&(Arc::clone(&links) as _)))?;
     let topology = system.watch_topology();
@@ -90,7 +90,7 @@ pub(super) async fn start(
     }));
     let (merge_work, merges) = channel(MERGE_WORK_MAX);
     let budgets = NodeBudgets::new(Arc::clone(system), raft.peers.clone());
-    context.jobs.spawn(Job::continuous("budgets", &budgets, NodeBudgets::keep_returning));
+    context.jobs.spawn(Job::continuous("budgets", &budgets, NodeBudgets::run_returns));
     let world = World {
         budgets: Arc::clone(&budgets),
         merge_work,
@@ -136,7 +136,7 @@ struct World {
     node: NodeId,
     cluster: ClusterId,
     clock: Arc<dyn Clock>,
-    settings: Arc<SettingsKeeper>,
+    settings: Arc<SettingsUpdater>,
     definitions: Arc<DefinitionStore>,
     items: Arc<CatalogItems>,
     links: Arc<dyn UnsubscribeLinks>,
@@ -165,7 +165,7 @@ impl World {
             budgets: Arc::clone(&self.budgets) as _,
             courier: Arc::clone(&self.courier),
             library: self.definitions.library(),
-            settings: self.settings.of_shard(shard.shard),
+            settings: self.settings.for_shard(shard.shard),
             runtime: Handle::current(),
             observer: shard.observer,
             memory: Arc::clone(&self.memory),

@@ -23,10 +23,10 @@ pub(super) async fn open(
     list.start(&raft.groups, &disk.customers).await?;
     let jobs = &context.jobs;
     let state = (Arc::clone(&list), raft.groups.clone(), Arc::clone(&disk.customers));
-    jobs.spawn(Job::continuous("list-members", &state, |(list, groups, records)| list.keep_group(groups, records)));
-    jobs.spawn(Job::continuous("list-writes", &list, SuppressionList::keep_writing).essential());
-    jobs.spawn(Job::continuous("list-freshness", &list, SuppressionList::keep_current).essential());
-    jobs.spawn(Job::continuous("list-lookups", &list, SuppressionList::keep_looking_up).essential());
+    jobs.spawn(Job::continuous("list-members", &state, |(list, groups, records)| list.run_group(groups, records)));
+    jobs.spawn(Job::continuous("list-writes", &list, SuppressionList::run_writer).essential());
+    jobs.spawn(Job::continuous("list-freshness", &list, SuppressionList::run_confirmations).essential());
+    jobs.spawn(Job::continuous("list-lookups", &list, SuppressionList::run_lookups).essential());
     jobs.spawn(Job::continuous("opt-out-migration", &list, SuppressionList::migrate_opt_outs));
     jobs.spawn(Job::continuous("audit-migration", &list, SuppressionList::migrate_audit_log));
     Ok(list)

@@ -8,7 +8,7 @@ use baton_consensus::state_machine::generations::GroupId;
 use baton_control::controller::upgrade;
 use baton_control::system::SystemGroup;
 use baton_control::system::observing::LocalNode;
-use baton_control::system::reconcile::member_of;
+use baton_control::system::reconcile::raft_member;
 use baton_model::format::DataFormat;
 
 use super::Context;
@@ -23,7 +23,7 @@ pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<
     let replica = context.identity.system_replica();
     let beginning = match context.identity.founding {
         Some(_) => ReplicaStartMode::Bootstrap {
-            members: [(replica, member_of(&context.first_node()))].into(),
+            members: [(replica, raft_member(&context.first_node()))].into(),
             first_candidate: replica,
         },
         None => ReplicaStartMode::Join,
@@ -46,6 +46,6 @@ pub(super) async fn open(context: &Context, disk: &Disk, raft: &Raft) -> Result<
     let system = SystemGroup::new(group, context.clock(), context.node(), local);
     system.refresh().await?;
     upgrade::check(&system, DataFormat(context.config.cluster.format_max))?;
-    context.guard.read_from(&system);
+    context.guard.follow_topology(&system);
     Ok(system)
 }

@@ -1,0 +1,253 @@
+//! Validates a set of documents for publishing. Publishes, dry runs and previews all use these checks, so a preview
+//! never shows something that a publish would reject.
+//!
+//! A *fit* is a document that Baton writes itself, with the learned parameters of a model.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use baton_config::check::DAYS_MAX;
+use baton_journey::definitions::Definitions;
+use baton_journey::document::{Document, DocumentKind, overlay};
+use baton_journey::error::DocumentError;
+use baton_journey::parse::parse_all;
+use baton_journey::publish::{
+    check_dates, check_format, check_links, check_migrations, long_message_windows, unseen_names,
+};
+use baton_journey::references::Name;
+use baton_journey::text::Source;
+use baton_journey::text::path::Path;
+use baton_model::diagnostic::DiagnosticCode;
+use baton_model::format::DataFormat;
+use baton_model::ids::DefinitionsVersion;
+use baton_model::kill_switch::KillSwitchScope;
+use baton_model::text_id::JourneyId;
+use baton_ports::errors::{DefinitionsError, DocumentFault};
+use baton_templates::TemplateSet;
+use baton_wire::pb::v1::DocumentFile;
+use jiff::Timestamp;
+use tokio::sync::OwnedMutexGuard;
+
+use super::consequences::{PublishDiff, mistake_warnings};
+use super::deletion::compile_without;
+use super::requests::{ApplyRequest, PublishConsequences};
+use super::states::{self, StateRow};
+use super::template_faults::template_faults;
+use super::template_sources::template_sources;
+use super::{CompiledDocuments, DefinitionStore, fault, invalid, unavailable};
+
+/// A publish request that has passed validation.
+pub(super) struct ValidatedPublish {
+    /// All documents of the resulting version, compiled.
+    pub compiled: CompiledDocuments,
+    /// The version that the publish would create.
+    pub next: DefinitionsVersion,
+    /// The submitted documents that are new or differ from the published ones.
+    pub changed: Vec<Document>,
+    /// The documents to delete.
+    pub deleted: Vec<Name>,
+    /// The number of submitted documents that equal the published ones.
+    pub unchanged: usize,
+    /// The journeys whose enrolments exit.
+    pub exited: BTreeSet<String>,
+    pub states: Vec<StateRow>,
+    pub consequences: PublishConsequences,
+}
+
+impl DefinitionStore {
+    /// Validates a request's files and deletions on top of a published version.
+    pub(super) async fn check(
+        &self,
+        version: DefinitionsVersion,
+        request: &ApplyRequest,
+    ) -> Result<ValidatedPublish, DefinitionsError> {
+        let guard = Arc::new(Arc::clone(&self.checking).lock_owned().await);
+        let next = DefinitionsVersion(self.version().0 + 1);
+        let read = self
+            .run_blocking(move |library, archive| Ok((library.load(version)?.cloned(), archive.documents(version)?)));
+        let (before, base) = read.await.map_err(|error| unavailable(&error))?;
+        let before = &before
+            .ok_or_else(|| DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() })?;
+        let sources: Vec<Source> = request.sources.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+        let mut changes =
+            run_blocking_locked(&guard, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
+        let ignored = if request.is_fit { Vec::new() } else { take_fits(&mut changes) };
+        let mut deleted = self.documents_to_delete(request, (&base, &changes), before).await?;
+        let kept = keep_guardrail_stops(&mut deleted, before).map_err(|errors| invalid(&errors))?;
+        changes.extend(kept.iter().cloned());
+        let (changed, unchanged) = changed_documents(&base, &changes);
+        let mut submitted = changes.clone();
+        let history = self.history_retention().await.map_err(|error| unavailable(&error))?;
+        let names = deleted.clone();
+        let compile = move || compile_without(overlay(base, changes), &names, next, history);
+        let (mut compiled, all_documents) = run_blocking_locked(&guard, compile).await??;
+        let format = self.format().await.map_err(|error| unavailable(&error))?;
+        check_changes(&compiled, before, &all_documents, &changed, format)?;
+
+        let now = self.clock.now();
+        let definitions = Arc::make_mut(&mut compiled.definitions);
+        definitions.deletions = Arc::clone(&before.deletions);
+        definitions.assume_published(before, now);
+        let mut exited: BTreeSet<_> = deleted
+            .iter()
+            .filter(|(kind, _)| request.exit && *kind == DocumentKind::Journey)
+            .map(|(_, id)| id.clone())
+            .collect();
+        if format >= DataFormat::CAMPAIGNS {
+            let cancelled = states::advance(definitions, before, request, &deleted, now);
+            exited.extend(cancelled.iter().filter(|_| !request.let_finish).map(ToString::to_string));
+        }
+        let states = states::rows(before, definitions);
+
+        let mut examined = changed.clone();
+        let requested = all_documents.iter().find(|it| {
+            it.kind == DocumentKind::Journey && request.examined.as_ref().is_some_and(|id| id.as_str() == it.id)
+        });
+        if let Some(journey) = requested {
+            examined = overlay(examined, vec![journey.clone()]);
+            submitted = overlay(submitted, vec![journey.clone()]);
+        }
+        let set = &compiled.definitions;
+        let mut warnings = self.configuration_warnings(&compiled, &all_documents);
+        warnings.extend(ignored);
+        warnings.extend(mistake_warnings(&examined, &all_documents, &compiled, before));
+        warnings.extend(
+            examined.iter().flat_map(|document| long_message_windows(document, set, history)).map(|it| fault(&it)),
+        );
+        warnings.extend(
+            request
+                .received_names
+                .iter()
+                .flat_map(|arrived| unseen_names(&submitted, set, arrived))
+                .map(|it| fault(&it)),
+        );
+        let stops =
+            kept.iter().map(|fit| format!("Fit/{} loses its weights, but keeps what a guardrail has stopped", fit.id));
+        let mut removals: Vec<_> = stops.chain(baton_journey::sync::emptied_lists(before, set)).collect();
+        removals.extend(self.item_warnings(&deleted).await?);
+        warnings.extend(removals.into_iter().map(|text| DocumentFault::general(DiagnosticCode::DataRemoved, text)));
+        let paused = &self.paused_journeys(now);
+        let mut consequences = PublishDiff {
+            before,
+            next: &compiled,
+            all_documents: &all_documents,
+            submitted: &submitted,
+            changed: &changed,
+            paused,
+            now,
+        }
+        .consequences();
+        consequences.warnings.splice(0..0, warnings);
+        Ok(ValidatedPublish { compiled, next, changed, deleted, unchanged, exited, states, consequences })
+    }
+
+    fn paused_journeys(&self, now: Timestamp) -> Vec<JourneyId> {
+        let switches = self.system.kill_switches(now).into_iter();
+        switches
+            .filter_map(|switch| if let KillSwitchScope::Journey(id) = switch.scope { Some(id) } else { None })
+            .collect()
+    }
+}
+
+/// Checks a complete set without a cluster, and returns its documents and warnings. It omits the checks that need the
+/// published documents, the data format or a node's configuration.
+pub fn check_offline(files: &[DocumentFile]) -> Result<(Vec<Document>, Vec<DocumentFault>), Vec<DocumentFault>> {
+    let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
+    let sources: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+    let mut documents = parse_all(&sources).map_err(faults)?;
+    let mut warnings = take_fits(&mut documents);
+    warnings.extend(check_set(&documents)?);
+    Ok((documents, warnings))
+}
+
+/// Like `check_offline`, for documents that are already parsed. Returns the warnings, or else the errors.
+pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentFault>, Vec<DocumentFault>> {
+    let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
+    let history = crate::settings::days(DAYS_MAX);
+    let compiled = DefinitionStore::compile(documents, DefinitionsVersion(1), history)?;
+    let CompiledDocuments { definitions, templates, .. } = &compiled;
+    if !templates.errors().is_empty() {
+        return Err(template_faults(templates.errors(), &[], documents, documents));
+    }
+    check_dates(documents, definitions).map_err(faults)?;
+    check_links(documents, documents, definitions, &|template| templates.prints_link(template)).map_err(faults)?;
+    Ok(mistake_warnings(documents, documents, &compiled, &Definitions::empty()))
+}
+
+/// Runs the checks that apply only to changed documents, because published ones must keep compiling.
+fn check_changes(
+    compiled: &CompiledDocuments,
+    before: &Definitions,
+    all_documents: &[Document],
+    changed: &[Document],
+    format: DataFormat,
+) -> Result<(), DefinitionsError> {
+    let CompiledDocuments { definitions, templates, .. } = compiled;
+    if !templates.errors().is_empty() {
+        let known = TemplateSet::compile(template_sources(before));
+        let faults = template_faults(templates.errors(), known.errors(), all_documents, changed);
+        if !faults.is_empty() {
+            return Err(DefinitionsError::Invalid { faults });
+        }
+    }
+    check_migrations(all_documents, definitions, before)
+        .and_then(|()| check_dates(changed, definitions))
+        .and_then(|()| check_format(changed, definitions, format))
+        .and_then(|()| check_links(all_documents, changed, definitions, &|template| templates.prints_link(template)))
+        .map_err(|errors| invalid(&errors))
+}
+
+/// Runs a job on a blocking thread. The job holds the lock until it ends, even if the call is cancelled.
+async fn run_blocking_locked<T: Send + 'static>(
+    guard: &Arc<OwnedMutexGuard<()>>,
+    job: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, DefinitionsError> {
+    let guard = Arc::clone(guard);
+    let done = tokio::task::spawn_blocking(move || (job(), guard)).await;
+    done.map(|(result, _)| result).map_err(|error| unavailable(&error))
+}
+
+/// Keeps a deletion from restarting A/B variants that a guardrail has stopped. Removes the fits that record such stops
+/// from `deleted`, and returns them without their learned weights.
+fn keep_guardrail_stops(deleted: &mut Vec<Name>, before: &Definitions) -> Result<Vec<Document>, Vec<DocumentError>> {
+    let mut sources = Vec::new();
+    for (_, split) in before.journeys.values().flat_map(|journey| journey.splits()) {
+        if let Some(fit) = split.fit(before).filter(|fit| !split.stops(Some(fit)).is_empty())
+            && let Some(index) =
+                deleted.iter().position(|(kind, id)| *kind == DocumentKind::Fit && id == fit.id.as_str())
+        {
+            deleted.remove(index);
+            sources.push(Source::new("fit.yaml", &fit.without_weights(before.version.0).text()));
+        }
+    }
+    if sources.is_empty() { Ok(Vec::new()) } else { parse_all(&sources) }
+}
+
+/// Removes the fits, and returns a warning for each, because a copy in a user's files is likely to be stale.
+fn take_fits(documents: &mut Vec<Document>) -> Vec<DocumentFault> {
+    let warning = |document: Document| {
+        let message = format!(
+            "Fit/{} is ignored, because Baton writes fits itself: use `baton model restore` to go back to one",
+            document.id
+        );
+        fault(&document.diagnostic(DiagnosticCode::Ignored, &Path::root(), message))
+    };
+    documents.extract_if(.., |document| document.kind == DocumentKind::Fit).map(warning).collect()
+}
+
+/// Returns the ids of the `Source` documents in validated files.
+pub fn source_ids(files: &[DocumentFile]) -> Vec<String> {
+    let files: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+    let documents = parse_all(&files).unwrap_or_default().into_iter();
+    documents.filter(|document| document.kind == DocumentKind::Source).map(|document| document.id).collect()
+}
+
+/// Returns the documents in `changes` that are new or differ from `base`, and the number of the others.
+fn changed_documents(base: &[Document], changes: &[Document]) -> (Vec<Document>, usize) {
+    let same = |change: &Document| {
+        base.iter().any(|old| old.kind == change.kind && old.id == change.id && old.source.text == change.source.text)
+    };
+    let changed: Vec<Document> = changes.iter().filter(|change| !same(change)).cloned().collect();
+    let unchanged = changes.len() - changed.len();
+    (changed, unchanged)
+}

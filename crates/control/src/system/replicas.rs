@@ -1,0 +1,140 @@
+//! Queries about which node has which replica, both now and after all *operations* (replica moves) have ended.
+
+use std::collections::BTreeSet;
+
+use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_placement::layout::{Layout, Place};
+use baton_placement::observed::ObservedState;
+use baton_placement::operation::{Operation, Seat};
+use baton_placement::plan::Plan;
+use baton_storage::records::scrubs::ScrubRun;
+use baton_storage::records::{NodeRestriction, PlacedReplica};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::topology::Topology;
+
+impl Topology {
+    /// Returns a version that grows with every stored change that could alter a rebalancing plan.
+    pub fn placement_version(&self) -> u64 {
+        self.placement.version + self.cluster.as_ref().map_or(0, |cluster| cluster.next_node)
+    }
+
+    /// Returns the layout to plan with. Disk space is reserved for the replicas that are being moved.
+    pub fn observed_layout(&self, mut observed: ObservedState) -> Layout {
+        for operation in
+            self.operations.values().filter(|operation| operation.state.holds_group() && !operation.cancelled)
+        {
+            observed.reserve(operation.to.node, operation.shard);
+        }
+        Layout { observed, ..self.layout() }
+    }
+
+    /// Identifies a plan by its changes and the placement that they start from. It has 40 bits, so that JSON keeps it
+    /// exact.
+    pub fn plan_version(&self, plan: &Plan) -> u64 {
+        let changes = format!("{:?}{:?}", plan.moves, plan.leaders);
+        xxh3_64_with_seed(changes.as_bytes(), self.placement_version()) >> 24
+    }
+
+    /// The nodes and replicas as they will be when all operations have ended.
+    pub fn layout(&self) -> Layout {
+        let nodes = self.nodes.values().map(|node| {
+            let duty = self.duties.get(&node.node).map(|record| record.duty);
+            let takes_replicas = duty != Some(NodeRestriction::Decommissioning);
+            let may_lead = duty.is_none();
+
+            (node.node, Place { zone: node.zone.clone(), capacity: node.capacity, takes_replicas, may_lead })
+        });
+        let shards = self
+            .shards
+            .keys()
+            .map(|shard| (*shard, self.planned_replicas(*shard).into_iter().map(|location| location.node).collect()));
+        let pinned = self.placement.pins.iter().map(|pin| (pin.shard, pin.node)).collect();
+        Layout { nodes: nodes.collect(), shards: shards.collect(), pinned, observed: ObservedState::default() }
+    }
+
+    /// The replicas that a shard will have when its operations have ended, the preferred leader first.
+    pub(super) fn planned_replicas(&self, shard: ShardId) -> Vec<Seat> {
+        let placed = self.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
+        let mut replicas: Vec<Seat> = placed.map(replica_location).collect();
+        let moves =
+            |operation: &&Operation| operation.shard == shard && operation.state.holds_group() && !operation.cancelled;
+        for operation in self.operations.values().filter(moves) {
+            match replicas.iter_mut().find(|location| Some(**location) == operation.from) {
+                Some(location) => *location = operation.to,
+                None => replicas.push(operation.to),
+            }
+            if operation.leads
+                && let Some(index) = replicas.iter().position(|location| *location == operation.to)
+            {
+                replicas.swap(0, index);
+            }
+        }
+        replicas
+    }
+
+    /// Returns the replica of a shard that is being moved to a node, even if that move is being cancelled.
+    pub fn incoming_replica(&self, shard: ShardId, node: NodeId) -> Option<ReplicaId> {
+        let joins = |operation: &&Operation| {
+            operation.shard == shard && operation.to.node == node && operation.state.holds_group()
+        };
+        self.operations.values().find(joins).map(|operation| operation.to.replica)
+    }
+
+    /// Returns the highest id of a replica that was or is being moved to a node, or 0 if there is none.
+    pub fn newest_arrival(&self, node: NodeId) -> ReplicaId {
+        let arrivals = self.operations.values().filter(|operation| operation.to.node == node);
+        arrivals.map(|operation| operation.to.replica).max().unwrap_or(ReplicaId(0))
+    }
+
+    /// Returns whether a node has rewritten its files for `scrub`, which removes erased data from disk. A later move to
+    /// the node invalidates the rewrite, because it may bring deleted rows back.
+    pub fn has_rewritten(&self, node: NodeId, scrub: &ScrubRun) -> bool {
+        scrub.rewritten.get(&node).is_some_and(|newest| *newest >= self.newest_arrival(node))
+    }
+
+    /// Returns whether an active, uncancelled operation is adding this replica to the shard.
+    pub fn is_incoming(&self, shard: ShardId, location: Seat) -> bool {
+        let brings = |operation: &Operation| {
+            operation.shard == shard
+                && operation.to == location
+                && operation.state.holds_group()
+                && !operation.cancelled
+        };
+        self.operations.values().any(brings)
+    }
+
+    /// Returns whether a replica has been permanently removed from a node.
+    pub fn has_left(&self, shard: ShardId, node: NodeId, replica: ReplicaId) -> bool {
+        // A topology that predates the replica's id cannot tell.
+        let known = self.cluster.as_ref().is_some_and(|cluster| replica.0 < cluster.next_replica);
+        known && self.replica_on(shard, node) != Some(replica) && self.incoming_replica(shard, node) != Some(replica)
+    }
+
+    /// Returns those members of a shard's Raft group that have been permanently removed from the shard.
+    pub fn orphans(&self, shard: ShardId, members: impl IntoIterator<Item = (ReplicaId, NodeId)>) -> Vec<ReplicaId> {
+        let orphans = members.into_iter().filter(|(replica, node)| self.has_left(shard, *node, *replica));
+        orphans.map(|(replica, _)| replica).collect()
+    }
+
+    /// Returns whether a shard still has the replicas that it was created with.
+    pub fn has_initial_replicas(&self, shard: ShardId) -> bool {
+        !self.placement.moved.contains(&shard)
+    }
+
+    /// Returns whether a node may lead shards: it is neither in maintenance nor being decommissioned.
+    pub fn may_lead(&self, node: NodeId) -> bool {
+        !self.duties.contains_key(&node)
+    }
+}
+
+/// Returns the smallest number of failure zones that any shard spans.
+pub(super) fn fewest_zones(layout: &Layout) -> usize {
+    let zone = |node: &NodeId| layout.nodes.get(node).map(|entry| entry.zone.as_str());
+    let zones = |nodes: &Vec<NodeId>| nodes.iter().filter_map(zone).collect::<BTreeSet<_>>().len();
+    layout.shards.values().map(zones).min().unwrap_or(0)
+}
+
+pub(super) fn replica_location(placed: &PlacedReplica) -> Seat {
+    Seat { replica: placed.replica, node: placed.node }
+}

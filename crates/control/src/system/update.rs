@@ -1,0 +1,436 @@
+//! Transactions on the topology, the cluster state that the system group replicates. An update is computed from the
+//! stored rows and the latest node statuses, and never calls another node.
+//!
+//! An *operation* adds or moves one replica of a shard. It assigns the new replica to a node when it begins, and
+//! substitutes it for the old one in the shard's record once the Raft membership has changed. Replica ids are never
+//! reused, so an issued id that is no longer assigned is gone permanently. The first replica in a shard's record is its
+//! *preferred leader*.
+
+mod balancing;
+mod join_token;
+mod keyring;
+mod kill_switches;
+pub(crate) mod link_key;
+mod node_lifecycle;
+pub mod rebuilding;
+mod replacing;
+pub mod requests;
+mod settings;
+pub mod splitting;
+
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+
+use baton_model::audit::AuditRecord;
+use baton_model::format::DataFormat;
+use baton_model::ids::{NodeId, ReplicaId, ShardId};
+use baton_placement::layout::Layout;
+use baton_placement::observed::ObservedState;
+use baton_placement::operation::{Operation, OperationId, Seat, State};
+use baton_placement::plan::{Move, Plan, REPLICAS, plan};
+use baton_placement::split::SplitState;
+use baton_ports::errors::ClusterError;
+use baton_shard_protocol::entry::RowWrite;
+use baton_storage::records::{
+    LeaderPin, NodeRestriction, PlacedReplica, audit_write, cluster_write, operation_deletion, operation_write,
+    placement_write, shard_write,
+};
+use jiff::Timestamp;
+
+use self::requests::MoveRequest;
+use super::SystemGroup;
+use super::audit::{AuditedCall, changes};
+use super::replicas::replica_location;
+use super::topology::Topology;
+
+/// The most ended operations that stay listed. Older ones are deleted.
+const ENDED_OPERATIONS_MAX: usize = 500;
+
+impl SystemGroup {
+    /// Runs `decide` on the latest topology, and commits its writes as one batch unless it returns an error. Fails
+    /// unless this node leads the system group.
+    pub async fn update_topology<T: Send>(
+        &self,
+        decide: impl FnOnce(&mut TopologyUpdate) -> Result<T, ClusterError> + Send,
+    ) -> Result<T, ClusterError> {
+        let unavailable = |reason: String| ClusterError::Unavailable { reason };
+        let mut writer = self.writer().await.map_err(|error| unavailable(error.to_string()))?;
+        let topology = self.read_topology().await.map_err(|error| unavailable(error.to_string()))?;
+        let newest = self.audit_entries(None, 1).await.map_err(|error| unavailable(error.to_string()))?;
+        let last_audit_number = newest.first().map_or(0, |entry| entry.number);
+        let observed = self.observed(&topology);
+        let at = self.now();
+        let mut update =
+            TopologyUpdate { topology, observed, writes: Vec::new(), at, last_audit_number, audit_entry: None };
+        let result = decide(&mut update);
+        if result.is_err() {
+            update.discard_writes();
+        }
+        let rows = update.take_rows();
+        if !rows.is_empty() {
+            let version = writer.version();
+            let written = writer.write(rows, version).await.map_err(|error| unavailable(error.to_string()));
+            // Make the change visible to the next call. If this fails, the background task refreshes the topology
+            // later.
+            let _ = self.refresh().await;
+            // A refusal takes precedence over a failure to write its audit entry.
+            return result.and_then(|result| written.map(|()| result));
+        }
+        result
+    }
+
+    /// Like [`SystemGroup::update_topology`], but also audits the call with its changes, or with why it was refused.
+    pub async fn administer<T: Send>(
+        &self,
+        call: AuditedCall,
+        decide: impl FnOnce(&mut TopologyUpdate) -> Result<T, ClusterError> + Send,
+    ) -> Result<T, ClusterError> {
+        self.update_topology(|update| update.administer(call, decide)).await
+    }
+}
+
+/// A transaction on the topology: a working copy, and the row writes that will persist its changes.
+pub struct TopologyUpdate {
+    /// The topology, including the changes made so far.
+    pub topology: Topology,
+    observed: ObservedState,
+    writes: Vec<RowWrite>,
+    at: Timestamp,
+    /// The number of the newest stored audit entry.
+    last_audit_number: u64,
+    audit_entry: Option<AuditRecord>,
+}
+
+impl TopologyUpdate {
+    /// Takes the batch to commit. Any write other than the audit entry also increments the placement version.
+    fn take_rows(&mut self) -> Vec<RowWrite> {
+        let mut rows = std::mem::take(&mut self.writes);
+        if !rows.is_empty() {
+            self.topology.placement.version += 1;
+            rows.push(placement_write(&self.topology.placement));
+        }
+        rows.extend(self.audit_entry.take().as_ref().map(audit_write));
+        rows
+    }
+
+    fn administer<T>(
+        &mut self,
+        call: AuditedCall,
+        decide: impl FnOnce(&mut Self) -> Result<T, ClusterError>,
+    ) -> Result<T, ClusterError> {
+        let before = self.topology.clone();
+        let result = decide(self);
+        let AuditedCall { by, action } = call;
+        let refused = result.as_ref().err().map(ToString::to_string);
+        let changes = if refused.is_some() { Vec::new() } else { changes(&before, &self.topology) };
+        let number = self.last_audit_number + 1;
+        self.audit_entry = Some(AuditRecord { number, at: self.at, by, action, changes, refused });
+        result
+    }
+
+    /// Starts the moves of the rebalancing plan that `version` identifies. A plan that was `shown` to the operator is
+    /// validated instead of recomputed, because the measurements behind it change all the time.
+    pub fn apply_plan(&mut self, version: u64, shown: Option<Plan>, by: &str) -> Result<Vec<Operation>, ClusterError> {
+        let mut layout = self.layout();
+        let plan = shown.unwrap_or_else(|| plan(&layout));
+        let fits = |change: &Move| {
+            let fits = layout.observed.may_take(change.to, change.shard).is_ok();
+            layout.observed.reserve(change.to, change.shard);
+            fits
+        };
+        // Check the largest shards first, because each also needs room for its snapshot.
+        let mut moves = plan.moves.clone();
+        moves.sort_by_cached_key(|change| Reverse(self.observed.shard_bytes(change.shard)));
+        let is_possible = moves.iter().all(fits) && plan.leaders.iter().all(|(_, node)| layout.may_lead(*node));
+        if version != self.topology.plan_version(&plan) || !is_possible {
+            return Err(refused(format!("the cluster has changed since plan {version} was made: create a new plan")));
+        }
+        plan.moves.iter().try_for_each(|change| self.refuse_while_splitting(change.shard))?;
+        self.start_plan(&plan, by)
+    }
+
+    /// Returns the placement as it will be after all operations, with the nodes' current reachability and free space.
+    fn layout(&self) -> Layout {
+        self.topology.observed_layout(self.observed.clone())
+    }
+
+    fn start_plan(&mut self, plan: &Plan, by: &str) -> Result<Vec<Operation>, ClusterError> {
+        let begun = plan.moves.iter().map(|change| Ok(self.begin_operation(*change, by)?.id));
+        let begun = begun.collect::<Result<Vec<OperationId>, ClusterError>>()?;
+        for (shard, node) in &plan.leaders {
+            self.prefer_leader(*shard, *node)?;
+        }
+        Ok(begun.iter().filter_map(|id| self.topology.operations.get(id).cloned()).collect())
+    }
+
+    /// Validates and starts a move that an operator has requested.
+    pub fn begin_move(&mut self, request: &MoveRequest) -> Result<Operation, ClusterError> {
+        let MoveRequest { shard, from, to, by } = request;
+        let layout = self.layout();
+        let Some(nodes) = layout.shards.get(shard) else {
+            return Err(no_such_shard(*shard));
+        };
+        self.refuse_while_splitting(*shard)?;
+        let names = nodes.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        if nodes.contains(to) {
+            return Err(refused(format!("node {to} already has, or is receiving, a replica of shard {shard}")));
+        }
+        match layout.nodes.get(to) {
+            None => return Err(refused(format!("node {to} does not exist"))),
+            Some(target) if !target.takes_replicas => {
+                return Err(refused(format!("node {to} is being decommissioned: recommission it first")));
+            }
+            Some(_) => layout.observed.may_take(*to, *shard).map_err(|error| refused(error.to_string()))?,
+        }
+        match from {
+            Some(from) if !nodes.contains(from) => {
+                return Err(refused(format!("node {from} has no replica of shard {shard} (replica nodes: {names})")));
+            }
+            None if nodes.len() >= REPLICAS => {
+                return Err(refused(format!("shard {shard} has {} replicas: specify which one to move", nodes.len())));
+            }
+            _ => {}
+        }
+        self.begin_operation(Move { shard: *shard, from: *from, to: *to }, by)
+    }
+
+    fn begin_operation(&mut self, change: Move, by: &str) -> Result<Operation, ClusterError> {
+        let Move { shard, from, to } = change;
+        // A repair or a decommission matters more than a split.
+        self.abandon_split(shard, SplitState::may_be_cancelled);
+        self.refuse_while_splitting(shard)?;
+        let seats = self.topology.planned_replicas(shard);
+        let first = seats.first().copied();
+        let from = from.and_then(|from| seats.into_iter().find(|seat| seat.node == from));
+        let replica = self.new_replica_id()?;
+        self.topology.placement.last_operation += 1;
+        let operation = Operation {
+            id: OperationId(self.topology.placement.last_operation),
+            shard,
+            from,
+            to: Seat { replica, node: to },
+            leads: from.is_some() && from == first,
+            state: State::Pending,
+            cancelled: false,
+            target_lost: false,
+            by: by.to_owned(),
+            begun_at: self.at,
+            changed_at: self.at,
+        };
+        self.put_operation(operation.clone());
+        self.prune_operations();
+        Ok(operation)
+    }
+
+    fn new_replica_id(&mut self) -> Result<ReplicaId, ClusterError> {
+        let cluster = self.topology.cluster.as_mut();
+        let cluster = cluster.ok_or_else(|| refused("the cluster is still being initialised".to_owned()))?;
+        cluster.next_replica += 1;
+        self.writes.push(cluster_write(cluster));
+        Ok(ReplicaId(cluster.next_replica - 1))
+    }
+
+    /// Sets a shard's preferred leader for an operator. Refuses a node that is down, in maintenance or being
+    /// decommissioned.
+    pub fn choose_leader(&mut self, shard: ShardId, node: NodeId) -> Result<(), ClusterError> {
+        let layout = self.layout();
+        let may_lead = |node: &NodeId| layout.may_lead(*node);
+        let replicas = layout.shards.get(&shard).map(Vec::as_slice).unwrap_or_default();
+        if replicas.contains(&node) && !may_lead(&node) {
+            let eligible: Vec<String> =
+                replicas.iter().filter(|node| may_lead(node)).map(ToString::to_string).collect();
+            let instead =
+                if eligible.is_empty() { String::new() } else { format!(", or choose node {}", eligible.join(" or ")) };
+            return Err(refused(match self.topology.duties.get(&node).map(|record| record.duty) {
+                Some(NodeRestriction::Maintenance) => format!(
+                    "node {node} cannot lead in maintenance: run `baton cluster maintenance {node} --off`{instead}"
+                ),
+                Some(NodeRestriction::Decommissioning) => format!(
+                    "node {node} cannot lead while decommissioning: run `baton cluster recommission {node}`{instead}"
+                ),
+                None => format!("node {node} is down and cannot lead shard {shard}: bring it back first{instead}"),
+            }));
+        }
+        self.prefer_leader(shard, node)
+    }
+
+    /// Makes a node the preferred leader of a shard. The current leader then transfers leadership to it.
+    pub(crate) fn prefer_leader(&mut self, shard: ShardId, node: NodeId) -> Result<(), ClusterError> {
+        // A replica that is still moving to the node becomes the preferred leader when the move is committed.
+        let is_active = |operation: &&mut Operation| operation.shard == shard && operation.state.holds_group();
+        let mut operations: Vec<_> = self.topology.operations.values_mut().filter(is_active).collect();
+        let is_arriving = operations.iter().any(|operation| operation.to.node == node);
+        for operation in &mut operations {
+            let leads = operation.to.node == node;
+            if operation.leads != leads {
+                operation.leads = leads;
+                self.writes.push(operation_write(operation));
+            }
+        }
+        let record = self.topology.shards.get_mut(&shard);
+        let Some(record) = record else { return Err(refused(format!("shard {shard} does not exist"))) };
+        match record.replicas.iter().position(|placed| placed.node == node) {
+            Some(index) => record.replicas.swap(0, index),
+            None if is_arriving => return Ok(()),
+            None => return Err(refused(format!("node {node} has no replica of shard {shard}"))),
+        }
+        self.writes.push(shard_write(record));
+        Ok(())
+    }
+
+    /// Pins the preferred leader of a shard, so that no plan changes it; `None` gives the choice back to the balancer.
+    pub fn pin(&mut self, shard: ShardId, node: Option<NodeId>) -> Result<(), ClusterError> {
+        let Some(record) = self.topology.shards.get(&shard) else {
+            return Err(refused(format!("shard {shard} does not exist")));
+        };
+        // Rewrite the unchanged row, because `take_rows` writes the placement record, which has the pins, only along
+        // with another row.
+        self.writes.push(shard_write(record));
+        let pins = &mut self.topology.placement.pins;
+        pins.retain(|pin| pin.shard != shard);
+        let Some(node) = node else { return Ok(()) };
+        pins.push(LeaderPin { shard, node });
+        self.choose_leader(shard, node)
+    }
+
+    /// Sets an operation's state. Returns `false` and changes nothing if the stored operation differs from `expected`.
+    pub fn set_operation_state(&mut self, expected: &Operation, state: State) -> bool {
+        if self.topology.operations.get(&expected.id) != Some(expected) {
+            return false;
+        }
+        if state == State::Transferring
+            && let Some(record) = self.topology.shards.get_mut(&expected.shard)
+            && let Some(index) =
+                record.replicas.iter().position(|placed| Some(replica_location(placed)) == expected.from)
+        {
+            // Move the leaving replica to the end, so that leadership does not return to it.
+            let leaves = record.replicas.remove(index);
+            record.replicas.push(leaves);
+            self.writes.push(shard_write(record));
+        }
+        self.put_operation(Operation { state, changed_at: self.at, ..expected.clone() });
+        true
+    }
+
+    /// Substitutes the new replica for the old one after the Raft membership has changed. The old one's data is deleted
+    /// next. Returns `false` if the stored operation differs from `expected`.
+    pub fn commit_move(&mut self, expected: &Operation) -> bool {
+        let state = if expected.from.is_some() { State::Deleting } else { State::Done };
+        if !self.set_operation_state(expected, state) {
+            return false;
+        }
+        if let Some(record) = self.topology.shards.get_mut(&expected.shard) {
+            let new = PlacedReplica { replica: expected.to.replica, node: expected.to.node };
+            match record.replicas.iter_mut().find(|placed| Some(replica_location(placed)) == expected.from) {
+                Some(old) => *old = new,
+                None => record.replicas.push(new),
+            }
+            if expected.leads
+                && let Some(index) = record.replicas.iter().position(|placed| *placed == new)
+            {
+                record.replicas.swap(0, index);
+            }
+            self.writes.push(shard_write(record));
+        }
+        let moved: BTreeSet<ShardId> = self.topology.placement.moved.iter().copied().chain([expected.shard]).collect();
+        self.topology.placement.moved = moved.into_iter().collect();
+        true
+    }
+
+    /// Ends an operation without effect, and restores the preferred leader. Returns `false` if the stored operation
+    /// differs from `expected`.
+    pub(crate) fn abandon_operation(&mut self, expected: &Operation, state: State) -> bool {
+        let is_updated = self.set_operation_state(expected, state);
+        let goes_elsewhere = |other: &Operation| {
+            other.shard == expected.shard
+                && other.from == expected.from
+                && other.state.holds_group()
+                && !other.cancelled
+        };
+        if is_updated
+            && expected.leads
+            && let Some(from) = expected.from
+            && !self.topology.operations.values().any(goes_elsewhere)
+        {
+            // The source node still has its replica, because the move had no effect.
+            let _ = self.prefer_leader(expected.shard, from.node);
+        }
+        is_updated
+    }
+
+    /// Marks an operation as cancelled, so that the controller ends it without effect.
+    pub fn cancel(&mut self, id: OperationId) -> Result<Operation, ClusterError> {
+        let Some(operation) = self.topology.operations.get(&id) else {
+            return Err(refused(format!("operation {id} does not exist")));
+        };
+        let Operation { shard, from, to, state, .. } = operation;
+        if state.is_over() {
+            return Err(refused(format!("operation {id} has already ended: {}", state.as_str())));
+        }
+        if !state.may_be_cancelled() {
+            let back = from.map_or_else(String::new, |from| {
+                format!(", then run `baton cluster move {shard} --from {} --to {}` to undo it", to.node, from.node)
+            });
+            return Err(refused(format!(
+                "cannot cancel operation {id} ({}): the members of shard {shard} have changed or are about to. Let it \
+                 finish{back}",
+                state.as_str()
+            )));
+        }
+        let operation = Operation { cancelled: true, ..operation.clone() };
+        self.put_operation(operation.clone());
+        // Also cancel a later move of the new replica. It has not started, because a shard runs one operation at a
+        // time.
+        let is_after =
+            |next: &&Operation| next.from == Some(operation.to) && !next.cancelled && next.state.may_be_cancelled();
+        let next = self.topology.operations.values().find(is_after).map(|next| next.id);
+        if let Some(next) = next {
+            self.cancel(next)?;
+        }
+        Ok(operation)
+    }
+
+    /// Raises the cluster's data format, provided that the members are still exactly the `polled` nodes, which support
+    /// it.
+    pub(crate) fn raise_format(&mut self, format: DataFormat, polled: &BTreeSet<NodeId>) -> Result<(), ClusterError> {
+        if !self.topology.nodes.keys().eq(polled) {
+            return Err(refused("the cluster's membership has changed".to_owned()));
+        }
+        let Some(cluster) = self.topology.cluster.as_mut().filter(|cluster| cluster.format < format.0) else {
+            return Err(refused(format!("the cluster already uses data format {format}")));
+        };
+        cluster.format = format.0;
+        self.writes.push(cluster_write(cluster));
+        Ok(())
+    }
+
+    /// Discards the pending writes, except for the audit entry.
+    pub fn discard_writes(&mut self) {
+        self.writes.clear();
+    }
+
+    fn put_operation(&mut self, operation: Operation) {
+        self.writes.push(operation_write(&operation));
+        self.topology.operations.insert(operation.id, operation);
+    }
+
+    fn prune_operations(&mut self) {
+        let over = self.topology.operations.values().filter(|operation| operation.state.is_over());
+        let over: Vec<OperationId> = over.map(|operation| operation.id).collect();
+        for id in over.iter().take(over.len().saturating_sub(ENDED_OPERATIONS_MAX)) {
+            self.topology.operations.remove(id);
+            self.writes.push(operation_deletion(*id));
+        }
+    }
+}
+
+fn no_such_shard(shard: ShardId) -> ClusterError {
+    refused(format!("shard {shard} does not exist: `baton cluster status` lists the shards"))
+}
+
+fn refused(reason: String) -> ClusterError {
+    ClusterError::Refused { reason }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,65 @@
+//! Topology updates for kill switches, which pause a journey, a channel or all sending.
+//!
+//! After a restore, a *catch-up* decides the events since the backup as of their own time. It therefore needs to know
+//! which switches were on in the old cluster.
+
+mod catch_up;
+
+use baton_model::kill_switch::{KillSwitch, KillSwitchScope, KillSwitches};
+use baton_model::profile::SendingPause;
+use baton_storage::records::kill_switches_write;
+use jiff::Timestamp;
+
+use super::TopologyUpdate;
+use crate::system::topology::Topology;
+
+impl Topology {
+    /// Returns whether a switch had ended by the time of the restore, and only tells the catch-up what the old cluster
+    /// had paused.
+    pub fn is_backed_up(&self, switch: &KillSwitch) -> bool {
+        let catch_up = self.restoration.and_then(|restoration| restoration.catch_up);
+        catch_up.zip(switch.hold.until).is_some_and(|(catch_up, until)| until <= catch_up.since)
+    }
+}
+
+impl TopologyUpdate {
+    /// Turns the switch for `scope` on, or off if `pause` is `None`. Like the times in a pause, `now` is customer time,
+    /// the time of rules and timers.
+    pub fn set_kill_switch(&mut self, scope: &KillSwitchScope, pause: Option<SendingPause>, now: Timestamp) {
+        let mut switches = self.topology.kill_switches.clone();
+        let backed_up: Vec<_> = switches.on.extract_if(.., |switch| self.topology.is_backed_up(switch)).collect();
+        if switches.set(scope, pause, now) {
+            switches.on.extend(backed_up);
+            self.put_kill_switches(switches);
+        }
+    }
+
+    /// Adds the switches of a backup. A switch that is already on for the same scope takes precedence.
+    pub fn restore_kill_switches(&mut self, backed_up: KillSwitches, now: Timestamp) {
+        for KillSwitch { scope, hold: pause } in &backed_up.on {
+            let is_on_here = self.topology.kill_switches.on.iter().any(|here| here.scope == *scope);
+            if !is_on_here && pause.until.is_none_or(|until| until > now) {
+                self.set_kill_switch(scope, Some(pause.clone()), now);
+            }
+        }
+        // The catch-up must not drop messages that the old cluster had paused, even if the switch has expired or is off
+        // here.
+        let Some(catch_up) = self.topology.catch_up() else { return };
+        let mut switches = self.topology.kill_switches.clone();
+        for mut switch in backed_up.on {
+            let until = switch.hold.until.map_or(catch_up.since, |until| until.min(catch_up.since));
+            switch.hold.until = Some(until);
+            if until > catch_up.backup_at.max(switch.hold.since) && !switches.on.contains(&switch) {
+                switches.on.push(switch);
+            }
+        }
+        self.put_kill_switches(switches);
+    }
+
+    fn put_kill_switches(&mut self, switches: KillSwitches) {
+        if self.topology.kill_switches != switches {
+            self.writes.push(kill_switches_write(&switches));
+            self.topology.kill_switches = switches;
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! Topology updates that record a restore, and begin and finish its catch-up.
+//!
+//! During a *catch-up*, shards store events and send nothing. When the operator finishes it, they decide those events
+//! in time order, and can drop the messages due before `drop_before`. A restore reads a backup or an *archive* (a
+//! continuous backup). A *rehearsal* is a trial restore whose catch-up never finishes.
+
+use baton_model::catch_up::{CatchUpFinish, CatchUpPhase, RestoreState};
+use baton_model::format::DataFormat;
+use baton_model::ids::{ClusterId, DefinitionsVersion};
+use baton_model::kill_switch::{KillSwitchScope, KillSwitches};
+use baton_ports::errors::ClusterError;
+use baton_storage::records::archive::{RestoreSource, restore_source_write};
+use baton_storage::records::restoration_write;
+use jiff::Timestamp;
+
+use crate::system::topology::Topology;
+use crate::system::update::TopologyUpdate;
+
+impl TopologyUpdate {
+    /// Records what is about to be restored.
+    pub fn begin_restore(&mut self, source: RestoreSource) {
+        if self.topology.restore_source != source {
+            self.writes.push(restore_source_write(&source));
+            self.topology.restore_source = source;
+        }
+    }
+
+    /// Finishes the catch-up. After a backup, that turns off the kill switch which began it.
+    pub fn release_restore(&mut self, finish: CatchUpFinish) -> Result<(), ClusterError> {
+        let is_waiting = self.topology.catch_up().is_some();
+        self.finish_catch_up(true, finish)?;
+        if is_waiting && self.topology.restore_source.archive.is_none() {
+            self.set_kill_switch(&KillSwitchScope::Everything, None, finish.at);
+        }
+        Ok(())
+    }
+
+    /// Adopts the lineage (the original cluster's id, from which send ids derive) of a backup whose cluster was itself
+    /// restored. An unfinished catch-up continues too, because the backup contains its stored events.
+    pub fn inherit_restoration(&mut self, backed_up: RestoreState, version: DefinitionsVersion) {
+        if backed_up.unfinished_catch_up().is_some() && self.topology.format() >= Some(DataFormat::ARCHIVES) {
+            // A broadcast of this version may not have reached all customers yet.
+            self.begin_restore(RestoreSource { unadopted_version: version, ..self.topology.restore_source.clone() });
+        }
+        self.put_restoration(RestoreState { catch_up: backed_up.unfinished_catch_up(), ..backed_up });
+    }
+
+    /// Records the restore when its last piece arrives, before the backup's kill switches are added.
+    ///
+    /// A catch-up begins for an archive, for a rehearsal, or if an operator has turned on this cluster's global kill
+    /// switch, even if that has expired during the restore.
+    pub fn end_restore(
+        &mut self,
+        source_cluster: Option<ClusterId>,
+        backup_at: Timestamp,
+        backed_up: &KillSwitches,
+        now: Timestamp,
+    ) {
+        let Topology { cluster: Some(cluster), kill_switches, restoration, restore_source, .. } = &self.topology else {
+            return;
+        };
+        // Ignore the backup's own switch, which is already on if the last piece is retried.
+        let needs_catch_up = restore_source.archive.is_some()
+            || restore_source.is_rehearsal
+            || kill_switches
+                .on
+                .iter()
+                .any(|switch| switch.scope == KillSwitchScope::Everything && !backed_up.on.contains(switch));
+        let known =
+            restoration.unwrap_or(RestoreState { lineage: source_cluster.unwrap_or(cluster.cluster), catch_up: None });
+        let catch_up =
+            known.catch_up.or(needs_catch_up.then_some(CatchUpPhase { backup_at, since: now, finish: None }));
+        self.put_restoration(RestoreState { catch_up, ..known });
+    }
+
+    /// Finishes the catch-up if there is one and `is_finishing` is set. Otherwise refuses a `drop_before`, which would
+    /// have no effect.
+    pub fn finish_catch_up(&mut self, is_finishing: bool, finish: CatchUpFinish) -> Result<(), ClusterError> {
+        let refused = |reason: &str| Err(ClusterError::Refused { reason: reason.to_owned() });
+        let known = self.topology.restoration.filter(|_| is_finishing).and_then(|known| Some((known, known.catch_up?)));
+        match known {
+            _ if finish.drop_before > Some(finish.at) => {
+                refused("drop_before is in the future: specify the time of the failure")
+            }
+            Some(_) if self.topology.restore_source.is_rehearsal => {
+                refused("a rehearsal cannot be released: delete this cluster when you have checked it")
+            }
+            // No kill switch began this catch-up, so merely turning one off must not finish it and send messages again.
+            Some(_) if self.topology.restore_source.archive.is_some() && finish.drop_before.is_none() => Ok(()),
+            Some((known, catch_up @ CatchUpPhase { finish: None, .. })) => {
+                self.put_restoration(RestoreState {
+                    catch_up: Some(CatchUpPhase { finish: Some(finish), ..catch_up }),
+                    ..known
+                });
+                Ok(())
+            }
+            // A retry of the call that finished it.
+            Some((_, CatchUpPhase { finish: Some(before), .. })) if before.drop_before == finish.drop_before => Ok(()),
+            _ if finish.drop_before.is_none() => Ok(()),
+            _ => refused(
+                "drop_before applies only when the kill switch for everything is turned off during the catch-up after \
+                 a restore",
+            ),
+        }
+    }
+
+    fn put_restoration(&mut self, restoration: RestoreState) {
+        if self.topology.format() >= Some(DataFormat::CATCH_UP) && self.topology.restoration != Some(restoration) {
+            self.writes.push(restoration_write(&restoration));
+            self.topology.restoration = Some(restoration);
+        }
+    }
+}

@@ -1,0 +1,262 @@
+//! Topology updates for a node's lifecycle: maintenance, draining, decommissioning and removal. None of them may cost a
+//! Raft group its quorum.
+//!
+//! An operator can restrict a node in two ways. In *maintenance* it keeps its replicas but leads no shards. While it is
+//! being *decommissioned*, its replicas also move away.
+
+use std::collections::BTreeSet;
+
+use baton_model::ids::{NodeId, ShardId};
+use baton_model::plural::counted;
+use baton_placement::observed::{QuorumAtRisk, RaftGroup, is_majority};
+use baton_placement::operation::{Operation, State};
+use baton_placement::plan::{REPLICAS, leaders_instead, plan};
+use baton_ports::errors::ClusterError;
+use baton_rpc::peer::clock::AdvertisedConfig;
+use baton_storage::records::{
+    NodeRestriction, NodeRestrictionRecord, node_deletion, node_restriction_write, node_write,
+};
+
+use super::requests::DrainOutcome;
+use super::{TopologyUpdate, refused};
+use crate::system::replicas::fewest_zones;
+
+impl TopologyUpdate {
+    /// Puts a node into maintenance, so that it can be stopped for a while. Refuses if stopping it would cost a quorum.
+    pub fn begin_maintenance(&mut self, node: NodeId, by: &str, reason: &str) -> Result<(), ClusterError> {
+        if self.duty(node) == Some(NodeRestriction::Decommissioning) {
+            return Err(refused(format!("node {node} is being decommissioned, so it already leads no shards")));
+        }
+        let observed = self.topology.complete_observed(self.observed.clone());
+        observed.may_stop(node).map_err(|risk| refused(describe_quorum_risk(node, &risk)))?;
+        self.set_duty(node, Some(NodeRestriction::Maintenance), by, reason)
+    }
+
+    /// Lets a node lead again. Does nothing if the node came back with a new disk, because it is then replaced by a new
+    /// node.
+    pub fn end_maintenance(&mut self, node: NodeId) -> Result<(), ClusterError> {
+        if self.topology.was_removed(node) || self.is_being_replaced(node) {
+            return Ok(());
+        }
+        if self.duty(node) == Some(NodeRestriction::Decommissioning) {
+            return Err(refused(format!(
+                "node {node} is being decommissioned, not in maintenance: run `baton cluster recommission {node}` to \
+                 return it to service"
+            )));
+        }
+        self.set_duty(node, None, "", "")
+    }
+
+    pub(super) fn duty(&self, node: NodeId) -> Option<NodeRestriction> {
+        self.topology.duties.get(&node).map(|record| record.duty)
+    }
+
+    /// Sets a node's restriction, or clears it with `None`.
+    pub(super) fn set_duty(
+        &mut self,
+        node: NodeId,
+        duty: Option<NodeRestriction>,
+        by: &str,
+        reason: &str,
+    ) -> Result<(), ClusterError> {
+        if !self.topology.nodes.contains_key(&node) {
+            return Err(refused(format!("node {node} does not exist")));
+        }
+        let by = by.to_owned();
+        let reason = reason.to_owned();
+        let record = duty.map(|duty| NodeRestrictionRecord { node, duty, by, reason, since: self.at });
+        self.writes.push(node_restriction_write(node, record.as_ref()));
+        match record {
+            Some(record) => self.topology.duties.insert(node, record),
+            None => self.topology.duties.remove(&node),
+        };
+        Ok(())
+    }
+
+    /// Stores the gRPC address, zone and capacity that a node was restarted with.
+    pub(crate) fn configure_node(&mut self, node: NodeId, configured: AdvertisedConfig) -> Result<(), ClusterError> {
+        let record = self.topology.nodes.get_mut(&node);
+        let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
+        record.grpc_address = configured.grpc_address;
+        record.zone = configured.zone;
+        record.capacity = configured.capacity;
+        self.writes.push(node_write(record));
+        Ok(())
+    }
+
+    /// Stores a peer address that is known to lead to the node.
+    pub(crate) fn change_address(&mut self, node: NodeId, address: &str) -> Result<(), ClusterError> {
+        let record = self.topology.nodes.get_mut(&node);
+        let record = record.ok_or_else(|| refused(format!("node {node} does not exist")))?;
+        address.clone_into(&mut record.peer_address);
+        self.writes.push(node_write(record));
+        Ok(())
+    }
+
+    /// Moves leadership away from a node. This covers the shards whose preferred leader it is, and those in `led`,
+    /// which it may be leading in place of an unreachable node.
+    pub fn drain(&mut self, node: NodeId, led: &BTreeSet<ShardId>) -> Result<DrainOutcome, ClusterError> {
+        if !self.topology.nodes.contains_key(&node) {
+            return Err(refused(format!("node {node} does not exist")));
+        }
+        let mut drained = DrainOutcome::default();
+        let layout = self.layout();
+        // Consider all shards: one whose preferred leader is unreachable would soon pass to this node, which leads the
+        // fewest.
+        let all = layout.shards.keys().copied().collect();
+        for (shard, successor) in leaders_instead(&layout, node, &all) {
+            let is_affected = led.contains(&shard) || layout.shards[&shard].first() == Some(&node);
+            if let Some(leader) = successor {
+                self.prefer_leader(shard, leader)?;
+            }
+            match successor {
+                Some(leader) if is_affected => drained.leaders.push((shard, leader)),
+                None if is_affected => drained.remaining.push(shard),
+                _ => {}
+            }
+        }
+        Ok(drained)
+    }
+
+    /// Starts moving all replicas off a node. Refuses if they do not fit elsewhere, or would span fewer failure zones.
+    pub fn decommission(&mut self, node: NodeId, by: &str, reason: &str) -> Result<Vec<Operation>, ClusterError> {
+        if self.topology.was_removed(node) {
+            return Ok(Vec::new());
+        }
+        let zones = fewest_zones(&self.topology.layout());
+        self.set_duty(node, Some(NodeRestriction::Decommissioning), by, reason)?;
+        self.cancel_where_possible(|operation| operation.to.node == node)?;
+        let layout = self.layout();
+        let plan = plan(&layout);
+        let targets = |shard: ShardId| layout.nodes.keys().map(move |target| (*target, shard));
+        for (target, shard) in plan.stuck.iter().flat_map(|(shard, _)| targets(*shard)) {
+            if layout.nodes[&target].takes_replicas
+                && !plan.after.shards[&shard].contains(&target)
+                && !self.observed.unreachable.contains(&target)
+            {
+                return Err(refused(format!(
+                    "node {target} has too little disk space for the replicas of node {node}: free up space, or add a node first"
+                )));
+            }
+        }
+        if !plan.stuck.is_empty() {
+            let open = layout.nodes.values().filter(|candidate| candidate.takes_replicas).count();
+            let away: BTreeSet<NodeId> =
+                self.observed.unreachable.iter().copied().filter(|away| *away != node).collect();
+            let (away, first) = match away.len() {
+                0 => (String::new(), "Add a node first"),
+                _ => (format!(" {} down,", nodes_with_verb(&away)), "Bring all nodes back, or add a node first"),
+            };
+            return Err(refused(format!(
+                "{} would have nowhere to go: {} would remain,{away} and each shard has up to {REPLICAS} replicas. \
+                 {first}",
+                counted(plan.stuck.len(), "replica"),
+                counted(open, "node")
+            )));
+        }
+        let left = fewest_zones(&plan.after);
+        if left < zones {
+            return Err(refused(format!(
+                "shards would span {} instead of {zones}: add a node in the same failure zone as node {node} first",
+                counted(left, "failure zone")
+            )));
+        }
+        self.start_plan(&plan, by)
+    }
+
+    /// Removes a node that has no replicas left. Succeeds if it is already removed, for example because it was
+    /// replaced.
+    pub fn remove_node(&mut self, node: NodeId) -> Result<(), ClusterError> {
+        if self.topology.was_removed(node) {
+            return Ok(());
+        }
+        if !self.topology.nodes.contains_key(&node) {
+            return Err(refused(format!("node {node} does not exist")));
+        }
+        let here = |shard: &&ShardId| self.topology.replica_on(**shard, node).is_some();
+        let replicas = self.topology.shards.keys().filter(here).count();
+        let leaves = |operation: &&Operation| operation.from.is_some_and(|from| from.node == node);
+        let touches =
+            |operation: &&Operation| operation.state.holds_group() && (operation.to.node == node || leaves(operation));
+        let operations = self.topology.operations.values().filter(touches).count();
+        if replicas + operations > 0 {
+            return Err(refused(format!(
+                "node {node} has {} and {} in progress: decommission it and wait for the moves to finish",
+                counted(replicas, "replica"),
+                counted(operations, "operation")
+            )));
+        }
+        let deleting = self.topology.operations.values().filter(leaves).filter(|left| left.state == State::Deleting);
+        let deleting: Vec<Operation> = deleting.cloned().collect();
+        if !deleting.is_empty() && !self.observed.unreachable.contains(&node) {
+            return Err(refused(format!(
+                "node {node} is still deleting the data of {}: wait for it to finish",
+                counted(deleting.len(), "replica")
+            )));
+        }
+        let voters = self.observed.voters.get(&RaftGroup::System).cloned().unwrap_or_default();
+        let rest: BTreeSet<NodeId> = voters.iter().copied().filter(|voter| *voter != node).collect();
+        let away: BTreeSet<NodeId> = rest.intersection(&self.observed.unreachable).copied().collect();
+        if rest.len() < voters.len() && !is_majority(rest.len() - away.len(), &rest) {
+            return Err(refused(format!(
+                "the system group would lose quorum without the vote of node {node}, because {} down. Bring back or \
+                 remove every node that is down first",
+                nodes_with_verb(&away)
+            )));
+        }
+        // An unreachable node cannot confirm that it has deleted its old replicas, so stop waiting for that.
+        for operation in deleting {
+            self.set_operation_state(&operation, State::Done);
+        }
+        self.set_duty(node, None, "", "")?;
+        self.topology.nodes.remove(&node);
+        self.writes.push(node_deletion(node));
+        Ok(())
+    }
+
+    /// Returns a decommissioned node to service, and cancels the moves off it that can still be cancelled.
+    pub fn recommission(&mut self, node: NodeId, by: &str) -> Result<(), ClusterError> {
+        if self.duty(node) == Some(NodeRestriction::Maintenance) {
+            return Err(refused(format!(
+                "node {node} is in maintenance and keeps its replicas: run `baton cluster maintenance {node} --off` \
+                 to return it to service"
+            )));
+        }
+        self.set_duty(node, None, by, "")?;
+        self.cancel_where_possible(|operation| operation.from.is_some_and(|from| from.node == node)).map(|_| ())
+    }
+
+    /// Cancels the matching operations that can still be cancelled, and returns them.
+    pub(super) fn cancel_where_possible(
+        &mut self,
+        which: impl Fn(&Operation) -> bool,
+    ) -> Result<Vec<Operation>, ClusterError> {
+        let mut cancelled = Vec::new();
+        let should_cancel =
+            |operation: &Operation| !operation.cancelled && operation.state.may_be_cancelled() && which(operation);
+        while let Some(id) = self.topology.operations.values().find(|one| should_cancel(one)).map(|one| one.id) {
+            cancelled.push(self.cancel(id)?);
+        }
+        Ok(cancelled)
+    }
+}
+
+fn describe_quorum_risk(node: NodeId, QuorumAtRisk { groups, absent, behind }: &QuorumAtRisk) -> String {
+    let groups = match groups.iter().filter_map(|group| group.shard()).count() {
+        0 => groups[0].to_string(),
+        shards => counted(shards, "shard"),
+    };
+    let causes = [(absent, "already down or in maintenance"), (behind, "still catching up")];
+    let causes = causes.into_iter().filter(|(nodes, _)| !nodes.is_empty());
+    let causes: Vec<_> = causes.map(|(nodes, state)| format!("{} {state}", nodes_with_verb(nodes))).collect();
+    format!(
+        "{groups} would lose quorum without node {node}, because {}: wait until all nodes are back",
+        causes.join(" and ")
+    )
+}
+
+/// Formats nodes as the start of a sentence: `node 3 is` or `nodes 3, 4 are`.
+pub(super) fn nodes_with_verb(nodes: &BTreeSet<NodeId>) -> String {
+    let names: Vec<String> = nodes.iter().map(ToString::to_string).collect();
+    if names.len() == 1 { format!("node {} is", names[0]) } else { format!("nodes {} are", names.join(", ")) }
+}

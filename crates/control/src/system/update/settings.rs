@@ -1,0 +1,109 @@
+//! Validates and stores changes to cluster-wide settings.
+
+use baton_config::ClusterConfig;
+use baton_config::check::cluster as check;
+use baton_model::erasure::CustomerRetention;
+use baton_model::identity::MergeMode;
+use baton_model::span::CalendarSpan;
+use baton_ports::errors::ClusterError;
+use baton_storage::records::scrubs::scrubs_write;
+use baton_storage::records::{cluster_write, expiry, merges};
+use baton_wire::cause;
+use jiff::Timestamp;
+
+use super::requests::SettingsChange;
+use super::{TopologyUpdate, refused};
+use crate::settings::days;
+
+const ERASE_DAYS_MAX: u32 = 90;
+const RETENTION_DAYS_MAX: u32 = 3_660;
+
+impl TopologyUpdate {
+    /// Changes settings if they are in range. If the retention of events shrinks, `check_documents` must confirm that
+    /// no published rule looks back further.
+    pub fn set_settings(
+        &mut self,
+        change: SettingsChange,
+        check_documents: impl FnOnce(CalendarSpan) -> Result<(), String>,
+    ) -> Result<(), ClusterError> {
+        let Some(cluster) = &mut self.topology.cluster else {
+            return Err(refused("the cluster is still being initialised".to_owned()));
+        };
+        let SettingsChange {
+            fallback_zone,
+            trigger_max_age_hours,
+            dedup_days,
+            history_days,
+            records_days,
+            erase_days,
+            visitor_days,
+            silent_days,
+            merge,
+            merge_blocked_ids,
+        } = change;
+        let settings = ClusterConfig {
+            fallback_zone: fallback_zone.unwrap_or_else(|| cluster.fallback_zone.clone()),
+            trigger_max_age_hours: trigger_max_age_hours.unwrap_or(cluster.trigger_max_age_hours),
+            dedup_days: dedup_days.unwrap_or(cluster.dedup_days),
+            history_days: history_days.unwrap_or(cluster.history_days),
+            records_days: records_days.unwrap_or(cluster.records_days),
+            ..ClusterConfig::default()
+        };
+        check(&ClusterConfig { dedup_days: 1, ..settings.clone() }).map_err(|error| invalid(error.to_string()))?;
+        check(&settings).map_err(|error| ClusterError::Setting {
+            cause: cause::DEDUP_EXCEEDS_HISTORY,
+            reason: error.to_string(),
+        })?;
+        if settings.history_days < cluster.history_days {
+            check_documents(days(settings.history_days))
+                .map_err(|reason| ClusterError::Setting { cause: cause::WINDOW_EXCEEDS_HISTORY, reason })?;
+        }
+        if let Some(days) = erase_days {
+            if !(1..=ERASE_DAYS_MAX).contains(&days) {
+                return Err(invalid(format!("cluster.erase_days is {days}: expected 1 to {ERASE_DAYS_MAX}")));
+            }
+            self.topology.scrubs.erase_days = days;
+            self.writes.push(scrubs_write(&self.topology.scrubs));
+        }
+        if visitor_days.is_some() || silent_days.is_some() {
+            let current = self.topology.retention;
+            self.topology.retention = CustomerRetention {
+                visitor_days: retention_days("visitor_days", visitor_days.unwrap_or(current.visitor_days))?,
+                silent_days: retention_days("silent_days", silent_days.unwrap_or(current.silent_days))?,
+            };
+            self.writes.push(expiry::settings_write(self.topology.retention));
+        }
+        if merge.is_some() || merge_blocked_ids.is_some() {
+            let current = &mut self.topology.merge;
+            current.mode = merge.unwrap_or(current.mode);
+            current.was_never_off &= current.mode != MergeMode::Off;
+            current.blocked_ids = merge_blocked_ids.unwrap_or_else(|| current.blocked_ids.clone());
+            self.writes.push(merges::settings_write(current));
+        }
+        cluster.fallback_zone = settings.fallback_zone;
+        cluster.trigger_max_age_hours = settings.trigger_max_age_hours;
+        cluster.dedup_days = settings.dedup_days;
+        cluster.history_days = settings.history_days;
+        cluster.records_days = settings.records_days;
+        self.writes.push(cluster_write(cluster));
+        Ok(())
+    }
+
+    /// Starts a scrub (the removal of erased data from disk) ahead of schedule. `now` is customer time, in which
+    /// erasure deadlines are measured.
+    pub fn start_scrub(&mut self, now: Timestamp) {
+        self.topology.scrubs.start(now, self.at);
+        self.writes.push(scrubs_write(&self.topology.scrubs));
+    }
+}
+
+fn retention_days(name: &str, days: u32) -> Result<u32, ClusterError> {
+    if days > RETENTION_DAYS_MAX {
+        return Err(invalid(format!("cluster.{name} is {days}: expected 1 to {RETENTION_DAYS_MAX}, or 0 for never")));
+    }
+    Ok(days)
+}
+
+fn invalid(reason: String) -> ClusterError {
+    ClusterError::Setting { cause: cause::INVALID_SETTING, reason }
+}
