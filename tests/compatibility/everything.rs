@@ -33,8 +33,8 @@ use baton_model::send::{
 use baton_model::small_map::SmallMap;
 use baton_model::text_id::{CustomerId, Owner};
 use baton_model::value::{EncodedFields, Fields, Value};
-use baton_placement::balancer::{self, Balancer};
-use baton_placement::operation::{Operation, OperationId, Seat, State};
+use baton_placement::balancer::{self, BalancerSettings};
+use baton_placement::operation::{MoveOperation, MoveState, OperationId, ReplicaLocation};
 use baton_storage::records::{
     ClusterRecord, LeaderPin, NodeRecord, NodeRestriction, NodeRestrictionRecord, PlacedReplica, PlacementRecord,
     PublishedDocument, ShardRecord,
@@ -529,21 +529,21 @@ pub fn shards() -> Vec<ShardRecord> {
 }
 
 /// A replica on its way, and a node that is being left.
-pub fn on_its_way() -> (PlacementRecord, Operation, NodeRestrictionRecord) {
+pub fn on_its_way() -> (PlacementRecord, MoveOperation, NodeRestrictionRecord) {
     let placement = PlacementRecord {
         version: 300,
         last_operation: 7,
         moved: vec![ShardId(0), ShardId(299)],
         pins: vec![LeaderPin { shard: ShardId(1), node: NodeId(2) }],
     };
-    let seat = |replica, node| Seat { replica: ReplicaId(replica), node: NodeId(node) };
-    let operation = Operation {
+    let seat = |replica, node| ReplicaLocation { replica: ReplicaId(replica), node: NodeId(node) };
+    let operation = MoveOperation {
         id: OperationId(7),
         shard: ShardId(299),
         from: Some(seat(7, 1)),
         to: seat(301, 300),
         leads: true,
-        state: State::CatchingUp,
+        state: MoveState::CatchingUp,
         cancelled: false,
         target_lost: false,
         by: "ada".to_owned(),
@@ -560,9 +560,9 @@ pub fn on_its_way() -> (PlacementRecord, Operation, NodeRestrictionRecord) {
 }
 
 /// A balancer that waits, and an entry of the audit log.
-pub fn administered() -> (Balancer, AuditRecord) {
-    let pause = balancer::Pause { by: "ada".to_owned(), reason: "new disks".to_owned(), until: at(63) };
-    let balancer = Balancer {
+pub fn administered() -> (BalancerSettings, AuditRecord) {
+    let pause = balancer::BalancerPause { by: "ada".to_owned(), reason: "new disks".to_owned(), until: at(63) };
+    let balancer = BalancerSettings {
         paused: Some(pause),
         patience_ms: 300_000,
         moves_at_once: 2,

@@ -36,7 +36,7 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::record_store::{Keyspace, KeyspaceName, RecordStore};
-use baton_shard_protocol::entry::{Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{GroupEntry, RowBatch, RowWrite};
 use baton_storage::engine::fjall::FjallStore;
 use baton_storage::{entry, records};
 use jiff::Timestamp;
@@ -495,7 +495,7 @@ fn keys_are_written_and_read_as_ever() {
 
 #[test]
 fn log_entries_are_written_and_read_as_ever() {
-    let batch = Entry::Batch(Batch {
+    let batch = GroupEntry::Batch(RowBatch {
         epoch: baton_model::ids::Epoch(300),
         seq: baton_model::ids::Seq(1),
         definitions_version: DefinitionsVersion(2),

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_journey::template::Texts;
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::channel::{Form, RenderRequest, Variables};
+use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
 use baton_templates::{TemplateSet, TemplateSource};
 use baton_testkit::seeded::Seeded;
 
@@ -76,11 +76,11 @@ fn check(tag: &str) -> Result<(), String> {
     let request = RenderRequest {
         version: DefinitionsVersion(1),
         template: "main".parse().expect("it is an id"),
-        form: Form::Note,
+        form: MessageFormat::Note,
         to: String::new(),
         language: None,
         unsubscribe: None,
-        variables: Variables::default(),
+        variables: TemplateVariables::default(),
     };
     let preview = || TemplateSet::compile([template("main", &source), template("row", "*")]).preview(&request);
     LIMIT.check(tag, preview)?.map(drop).map_err(|error| format!("{tag}: {error}"))

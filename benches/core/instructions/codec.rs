@@ -5,7 +5,7 @@ use baton_customer::CustomerCommand;
 use baton_model::event::EventKind;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
-use baton_shard_protocol::entry::{Batch, Entry};
+use baton_shard_protocol::entry::{GroupEntry, RowBatch};
 use baton_storage::entry;
 use baton_storage::records::{decision_writes, load_customer};
 use baton_wire::event::CustomerEvent;
@@ -41,7 +41,7 @@ pub fn count() {
         || customer.clone(),
         |mut customer| (decision_writes(&mut customer, &decision, DataFormat::NEWEST), customer),
     );
-    let batch = Entry::Batch(Batch {
+    let batch = GroupEntry::Batch(RowBatch {
         epoch: Epoch(1),
         seq: Seq(1),
         definitions_version: DefinitionsVersion(1),

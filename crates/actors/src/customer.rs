@@ -391,7 +391,7 @@ fn render_input_writes(
         None
     };
     let write = |permitted: &DeliveryPermit| {
-        let reads = context.ports.renderer.reads(permitted.version, &permitted.template);
+        let reads = context.ports.renderer.variables_used(permitted.version, &permitted.template);
         let inputs = RenderInputs::from_permit(permitted, &reads, environment.library);
         records::render_inputs_write(customer, permitted.send, Some(&inputs))
     };

@@ -12,8 +12,8 @@ use baton_customer::{CommandResponse, CustomerCommand};
 use baton_model::erasure::Tombstone;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::attempts::HeldAttempt;
-use baton_ports::events::{EventAnswer, IngestEvent, Position, RetryReason, WhenParked};
+use baton_ports::attempts::UnsettledAttempt;
+use baton_ports::events::{DecisionPosition, EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_shard_protocol::entry::RowWrite;
 use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
@@ -115,11 +115,11 @@ impl ShardHandle {
     }
 
     /// Ingests events of this shard's customers. Returns one result per event, once all are applied or rejected.
-    pub async fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> Vec<EventAnswer> {
+    pub async fn ingest(&self, events: Vec<IngestEvent>, parked: ParkedEventPolicy) -> Vec<EventOutcome> {
         let count = events.len();
         let (done, answers) = oneshot::channel();
         match self.submit(IngestCall { events, parked, trace: Trace::current(), done }) {
-            Ok(()) => answers.await.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]),
+            Ok(()) => answers.await.unwrap_or_else(|_| vec![EventOutcome::Unknown; count]),
             Err(reason) => vec![retry(reason); count],
         }
     }
@@ -129,7 +129,7 @@ impl ShardHandle {
         &self,
         customer: CustomerId,
         command: CustomerCommand,
-    ) -> Result<(CommandResponse, Position), CommandError> {
+    ) -> Result<(CommandResponse, DecisionPosition), CommandError> {
         let (done, outcome) = oneshot::channel();
         self.submit(RunCommand { customer, command, trace: Trace::current(), done }).map_err(CommandError::Retry)?;
         match outcome.await {
@@ -193,7 +193,7 @@ impl ShardHandle {
 
     /// Returns this node's unsettled delivery attempts to the leader of `epoch`. If the shard still decides here in an
     /// earlier epoch, it stops. Returns `None` if the shard is too busy to handle the request.
-    pub async fn unsettled_attempts(&self, epoch: Epoch) -> Option<Vec<HeldAttempt>> {
+    pub async fn unsettled_attempts(&self, epoch: Epoch) -> Option<Vec<UnsettledAttempt>> {
         let (done, attempts) = oneshot::channel();
         self.submit_or_wait(ListUnsettledAttempts { epoch, done }).await?;
         attempts.await.ok()

@@ -12,13 +12,13 @@ use baton_model::send::Category;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_ports::attempts::OtherReplicas;
 use baton_ports::budgets::Budgets;
-use baton_ports::channel::Renderer;
+use baton_ports::channel::MessageRenderer;
 use baton_ports::clock::Clock;
-use baton_ports::courier::{Courier, Obstacle};
+use baton_ports::courier::{AdmissionBlocker, Courier};
 use baton_ports::erasure::ErasureIds;
-use baton_ports::items::Items;
+use baton_ports::items::ItemResolver;
 use baton_ports::preferences::UnsubscribeLinks;
-use baton_ports::replica::Replica;
+use baton_ports::replica::ReplicaPort;
 use tokio::sync::{mpsc, oneshot};
 
 use crate::IngestTraffic;
@@ -32,15 +32,15 @@ pub struct ShardPorts {
     /// The cluster; part of every send id.
     pub cluster: ClusterId,
     /// The shard's replica on this node.
-    pub replica: Arc<dyn Replica>,
+    pub replica: Arc<dyn ReplicaPort>,
     /// The shard's replicas on other nodes.
     pub other_replicas: Arc<dyn OtherReplicas>,
     /// Provides customer time (for rules and timers) and machine time (for deadlines and retries).
     pub clock: Arc<dyn Clock>,
     /// Renders message templates.
-    pub renderer: Arc<dyn Renderer>,
+    pub renderer: Arc<dyn MessageRenderer>,
     /// Loads the catalog items and attachments of messages.
-    pub items: Arc<dyn Items>,
+    pub items: Arc<dyn ItemResolver>,
     /// Makes the links by which customers unsubscribe.
     pub links: Arc<dyn UnsubscribeLinks>,
     /// Finds the tombstones of erased customers.
@@ -107,7 +107,7 @@ impl ShardLimit {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WaitingSendGroup {
     /// The provider that the sends wait for, and why. The reason is empty for sends that wait for a retry.
-    pub obstacle: Obstacle,
+    pub obstacle: AdmissionBlocker,
     /// The channel, if the sends wait for capacity at a provider; `None` if they wait for a retry.
     pub channel: Option<ChannelId>,
     /// The category of the sends.

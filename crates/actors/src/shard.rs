@@ -51,7 +51,7 @@ use baton_customer::{CustomerCommand, MergeStep};
 use baton_model::conversation::AgentAction;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::events::{Position, RetryReason};
+use baton_ports::events::{DecisionPosition, RetryReason};
 use baton_ports::replica::ApplyListener;
 use baton_shard_protocol::entry::RowWrite;
 use baton_telemetry::trace::Trace;
@@ -275,8 +275,8 @@ impl ShardActor {
     }
 
     /// Returns the position of batch `seq` in the epoch of `context`.
-    fn position(&self, context: &ShardContext, seq: Seq) -> Position {
-        Position { shard: self.shard, epoch: context.epoch, seq }
+    fn position(&self, context: &ShardContext, seq: Seq) -> DecisionPosition {
+        DecisionPosition { shard: self.shard, epoch: context.epoch, seq }
     }
 }
 

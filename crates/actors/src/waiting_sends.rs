@@ -46,7 +46,7 @@ mod tests {
         let waiting = WaitingSends::default();
         let at = |provider: &str, sends| {
             let obstacle =
-                baton_ports::courier::Obstacle { provider: Some(provider.to_owned()), reason: String::new() };
+                baton_ports::courier::AdmissionBlocker { provider: Some(provider.to_owned()), reason: String::new() };
             WaitingSendGroup {
                 obstacle,
                 channel: None,

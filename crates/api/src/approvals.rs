@@ -10,7 +10,7 @@ use baton_journey::step::recommend::thousandths;
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
 use baton_model::value::EncodedFields;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
@@ -72,14 +72,14 @@ impl ApprovalService {
 
         let choice = (!choice.is_empty()).then(|| ModelChoice { value: choice, confidence: thousandths(confidence) });
         let command = CustomerCommand::Approve { enrolment, approved, by: by.owner()?, reason, choice };
-        let not_found = || RpcError::from(AskError::NotFound { what: "approval", id: enrolment.to_string() });
+        let not_found = || RpcError::from(QueryError::NotFound { what: "approval", id: enrolment.to_string() });
         let known = self.customers.customer(&customer).await?;
         known.sections().enrolments.live.get(&enrolment).and_then(question).ok_or_else(not_found)?;
         match self.customers.command(customer, command).await? {
             CommandResponse::Done => Ok(pb::DecideApprovalResponse {}),
             // Another answer was quicker, or its deadline.
             CommandResponse::Unknown => Err(not_found()),
-            other => Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
+            other => Err(QueryError::internal(format!("unexpected response to the command: {other:?}")).into()),
         }
     }
 }

@@ -16,8 +16,8 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, Seq, ShardId, Slot};
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
-use baton_ports::replica::Replica;
-use baton_ports::routing::Route;
+use baton_ports::replica::ReplicaPort;
+use baton_ports::routing::LeaderRoute;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::fan_out::unknown_as_unreachable;
@@ -25,7 +25,7 @@ use baton_rpc::forward::{Forwarder, PeerError};
 use baton_rpc::method;
 use baton_rpc::request::{self, RequestError, invalid_field};
 use baton_rpc::status::{RpcError, grpc_response};
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::gate::EpochGate;
 use baton_storage::records::archive::RestoreSource;
 use baton_storage::records::resharding::PieceOrigin;
 use baton_wire::pb::admin::v1 as pb;
@@ -86,7 +86,7 @@ struct Piece {
     /// Of which part.
     part: Part,
     /// Where the part stood.
-    as_of: Gate,
+    as_of: EpochGate,
     /// As they were read.
     rows: Bytes,
     /// Who asks.
@@ -136,15 +136,15 @@ impl pb::backup_service_server::BackupService for BackupService {
         grpc_response(async {
             let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX)?;
             match self.route(part(request.get_ref().shard), deadline).await? {
-                Route::Here => {
+                LeaderRoute::Local => {
                     let piece = piece(request.into_inner(), by)?;
                     Ok(deadline.run(Box::pin(self.restore_here(piece))).await??)
                 }
-                Route::Peer(node) => {
+                LeaderRoute::Peer(node) => {
                     let there = method!(BackupServiceClient::restore_piece);
                     Ok(self.forwarder.peer(node).call(deadline, request.into_inner(), there).await?)
                 }
-                Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
+                LeaderRoute::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
             }
         })
         .await
@@ -228,29 +228,29 @@ impl BackupService {
         Err(invalid_field("shard", format!("{shard} does not exist; {advice}")))
     }
 
-    async fn route(&self, part: Part, deadline: CallDeadline) -> Result<Route, RequestError> {
+    async fn route(&self, part: Part, deadline: CallDeadline) -> Result<LeaderRoute, RequestError> {
         if !self.forwarder.may_forward() {
-            return Ok(Route::Here);
+            return Ok(LeaderRoute::Local);
         }
-        let Part::Shard(shard) = part else { return Ok(self.forwarder.routing.system()) };
+        let Part::Shard(shard) = part else { return Ok(self.forwarder.routing.system_leader()) };
         self.check_shard(shard)?;
-        Ok(self.forwarder.wait_for_leader(self.forwarder.routing.shard(shard), shard, deadline).await)
+        Ok(self.forwarder.wait_for_leader(self.forwarder.routing.shard_leader(shard), shard, deadline).await)
     }
 
     async fn read_by(
         &self,
-        route: Route,
+        route: LeaderRoute,
         request: pb::ReadPartRequest,
         deadline: CallDeadline,
     ) -> Result<Pieces, RpcError> {
         match route {
-            Route::Here => Ok(deadline.run(self.read_here(request)).await??),
-            Route::Peer(node) => {
+            LeaderRoute::Local => Ok(deadline.run(self.read_here(request)).await??),
+            LeaderRoute::Peer(node) => {
                 let there = method!(BackupServiceClient::read_part);
                 let read = self.forwarder.peer(node.clone()).call(deadline, request, there).await;
                 Ok(read.map_err(|error| unknown_as_unreachable(&node, error.into()))?.boxed())
             }
-            Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
+            LeaderRoute::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         }
     }
 
@@ -259,15 +259,15 @@ impl BackupService {
         let Part::Shard(shard) = part(request.shard) else {
             return Ok(deadline.run(self.read_here(request)).await??);
         };
-        let holders = self.forwarder.routing.holders(shard);
-        if holders.contains(&self.forwarder.routing.here()) {
+        let holders = self.forwarder.routing.replica_nodes(shard);
+        if holders.contains(&self.forwarder.routing.local_node()) {
             return Ok(deadline.run(self.read_here(request)).await??);
         }
         let there = method!(BackupServiceClient::read_part);
         Ok(self.forwarder.call_any_replica(&holders, deadline, request, there).await?.boxed())
     }
 
-    fn replica(&self, shard: ShardId) -> Result<Arc<dyn Replica>, ClusterError> {
+    fn replica(&self, shard: ShardId) -> Result<Arc<dyn ReplicaPort>, ClusterError> {
         let served = self
             .shards
             .get(shard)
@@ -331,11 +331,11 @@ fn piece(request: pb::RestorePieceRequest, by: &AuditActor) -> Result<Piece, Req
     })
 }
 
-fn as_of_from_pb(as_of: pb::AsOf) -> Result<Gate, RequestError> {
+fn as_of_from_pb(as_of: pb::AsOf) -> Result<EpochGate, RequestError> {
     let pb::AsOf { epoch, seq, definitions_version, at } = as_of;
     let at =
         request::parse_optional_timestamp("as_of.at", at)?.ok_or_else(|| invalid_field("as_of.at", "is required"))?;
     let epoch = Epoch(epoch);
     let definitions_version = DefinitionsVersion(definitions_version);
-    Ok(Gate { epoch, seq: Seq(seq), definitions_version, at })
+    Ok(EpochGate { epoch, seq: Seq(seq), definitions_version, at })
 }

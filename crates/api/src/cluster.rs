@@ -128,7 +128,7 @@ impl pb::cluster_service_server::ClusterService for ClusterService {
     async fn init(&self, request: Request<pb::InitRequest>) -> Result<Response<pb::InitResponse>, Status> {
         let refuse = async {
             parse_init(request)?;
-            Err(MembershipError::Founded { cluster: self.customers.cluster }.into())
+            Err(MembershipError::AlreadyInitialised { cluster: self.customers.cluster }.into())
         };
         grpc_response(refuse).await
     }

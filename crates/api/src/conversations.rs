@@ -8,7 +8,7 @@ mod view;
 
 use baton_model::conversation::AgentAction;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::method;
 use baton_rpc::status::grpc_response;
@@ -84,11 +84,11 @@ impl pb::conversation_service_server::ConversationService for ConversationServic
 }
 
 impl ConversationService {
-    async fn view(&self, id: &CustomerId) -> Result<view::ConversationView, AskError> {
+    async fn view(&self, id: &CustomerId) -> Result<view::ConversationView, QueryError> {
         view::ConversationView::of(&self.messages.customers.customer(id).await?).ok_or_else(|| no_conversation(id))
     }
 }
 
-fn no_conversation(customer: &CustomerId) -> AskError {
-    AskError::NotFound { what: "conversation", id: customer.to_string() }
+fn no_conversation(customer: &CustomerId) -> QueryError {
+    QueryError::NotFound { what: "conversation", id: customer.to_string() }
 }

@@ -1,11 +1,12 @@
 //! The copies, custom headers and attachments of an email, to and from protobuf.
 
-use baton_ports::channel::{Attachment, Extras};
+use baton_ports::channel::{EmailAttachment, EmailExtras};
 use baton_wire::pb::v1 as pb;
 
-pub(crate) fn to_pb(extras: Extras) -> Option<pb::EmailExtras> {
-    let Extras { cc, bcc, headers, attachments } = Some(extras).filter(|extras| *extras != Extras::default())?;
-    let file = |Attachment { name, url, provider, .. }| pb::EmailAttachment { name, url, provider };
+pub(crate) fn to_pb(extras: EmailExtras) -> Option<pb::EmailExtras> {
+    let EmailExtras { cc, bcc, headers, attachments } =
+        Some(extras).filter(|extras| *extras != EmailExtras::default())?;
+    let file = |EmailAttachment { name, url, provider, .. }| pb::EmailAttachment { name, url, provider };
     Some(pb::EmailExtras {
         cc,
         bcc,
@@ -15,12 +16,16 @@ pub(crate) fn to_pb(extras: Extras) -> Option<pb::EmailExtras> {
 }
 
 /// Without the copies, because a test goes to one address only.
-pub(crate) fn for_test(pb::EmailExtras { headers, attachments, .. }: pb::EmailExtras) -> Extras {
-    let file =
-        |pb::EmailAttachment { name, url, provider }| Attachment { name, url, provider, ..Attachment::default() };
-    Extras {
+pub(crate) fn for_test(pb::EmailExtras { headers, attachments, .. }: pb::EmailExtras) -> EmailExtras {
+    let file = |pb::EmailAttachment { name, url, provider }| EmailAttachment {
+        name,
+        url,
+        provider,
+        ..EmailAttachment::default()
+    };
+    EmailExtras {
         headers: headers.into_iter().collect(),
         attachments: attachments.into_iter().map(file).collect(),
-        ..Extras::default()
+        ..EmailExtras::default()
     }
 }

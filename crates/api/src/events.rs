@@ -20,7 +20,7 @@ use baton_model::ids::ShardId;
 use baton_model::redaction::SignedLinks;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
-use baton_ports::events::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_rpc::forward::Forwarder;
 use baton_telemetry::{Bound, Metrics};
@@ -69,21 +69,21 @@ pub(crate) struct LocalEvents {
     pub(crate) embeddings: Arc<Embeddings>,
 }
 
-impl Events for LocalEvents {
+impl EventIngester for LocalEvents {
     fn has_visitors(&self) -> bool {
         self.customers.system.topology().merge.mode != MergeMode::Off
     }
 
-    fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>> {
+    fn ingest(&self, events: Vec<IngestEvent>, parked: ParkedEventPolicy) -> BoxFuture<'_, Vec<EventOutcome>> {
         let count = events.len();
         if self.readiness.disk_is_low() {
             self.metrics.refusal(Bound::DiskSpace);
-            let refused = EventAnswer::Retry { reason: RetryReason::DiskFull, after: DISK_FULL_AFTER };
+            let refused = EventOutcome::Retry { reason: RetryReason::DiskFull, after: DISK_FULL_AFTER };
             return futures::future::ready(vec![refused; count]).boxed();
         }
         // They would not be archived, and would prevent a restore.
         if self.has_archive && self.customers.system.group().gate().definitions_version.0 == 0 {
-            let refused = EventAnswer::Retry { reason: RetryReason::NoDocuments, after: Duration::from_secs(1) };
+            let refused = EventOutcome::Retry { reason: RetryReason::NoDocuments, after: Duration::from_secs(1) };
             return futures::future::ready(vec![refused; count]).boxed();
         }
         let embedded = self.customers_to_embed(&events);
@@ -111,7 +111,7 @@ impl Events for LocalEvents {
         let ingest = async move {
             let answered =
                 join_all(parts.into_iter().map(|((shard, _), part)| self.ingest_part(shard, part, parked))).await;
-            let mut answers = vec![EventAnswer::Unknown; count];
+            let mut answers = vec![EventOutcome::Unknown; count];
             for (place, answer) in answered.into_iter().flatten() {
                 answers[place] = answer;
             }
@@ -122,10 +122,10 @@ impl Events for LocalEvents {
 }
 
 impl LocalEvents {
-    async fn ingest_part(&self, shard: ShardId, part: Part, parked: WhenParked) -> Vec<(usize, EventAnswer)> {
+    async fn ingest_part(&self, shard: ShardId, part: Part, parked: ParkedEventPolicy) -> Vec<(usize, EventOutcome)> {
         let Part { mut places, mut events, is_embedded } = part;
         let Some(served) = self.shards.get(shard) else {
-            let refused = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
+            let refused = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
             return places.into_iter().map(|place| (place, refused.clone())).collect();
         };
         let refusals = self
@@ -155,11 +155,12 @@ impl LocalEvents {
         let watched = self.list.relevant_events(&events);
         let names: Vec<_> = events.iter().map(|one| names_of(&one.event)).collect();
         let mut answers = served.handle.ingest(events, parked).await;
-        let accepted = names.into_iter().zip(&answers).filter(|(_, answer)| matches!(answer, EventAnswer::Accepted(_)));
+        let accepted =
+            names.into_iter().zip(&answers).filter(|(_, answer)| matches!(answer, EventOutcome::Accepted(_)));
         self.names.count(shard, accepted.map(|(names, _)| names), self.customers.clock.now());
         self.list.follow_up(&served.replica, watched, &mut answers).await;
         for Odd { index, customer, warnings } in odd {
-            if let Some(EventAnswer::Accepted(taken)) = answers.get_mut(index) {
+            if let Some(EventOutcome::Accepted(taken)) = answers.get_mut(index) {
                 taken.warnings.extend(warnings);
                 for warning in &taken.warnings {
                     self.warnings.note(warning, Some(&customer));

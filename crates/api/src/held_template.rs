@@ -1,12 +1,12 @@
 //! A template that a provider holds: `HeldTemplate` ⇄ `baton.v1.HeldTemplate`.
 
-use baton_ports::channel::HeldTemplate;
+use baton_ports::channel::HostedTemplate;
 use baton_wire::pb::v1 as pb;
 
-pub(crate) fn to_pb(HeldTemplate { name, language, parameters }: HeldTemplate) -> pb::HeldTemplate {
+pub(crate) fn to_pb(HostedTemplate { name, language, parameters }: HostedTemplate) -> pb::HeldTemplate {
     pb::HeldTemplate { name, language, parameters }
 }
 
-pub(crate) fn from_pb(pb::HeldTemplate { name, language, parameters }: pb::HeldTemplate) -> HeldTemplate {
-    HeldTemplate { name, language, parameters }
+pub(crate) fn from_pb(pb::HeldTemplate { name, language, parameters }: pb::HeldTemplate) -> HostedTemplate {
+    HostedTemplate { name, language, parameters }
 }

@@ -14,8 +14,8 @@ use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::CustomerId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
-use baton_ports::errors::AskError;
-use baton_ports::events::{EventAnswer, Events, IngestEvent, WhenParked};
+use baton_ports::errors::QueryError;
+use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_customer_id};
@@ -126,7 +126,7 @@ impl pb::inbox_service_server::InboxService for InboxService {
             let Some(primary) = reply.as_ref().err().and_then(merged_into) else { return reply };
             customer = primary;
         }
-        Err(RpcError::from(AskError::Merging).into())
+        Err(RpcError::from(QueryError::Merging).into())
     }
 }
 
@@ -137,7 +137,7 @@ impl InboxService {
         customer: CustomerId,
         has_links: bool,
         mut acts: Vec<(SendId, InboxAct)>,
-    ) -> Result<Vec<Filed>, AskError> {
+    ) -> Result<Vec<Filed>, QueryError> {
         let before = self.filed(&customer, has_links).await?;
         let is_news = |send: &OutboundMessage, act| status(act).is_none_or(|status| send.reached_at(status).is_none());
         acts.retain(|(id, act)| before.iter().any(|(send, ..)| send.id == *id && is_news(send, *act)));
@@ -153,7 +153,7 @@ impl InboxService {
     }
 
     /// A key from before an erasure does not open the inbox of a customer who has the same id afterwards.
-    async fn is_erased_since(&self, customer: &CustomerId, issued_at: Option<Timestamp>) -> Result<bool, AskError> {
+    async fn is_erased_since(&self, customer: &CustomerId, issued_at: Option<Timestamp>) -> Result<bool, QueryError> {
         let Some((issued_at, id)) =
             issued_at.zip(self.events.list.hasher().ok().map(|hasher| hasher.erasure_id(customer)))
         else {
@@ -164,11 +164,11 @@ impl InboxService {
         Ok(tombstone.is_some_and(|tombstone| tombstone.erased_at > issued_at))
     }
 
-    async fn filed(&self, customer: &CustomerId, has_links: bool) -> Result<Vec<Filed>, AskError> {
+    async fn filed(&self, customer: &CustomerId, has_links: bool) -> Result<Vec<Filed>, QueryError> {
         let known = match self.customers.customer(customer).await {
-            Err(AskError::NotFound { .. }) => return Ok(Vec::new()),
+            Err(QueryError::NotFound { .. }) => return Ok(Vec::new()),
             // Somebody else may be using that browser.
-            Err(AskError::Merged { .. }) if customer.is_visitor() => return Ok(Vec::new()),
+            Err(QueryError::Merged { .. }) if customer.is_visitor() => return Ok(Vec::new()),
             known => known?,
         };
         let mut filed = known.sections().ledger.inbox();
@@ -186,7 +186,7 @@ impl InboxService {
         Ok(filed)
     }
 
-    async fn act(&self, customer: CustomerId, send: SendId, act: InboxAct) -> Result<(), AskError> {
+    async fn act(&self, customer: CustomerId, send: SendId, act: InboxAct) -> Result<(), QueryError> {
         if let Some(status) = status(act) {
             let at = self.clock.now();
             let detail = String::new();
@@ -195,10 +195,14 @@ impl InboxService {
                 .done(customer, CustomerCommand::Report { send, status, at, detail, attempted: true })
                 .await;
         }
-        match self.events.ingest(vec![IngestEvent { customer, event: dismissal(send) }], WhenParked::Retry).await.pop()
+        match self
+            .events
+            .ingest(vec![IngestEvent { customer, event: dismissal(send) }], ParkedEventPolicy::Retry)
+            .await
+            .pop()
         {
-            Some(EventAnswer::Accepted(_) | EventAnswer::Duplicate) => Ok(()),
-            _ => Err(AskError::Unknown),
+            Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate) => Ok(()),
+            _ => Err(QueryError::Unknown),
         }
     }
 }

@@ -21,7 +21,7 @@ use baton_model::access::{AccessError, Role};
 use baton_model::format::DataFormat;
 use baton_model::text_id::{CorrelationKey, CustomerId, JourneyId};
 use baton_ports::clock::Clock;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, SCAN_TIMEOUT_MAX};
 use baton_rpc::forward::Forwarder;
@@ -137,7 +137,7 @@ impl JourneyService {
                 CommandResponse::Ended(enrolments) => enrolments,
                 CommandResponse::Unknown => Vec::new(),
                 other => {
-                    return Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into());
+                    return Err(QueryError::internal(format!("unexpected response to the command: {other:?}")).into());
                 }
             };
         Ok(pb::EndJourneyResponse { enrolments: ended.iter().map(ToString::to_string).collect() })

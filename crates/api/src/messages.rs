@@ -31,7 +31,7 @@ use baton_model::ids::SendId;
 use baton_model::send::OutboundMessage as SendRecord;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
@@ -198,7 +198,7 @@ impl pb::message_service_server::MessageService for MessageService {
 
 impl MessageService {
     /// Whether the end of an attempt is on record that got as far as a provider.
-    async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, AskError> {
+    async fn is_attempt_known(&self, customer: &CustomerId, send: SendRecord) -> Result<bool, QueryError> {
         let id = customer.clone();
         let attempts = self.customers.read(customer, move |records| attempts(records, &id, [&send])).await?;
         let reached = |attempt: &AttemptSummary| {

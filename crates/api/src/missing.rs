@@ -4,21 +4,21 @@ use baton_jobs::unknown;
 use baton_journey::library::Library;
 use baton_model::ids::SendId;
 use baton_model::text_id::{JourneyId, SegmentId};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 
-pub(crate) fn no_journey(library: &Library, journey: &JourneyId) -> AskError {
+pub(crate) fn no_journey(library: &Library, journey: &JourneyId) -> QueryError {
     if library.current().deletions.deleted.contains_key(journey) {
-        return AskError::Deleted { what: "journey", id: journey.to_string() };
+        return QueryError::Deleted { what: "journey", id: journey.to_string() };
     }
     let known: Vec<&str> = library.current().journeys.keys().map(JourneyId::as_str).collect();
     unknown("journey", journey.as_str(), &known)
 }
 
-pub(crate) fn no_message(send: SendId) -> AskError {
-    AskError::NotFound { what: "message", id: send.to_string() }
+pub(crate) fn no_message(send: SendId) -> QueryError {
+    QueryError::NotFound { what: "message", id: send.to_string() }
 }
 
-pub(crate) fn check_segment(library: &Library, segment: &SegmentId) -> Result<(), AskError> {
+pub(crate) fn check_segment(library: &Library, segment: &SegmentId) -> Result<(), QueryError> {
     let known: Vec<&str> = library.current().segments.iter().map(|segment| segment.id.as_str()).collect();
     if known.contains(&segment.as_str()) { Ok(()) } else { Err(unknown("segment", segment.as_str(), &known)) }
 }

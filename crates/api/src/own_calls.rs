@@ -14,7 +14,7 @@ use baton_model::address::LookupAddress;
 use baton_model::profile::{FormerAddress, StatedFact, Subscription};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_model::value::Fields;
-use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::events::event_result;
 use baton_rpc::events::router::EventRouter;
@@ -102,9 +102,9 @@ impl OwnCalls {
     pub fn ingest(
         &self,
         events: Vec<IngestEvent>,
-        parked: WhenParked,
+        parked: ParkedEventPolicy,
         within: Duration,
-    ) -> BoxFuture<'_, Vec<EventAnswer>> {
+    ) -> BoxFuture<'_, Vec<EventOutcome>> {
         let ingest = async move {
             let answers = self.events.ingest(events, parked, CallDeadline::after(within)).await.results;
             event_result::record_metrics(&*self.observer, &answers);
@@ -136,7 +136,7 @@ impl OwnCalls {
     }
 
     /// Counts the answer to an event that went to no shard.
-    pub fn count(&self, answer: &EventAnswer) {
+    pub fn count(&self, answer: &EventOutcome) {
         event_result::record_metrics(&*self.observer, std::slice::from_ref(answer));
     }
 

@@ -99,7 +99,7 @@ impl pb::peer_service_server::PeerService for PeerService {
             format: self.format.0,
             configured: Some(pb::Configured { grpc_address, zone, capacity }),
             removed: caller.is_some_and(|caller| self.leadership.system.topology().was_removed(caller)),
-            node: self.forwarder.routing.here().node.0,
+            node: self.forwarder.routing.local_node().node.0,
             cannot_reach_caller: caller.is_some_and(|caller| self.cannot_reach(caller)),
         }))
     }

@@ -5,7 +5,7 @@ use baton_customer::replay::{RecordedHistory, ReplayDocuments, replay};
 use baton_model::decision::DecisionRecord;
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_storage::records::{has_customer, inputs};
 use baton_worker::customers::{LocalCustomers, no_customer};
 use jiff::Timestamp;
@@ -21,7 +21,7 @@ pub(crate) struct Replayed {
 }
 
 /// Everything that is kept of what happened to a customer.
-pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) -> Result<RecordedHistory, AskError> {
+pub(crate) async fn recorded(customers: &LocalCustomers, customer: &CustomerId) -> Result<RecordedHistory, QueryError> {
     let id = customer.clone();
     let read = customers.read(customer, move |records| {
         if has_customer(records, &id)? { inputs(records, &id, u64::MAX, usize::MAX) } else { Ok(Vec::new()) }
@@ -39,12 +39,12 @@ pub(crate) async fn replayed(
     recorded: RecordedHistory,
     documents: ReplayDocuments,
     until: Timestamp,
-) -> Result<Replayed, AskError> {
+) -> Result<Replayed, QueryError> {
     let begins_late = recorded.inputs.first().is_some_and(|first| first.number > InputNumber(1));
     let settings = without_holds(customers.settings());
     let cluster = customers.cluster;
     let records = blocking(move || replay(recorded, documents, cluster, &settings, until)).await?;
-    let records = records.map_err(|error| AskError::Invalid { field: "until", message: error.to_string() })?;
+    let records = records.map_err(|error| QueryError::Invalid { field: "until", message: error.to_string() })?;
     Ok(Replayed { records, begins_late })
 }
 
@@ -53,7 +53,7 @@ pub(crate) async fn decided_until(
     customers: &LocalCustomers,
     customer: &CustomerId,
     until: Timestamp,
-) -> Result<Replayed, AskError> {
+) -> Result<Replayed, QueryError> {
     let recorded = recorded(customers, customer).await?;
     replayed(customers, recorded, ReplayDocuments::Original(customers.definitions.newest()), until).await
 }

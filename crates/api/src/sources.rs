@@ -15,7 +15,7 @@ use baton_jobs::unknown;
 use baton_journey::definitions::Definitions;
 use baton_model::text_id::SourceId;
 use baton_ports::clock::Clock;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::Forwarder;
 use baton_rpc::method;
@@ -76,7 +76,7 @@ impl pb::source_service_server::SourceService for SourceService {
     }
 }
 
-fn named<'a>(definitions: &'a Definitions, id: &SourceId) -> Result<&'a Arc<Source>, AskError> {
+fn named<'a>(definitions: &'a Definitions, id: &SourceId) -> Result<&'a Arc<Source>, QueryError> {
     definitions.event_sources.get(id).ok_or_else(|| {
         let known: Vec<&str> = definitions.event_sources.keys().map(SourceId::as_str).collect();
         unknown("source", id.as_str(), &known)

@@ -9,7 +9,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use baton_model::source::RecordStamp;
-use baton_ports::broker::{Broker, BrokerError, Connection, Partition, Reading};
+use baton_ports::broker::{Broker, BrokerConnection, BrokerError, BrokerPartition, ReaderSpec};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use rdkafka::ClientConfig;
@@ -30,7 +30,7 @@ pub(crate) struct Kafka {
 
 impl Kafka {
     /// Fails if librdkafka does not take the settings.
-    pub(crate) fn new(connection: &Connection) -> Result<Self, BrokerError> {
+    pub(crate) fn new(connection: &BrokerConnection) -> Result<Self, BrokerError> {
         let config = client::config(connection);
         config.create_native_config().map_err(|error| client::refused(&error))?;
         Ok(Self { config, group: connection.group.clone(), asker: Arc::default() })
@@ -72,7 +72,7 @@ impl Broker for Kafka {
         })
     }
 
-    fn extent(&self, topic: &str, partition: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>> {
+    fn offset_range(&self, topic: &str, partition: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>> {
         self.ask(topic, move |client, topic| {
             let (low, high) = client.consumer.fetch_watermarks(topic, partition.cast_signed(), ANSWER_MAX)?;
             let known = u64::try_from(low).ok().zip(u64::try_from(high).ok());
@@ -96,9 +96,9 @@ impl Broker for Kafka {
         })
     }
 
-    fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>> {
+    fn open(&self, reading: ReaderSpec) -> BoxFuture<'_, Result<Box<dyn BrokerPartition>, BrokerError>> {
         let mut config = self.config.clone();
-        config.set("group.id", &self.group).set("client.id", reading.reader());
+        config.set("group.id", &self.group).set("client.id", reading.reader_name());
         futures::future::ready(partition::open(config, reading)).boxed()
     }
 }

@@ -1,7 +1,7 @@
 //! Clients for the message brokers that sources read from: Kafka and NATS `JetStream`.
 //!
-//! [`kafka()`] and [`nats()`] turn a [`Connection`] into an implementation of the [`Broker`] port, which connects on
-//! first use. Kafka support uses librdkafka and requires the `kafka` feature.
+//! [`kafka()`] and [`nats()`] turn a [`BrokerConnection`] into an implementation of the [`Broker`] port, which connects
+//! on first use. Kafka support uses librdkafka and requires the `kafka` feature.
 //!
 //! Of Baton's crates, this one may depend only on `baton-model` and `baton-ports`. Only `baton-node` depends on it, so
 //! enabling the feature rebuilds little.
@@ -13,7 +13,7 @@ mod nats;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::broker::{Broker, BrokerError, Connection};
+use baton_ports::broker::{Broker, BrokerConnection, BrokerError};
 
 /// How long a broker may take to respond.
 const ANSWER_MAX: Duration = Duration::from_secs(5);
@@ -22,7 +22,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(5);
 const FETCH_WAIT: Duration = Duration::from_millis(200);
 
 /// A Kafka cluster; an error if this program was built without it.
-pub fn kafka(connection: &Connection) -> Result<Arc<dyn Broker>, BrokerError> {
+pub fn kafka(connection: &BrokerConnection) -> Result<Arc<dyn Broker>, BrokerError> {
     #[cfg(feature = "kafka")]
     return kafka::Kafka::new(connection).map(|kafka| Arc::new(kafka) as _);
     #[cfg(not(feature = "kafka"))]
@@ -33,6 +33,6 @@ pub fn kafka(connection: &Connection) -> Result<Arc<dyn Broker>, BrokerError> {
 }
 
 /// A NATS cluster.
-pub fn nats(connection: Connection) -> Arc<dyn Broker> {
+pub fn nats(connection: BrokerConnection) -> Arc<dyn Broker> {
     Arc::new(nats::Nats::new(connection))
 }

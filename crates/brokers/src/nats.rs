@@ -22,7 +22,9 @@ use async_nats::jetstream::{self, ErrorCode};
 use async_nats::{Client, ConnectOptions};
 use baton_model::source::RecordStamp;
 use baton_model::text_id::SourceId;
-use baton_ports::broker::{Broker, BrokerError, Connection, FETCH_RECORDS_MAX, Login, Partition, Reading};
+use baton_ports::broker::{
+    Broker, BrokerConnection, BrokerError, BrokerLogin, BrokerPartition, FETCH_RECORDS_MAX, ReaderSpec,
+};
 use consumers::Consumers;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -48,7 +50,7 @@ const HEARTBEAT: Duration = Duration::from_secs(5);
 
 /// One cluster.
 pub(crate) struct Nats {
-    connection: Connection,
+    connection: BrokerConnection,
     /// For questions about streams. Once it was connected it connects again by itself.
     client: OnceCell<Client>,
 
@@ -56,23 +58,23 @@ pub(crate) struct Nats {
 }
 
 impl Nats {
-    pub(crate) fn new(connection: Connection) -> Self {
+    pub(crate) fn new(connection: BrokerConnection) -> Self {
         Self { connection, client: OnceCell::new(), losses: Mutex::default() }
     }
 
     async fn connect(&self) -> Result<Client, BrokerError> {
-        let Connection { servers, tls, login, .. } = self.connection.clone();
+        let BrokerConnection { servers, tls, login, .. } = self.connection.clone();
         let options = ConnectOptions::new().name("baton").connection_timeout(ANSWER_MAX).require_tls(tls.is_some());
         let mut options = match login {
-            Login::Anonymous => options,
-            Login::Password { user, password, .. } => options.user_and_password(user, password),
-            Login::Token(token) => options.token(token),
-            Login::Credentials(file) => {
+            BrokerLogin::Anonymous => options,
+            BrokerLogin::Password { user, password, .. } => options.user_and_password(user, password),
+            BrokerLogin::Token(token) => options.token(token),
+            BrokerLogin::Credentials(file) => {
                 options.credentials_file(&file).await.map_err(|error| failed(file.display(), error))?
             }
         };
         let tls = tls.unwrap_or_default();
-        if let Some(authority) = tls.authority {
+        if let Some(authority) = tls.ca_file {
             options = options.add_root_certificates(authority);
         }
         if let Some((certificate, key)) = tls.identity {
@@ -86,7 +88,7 @@ impl Nats {
         get_stream(self.client.get_or_try_init(|| self.connect()).await?, name).await
     }
 
-    async fn begin(&self, reading: Reading) -> Result<Box<dyn Partition>, BrokerError> {
+    async fn begin(&self, reading: ReaderSpec) -> Result<Box<dyn BrokerPartition>, BrokerError> {
         let client = self.connect().await?;
         let stream = get_stream(&client, &reading.topic).await?;
         // A work queue has one consumer, which begins at its oldest message. Other streams may forget what no consumer waits for.
@@ -104,7 +106,7 @@ impl Nats {
         let unique: String = client.new_inbox().chars().rev().take_while(char::is_ascii_alphanumeric).take(8).collect();
         let from = DeliverPolicy::ByStartSequence { start_sequence: reading.from };
         let config = pull::Config {
-            durable_name: Some(format!("{}-{}-{unique}", reading.reader(), reading.epoch)),
+            durable_name: Some(format!("{}-{}-{unique}", reading.reader_name(), reading.epoch)),
             description: predecessors.description(),
             deliver_policy: if is_queue { DeliverPolicy::All } else { from },
             ack_policy: AckPolicy::Explicit,
@@ -144,7 +146,7 @@ impl Broker for Nats {
         async move { self.stream(&name).await.map(|_| 1) }.boxed()
     }
 
-    fn extent(&self, topic: &str, _: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>> {
+    fn offset_range(&self, topic: &str, _: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>> {
         let name = topic.to_owned();
         async move { Ok(extent(&self.stream(&name).await?.cached_info().state)) }.boxed()
     }
@@ -173,7 +175,7 @@ impl Broker for Nats {
         async move { consumers::delete_own(&self.stream(topic).await?, cluster, source.as_str()).await }.boxed()
     }
 
-    fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>> {
+    fn open(&self, reading: ReaderSpec) -> BoxFuture<'_, Result<Box<dyn BrokerPartition>, BrokerError>> {
         self.begin(reading).boxed()
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use baton_ports::broker::{Connection, Login, Mechanism, Tls};
+use baton_ports::broker::{BrokerConnection, BrokerLogin, BrokerTls, SaslMechanism};
 use baton_providers::Secret;
 use baton_source::BrokerKind;
 use serde::{Deserialize, Serialize};
@@ -58,7 +58,7 @@ pub struct ConnectionConfig {
     #[serde(default, serialize_with = "masked_if_there")]
     pub password: Option<Secret>,
     /// Kafka: how; `plain` if left out.
-    pub mechanism: Option<Mechanism>,
+    pub mechanism: Option<SaslMechanism>,
     /// Kafka: the consumer group that is named; `baton` if left out.
     pub group: Option<String>,
     /// NATS: a token in place of a user.
@@ -123,21 +123,22 @@ impl SigningConfig {
 
 impl ConnectionConfig {
     /// As the adapters take it.
-    pub fn connection(&self) -> Connection {
+    pub fn connection(&self) -> BrokerConnection {
         let Self { servers, security, authority, certificate, key, user, password, mechanism, group, .. } =
             self.clone();
         let login = match (user.zip(password), &self.token, &self.credentials) {
-            (Some((user, password)), ..) => Login::Password {
+            (Some((user, password)), ..) => BrokerLogin::Password {
                 user,
                 password: password.expose().to_owned(),
                 mechanism: mechanism.unwrap_or_default(),
             },
-            (None, Some(token), _) => Login::Token(token.expose().to_owned()),
-            (None, None, Some(file)) => Login::Credentials(file.clone()),
-            (None, None, None) => Login::Anonymous,
+            (None, Some(token), _) => BrokerLogin::Token(token.expose().to_owned()),
+            (None, None, Some(file)) => BrokerLogin::Credentials(file.clone()),
+            (None, None, None) => BrokerLogin::Anonymous,
         };
-        let tls = (security == BrokerSecurity::Tls).then(|| Tls { authority, identity: certificate.zip(key) });
-        Connection { servers, tls, login, group: group.unwrap_or_else(|| "baton".to_owned()) }
+        let tls =
+            (security == BrokerSecurity::Tls).then(|| BrokerTls { ca_file: authority, identity: certificate.zip(key) });
+        BrokerConnection { servers, tls, login, group: group.unwrap_or_else(|| "baton".to_owned()) }
     }
 
     /// The files that it names, each with its key.

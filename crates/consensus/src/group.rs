@@ -33,8 +33,8 @@ use std::time::Duration;
 
 use baton_model::ids::{Epoch, ReplicaId};
 use baton_ports::record_store::{RecordError, Records};
-use baton_shard_protocol::entry::{Activate, Applied, Entry};
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry};
+use baton_shard_protocol::gate::EpochGate;
 use baton_storage::entry::encode;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -163,8 +163,8 @@ impl GroupHandle {
 
     /// Submits an entry to the leader's log without waiting. Entries are appended in the order of these calls, whenever
     /// their results are awaited.
-    pub fn submit(&self, entry: &Entry) -> Result<PendingProposal, GroupProposeError> {
-        if let Entry::Batch(batch) = entry
+    pub fn submit(&self, entry: &GroupEntry) -> Result<PendingProposal, GroupProposeError> {
+        if let GroupEntry::Batch(batch) = entry
             && let Some(row) = batch.writes.iter().find(|row| !is_group_key(&row.key))
         {
             return Err(GroupProposeError::ReservedKey { key: row.key.clone() });
@@ -181,7 +181,7 @@ impl GroupHandle {
     }
 
     /// Submits an entry and waits until it is applied here.
-    pub async fn propose(&self, entry: &Entry) -> Result<Applied, GroupProposeError> {
+    pub async fn propose(&self, entry: &GroupEntry) -> Result<ApplyOutcome, GroupProposeError> {
         self.submit(entry)?.await
     }
 
@@ -189,11 +189,11 @@ impl GroupHandle {
     ///
     /// Unlike other entries, an activation is safe to propose again: each one that is applied just opens another epoch.
     pub async fn activate(&self, activate: &Activate) -> Result<Epoch, GroupProposeError> {
-        let entry = Entry::Activate(activate.clone());
+        let entry = GroupEntry::Activate(activate.clone());
         let mut wait = ACTIVATE_WAIT_MIN;
         loop {
             match self.propose(&entry).await {
-                Ok(Applied::Activated(epoch)) => return Ok(epoch),
+                Ok(ApplyOutcome::Activated(epoch)) => return Ok(epoch),
                 Ok(other) => {
                     return Err(GroupProposeError::Stopped {
                         reason: format!("unexpected activation result: {other:?}"),
@@ -213,7 +213,7 @@ impl GroupHandle {
     }
 
     /// Returns the gate as of the last applied entry.
-    pub fn gate(&self) -> Gate {
+    pub fn gate(&self) -> EpochGate {
         self.inner.replica.gate()
     }
 
@@ -331,7 +331,7 @@ pub struct PendingProposal {
 }
 
 impl Future for PendingProposal {
-    type Output = Result<Applied, GroupProposeError>;
+    type Output = Result<ApplyOutcome, GroupProposeError>;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Self::Output> {
         Pin::new(&mut self.response).poll(cx).map(|response| match response {

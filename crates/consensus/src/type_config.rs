@@ -7,7 +7,7 @@
 use std::fmt;
 
 use baton_model::ids::{Epoch, NodeId};
-use baton_shard_protocol::entry::Applied;
+use baton_shard_protocol::entry::ApplyOutcome;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -29,7 +29,7 @@ pub type Vote = openraft::alias::VoteOf<TypeConfig>;
 /// A log entry of this instantiation.
 pub type RaftLogEntry = openraft::alias::EntryOf<TypeConfig>;
 
-/// The encoded [`baton_shard_protocol::entry::Entry`] of a log entry.
+/// The encoded [`baton_shard_protocol::entry::GroupEntry`] of a log entry.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RaftPayload(pub Bytes);
 
@@ -56,7 +56,7 @@ pub struct MemberLocation {
     pub zone: String,
 }
 
-/// The outcome of applying an entry, which openraft returns to the proposer. A serialisable copy of [`Applied`].
+/// The outcome of applying an entry, which openraft returns to the proposer. A serialisable copy of [`ApplyOutcome`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RaftResponse {
     /// The entry activated a leader, whose batches must carry this epoch.
@@ -69,22 +69,22 @@ pub enum RaftResponse {
     Internal,
 }
 
-impl From<Applied> for RaftResponse {
-    fn from(applied: Applied) -> Self {
+impl From<ApplyOutcome> for RaftResponse {
+    fn from(applied: ApplyOutcome) -> Self {
         match applied {
-            Applied::Activated(epoch) => Self::Activated(epoch),
-            Applied::Taken => Self::Accepted,
-            Applied::Refused => Self::Refused,
-            Applied::Internal => Self::Internal,
+            ApplyOutcome::Activated(epoch) => Self::Activated(epoch),
+            ApplyOutcome::Accepted => Self::Accepted,
+            ApplyOutcome::Refused => Self::Refused,
+            ApplyOutcome::Internal => Self::Internal,
         }
     }
 }
 
-impl From<RaftResponse> for Applied {
+impl From<RaftResponse> for ApplyOutcome {
     fn from(outcome: RaftResponse) -> Self {
         match outcome {
             RaftResponse::Activated(epoch) => Self::Activated(epoch),
-            RaftResponse::Accepted => Self::Taken,
+            RaftResponse::Accepted => Self::Accepted,
             RaftResponse::Refused => Self::Refused,
             RaftResponse::Internal => Self::Internal,
         }

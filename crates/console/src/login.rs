@@ -58,7 +58,7 @@ pub(crate) async fn refused(caller: &Caller, refusal: &AccessError, back: &Addre
     let gatekeeper = caller.node.gatekeeper();
     // Everybody comes without a key at first.
     if *refusal != AccessError::NoKey {
-        gatekeeper.count(refusal.reason());
+        gatekeeper.count_refusal(refusal.reason());
     }
     if *refusal == AccessError::ManyFailures {
         tokio::time::sleep(FAILURE_DELAY).await;
@@ -67,7 +67,7 @@ pub(crate) async fn refused(caller: &Caller, refusal: &AccessError, back: &Addre
         @match refusal {
             // No form: a key that is typed here would travel in plain text.
             AccessError::Plaintext => p { "This cluster requires TLS. Open this URL with " code { "https://" } "." },
-            AccessError::NoKey if gatekeeper.is_closed() || caller.node.single_sign_on().is_some() => (form(caller, back)),
+            AccessError::NoKey if gatekeeper.is_secured() || caller.node.single_sign_on().is_some() => (form(caller, back)),
             AccessError::NoKey => {
                 p {
                     "Without an API key, the console of an unsecured cluster is only available at an IP address or at "

@@ -11,7 +11,7 @@ use axum::http::header::{AUTHORIZATION, COOKIE, HOST};
 use axum::http::uri::Authority;
 use baton_model::access::{AccessError, CallerTransport, Principal, SsoUser};
 use baton_net::Origin;
-use baton_ports::gatekeeper::Visit;
+use baton_ports::gatekeeper::IncomingCall;
 use baton_wire::methods;
 use jiff::{SignedDuration, Timestamp};
 use sha2::{Digest, Sha256};
@@ -64,7 +64,7 @@ pub(crate) struct Caller {
 impl Caller {
     /// Lets them in by what they show.
     pub(crate) fn admit(&self) -> Result<Visitor, AccessError> {
-        let bearer = self.headers.get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
+        let bearer = self.headers.get(AUTHORIZATION).and_then(|value| IncomingCall::parse_bearer_key(value.as_bytes()));
         if let Some((name, person)) = self.node.single_sign_on().and_then(|provider| provider.session(self)) {
             return self.admit_as(name, None, Some(person));
         }
@@ -82,7 +82,7 @@ impl Caller {
     ) -> Result<Visitor, AccessError> {
         let Origin { transport, address: from, .. } = *self.origin;
         let visit =
-            Visit { method: methods::by_path(PAGES), transport, from, key: key.clone(), person: person.clone() };
+            IncomingCall { method: methods::by_path(PAGES), transport, from, key: key.clone(), person: person.clone() };
         let principal = self.node.gatekeeper().admit(&visit)?;
         if principal == Principal::Anonymous && (!self.names_an_address() || self.node.single_sign_on().is_some()) {
             return Err(AccessError::NoKey);

@@ -21,8 +21,8 @@ use baton_model::ids::NodeId;
 use baton_model::redaction::SignedLinks;
 use baton_net::{Certificates, PeerTls};
 use baton_ports::clock::Clock;
-use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
-use baton_ports::public_paths::{CONFIRM, LINKS, SURVEY, TRACK};
+use baton_ports::gatekeeper::{Gatekeeper, IncomingCall, NodeListing};
+use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK, UNSUBSCRIBE};
 use baton_rpc::server::ServerOptions;
 use baton_telemetry::Metrics;
 use jiff::Timestamp;
@@ -134,7 +134,7 @@ impl NodeGatekeeper {
         }
         // The cluster cannot revoke a configured key, so it works even on a node that has lost contact.
         self.configured_keys.admit(&AccessRequest {
-            is_secured: self.is_closed(),
+            is_secured: self.is_secured(),
             keyring_age: Duration::ZERO,
             ..attempt.clone()
         })
@@ -157,9 +157,9 @@ impl NodeGatekeeper {
 }
 
 impl Gatekeeper for NodeGatekeeper {
-    fn admit(&self, visit: &Visit) -> Result<Principal, AccessError> {
+    fn admit(&self, visit: &IncomingCall) -> Result<Principal, AccessError> {
         if let Some(person) = &visit.person {
-            return person.admit(visit.method.requirement, visit.transport, self.is_closed());
+            return person.admit(visit.method.requirement, visit.transport, self.is_secured());
         }
         let attempt = self.attempt(visit.method.requirement, visit.transport, visit.key.as_deref().map(hash));
         let admitted = self.decide(&attempt);
@@ -176,36 +176,36 @@ impl Gatekeeper for NodeGatekeeper {
         admitted
     }
 
-    fn pace(&self, principal: &Principal) -> Result<(), AccessError> {
+    fn check_rate_limit(&self, principal: &Principal) -> Result<(), AccessError> {
         let Principal::Key(key) = principal else { return Ok(()) };
         let Some(rate) = key.rate else { return Ok(()) };
         let paced = self.usage().check_rate(&key.name, rate, Instant::now());
         paced.map_err(|after| AccessError::Rate { key: key.name.clone(), rate, after })
     }
 
-    fn count(&self, reason: &'static str) {
+    fn count_refusal(&self, reason: &'static str) {
         self.metrics.access.refusal(reason);
     }
 
-    fn is_closed(&self) -> bool {
+    fn is_secured(&self) -> bool {
         self.is_secured.load(Ordering::Relaxed) || self.topology().keyring.is_secured
     }
 
-    fn knows_origin(&self, origin: &str) -> bool {
+    fn allows_origin(&self, origin: &str) -> bool {
         self.topology().keyring.allows_origin(origin)
     }
 
-    fn node(&self, node: NodeId) -> Listed {
+    fn node(&self, node: NodeId) -> NodeListing {
         let topology = self.topology();
         if topology.was_removed(node) {
-            return Listed::Removed;
+            return NodeListing::Removed;
         }
         let own = topology.nodes.get(&node).map(|record| record.peer_address.clone());
         let Some(address) = own.or_else(|| self.reported_nodes.borrow().get(&node).cloned()) else {
             self.unknown_node_called.notify_one();
-            return Listed::Unknown;
+            return NodeListing::Unknown;
         };
-        Listed::At(address)
+        NodeListing::Member(address)
     }
 }
 
@@ -231,7 +231,12 @@ fn configured_keyring(keys: &BTreeMap<String, KeyConfig>) -> Keyring {
 
 /// Returns the set of public links whose holder can act as a customer, for example to unsubscribe or to record a click.
 pub fn signed_links(config: &Config) -> SignedLinks {
-    config.public.url.as_ref().map(|url| SignedLinks::new(url, &[CONFIRM, LINKS, SURVEY, TRACK])).unwrap_or_default()
+    config
+        .public
+        .url
+        .as_ref()
+        .map(|url| SignedLinks::new(url, &[CONFIRM, UNSUBSCRIBE, SURVEY, TRACK]))
+        .unwrap_or_default()
 }
 
 /// Generates the secret of an API key, and returns it with the hash to store.

@@ -132,7 +132,7 @@ impl NodeBudgets {
                 BudgetGrant { amount: 0, others_hold: true } if Instant::now() < deadline => {
                     sleep(DRAW_RETRY_DELAY).await
                 }
-                BudgetGrant { amount: 0, .. } => return Err(BudgetError::UsedUp),
+                BudgetGrant { amount: 0, .. } => return Err(BudgetError::Exhausted),
                 BudgetGrant { amount, .. } => {
                     portion.left = Money(amount);
                     return Ok(());
@@ -165,7 +165,7 @@ impl NodeBudgets {
 }
 
 impl Budgets for NodeBudgets {
-    fn take<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>> {
+    fn reserve<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>> {
         let take = async move {
             let portion = self.portion(&charge.account);
             let mut portion = portion.lock().await;

@@ -16,9 +16,9 @@ use baton_journey::references::{Name, Users};
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::span::CalendarSpan;
-use baton_ports::channel::Renderer;
+use baton_ports::channel::MessageRenderer;
 use baton_ports::clock::Clock;
-use baton_ports::errors::{DefinitionsError, DocumentFault};
+use baton_ports::errors::{DefinitionsError, DocumentDiagnostic};
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::{PublishedDocument, audit_write, cluster, documents_at, revision_at};
 use baton_templates::TemplateSet;
@@ -152,7 +152,7 @@ impl DefinitionStore {
     }
 
     /// Returns a renderer for the templates of any version.
-    pub fn templates(&self) -> Arc<dyn Renderer> {
+    pub fn templates(&self) -> Arc<dyn MessageRenderer> {
         Arc::clone(&self.templates) as _
     }
 
@@ -372,7 +372,7 @@ impl DefinitionStore {
     pub fn check_history(&self, history: CalendarSpan) -> Result<(), LoadDefinitionsError> {
         let version = self.version();
         match Self::compile(&self.archive.documents(version)?, version, history).err().as_deref() {
-            Some([DocumentFault { file, line, message, .. }, ..]) => {
+            Some([DocumentDiagnostic { file, line, message, .. }, ..]) => {
                 Err(LoadError { version, reason: format!("{file}:{line}: {message}") }.into())
             }
             _ => Ok(()),
@@ -395,7 +395,7 @@ impl DefinitionStore {
         documents: &[Document],
         version: DefinitionsVersion,
         history: CalendarSpan,
-    ) -> Result<CompiledDocuments, Vec<DocumentFault>> {
+    ) -> Result<CompiledDocuments, Vec<DocumentDiagnostic>> {
         let published = catch_parser_panic(documents, |documents| publish(documents, version, history))
             .map_err(|fault| vec![fault])?;
         let mut definitions = published.map_err(|errors| errors.iter().map(fault).collect::<Vec<_>>())?;
@@ -439,8 +439,8 @@ fn invalid(errors: &[DocumentError]) -> DefinitionsError {
     DefinitionsError::Invalid { faults: errors.iter().map(fault).collect() }
 }
 
-fn fault(error: &DocumentError) -> DocumentFault {
-    DocumentFault {
+fn fault(error: &DocumentError) -> DocumentDiagnostic {
+    DocumentDiagnostic {
         code: error.code,
         file: error.file.to_string(),
         line: u64::from(error.at.line),

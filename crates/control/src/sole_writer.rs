@@ -8,13 +8,13 @@ use std::sync::Arc;
 use baton_model::feed::FeedPosition;
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_ports::clock::Clock;
-use baton_ports::replica::Replica;
-use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
+use baton_ports::replica::ReplicaPort;
+use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, RowWrite};
 use tokio::sync::{Mutex, MutexGuard};
 
 /// A lock that hands out the only [`GroupWriter`] of a group.
 pub(crate) struct SoleWriter {
-    replica: Arc<dyn Replica>,
+    replica: Arc<dyn ReplicaPort>,
     clock: Arc<dyn Clock>,
     node: NodeId,
     /// The group's name in error messages.
@@ -41,7 +41,7 @@ pub enum GroupWriteError {
 }
 
 impl SoleWriter {
-    pub(crate) fn new(replica: Arc<dyn Replica>, clock: Arc<dyn Clock>, node: NodeId, name: &'static str) -> Self {
+    pub(crate) fn new(replica: Arc<dyn ReplicaPort>, clock: Arc<dyn Clock>, node: NodeId, name: &'static str) -> Self {
         Self { replica, clock, node, name, last_batch: Mutex::new(None) }
     }
 
@@ -52,9 +52,9 @@ impl SoleWriter {
         // Another node's activation, or a batch that is not ours, ends the epoch.
         let ours = last_batch.is_some_and(|(epoch, seq)| gate.epoch == epoch && gate.seq == seq);
         if !ours {
-            let entry = Entry::Activate(Activate { node: self.node, at: self.clock.now(), above: Epoch(0) });
+            let entry = GroupEntry::Activate(Activate { node: self.node, at: self.clock.now(), above: Epoch(0) });
             *last_batch = match self.replica.propose(entry).await {
-                Ok(Applied::Activated(epoch)) => Some((epoch, Seq(0))),
+                Ok(ApplyOutcome::Activated(epoch)) => Some((epoch, Seq(0))),
                 other => {
                     tracing::debug!(?other, "{} could not be activated", self.name);
                     return Err(GroupWriteError::NotLeading(self.name));
@@ -93,9 +93,9 @@ impl GroupWriter<'_> {
             return Err(GroupWriteError::NotLeading(self.owner.name));
         };
         let seq = Seq(seq.0 + 1);
-        let batch = Batch { epoch, seq, definitions_version, at: self.owner.clock.now(), writes };
-        match self.owner.replica.propose(Entry::Batch(batch)).await {
-            Ok(Applied::Taken) => {
+        let batch = RowBatch { epoch, seq, definitions_version, at: self.owner.clock.now(), writes };
+        match self.owner.replica.propose(GroupEntry::Batch(batch)).await {
+            Ok(ApplyOutcome::Accepted) => {
                 *self.last_batch = Some((epoch, seq));
                 Ok(())
             }

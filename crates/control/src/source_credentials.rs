@@ -5,7 +5,7 @@ use std::fs::File;
 use std::sync::Arc;
 
 use baton_config::{Config, SigningConfig};
-use baton_ports::broker::{Broker, BrokerError, Connection};
+use baton_ports::broker::{Broker, BrokerConnection, BrokerError};
 use baton_source::{BrokerKind, Origin, Signature, Source, Topic};
 
 /// A connection to a broker cannot be used.
@@ -31,7 +31,7 @@ impl SourceCredentials {
     /// yet.
     pub fn from_config(
         config: &Config,
-        client: fn(BrokerKind, Connection) -> Result<Arc<dyn Broker>, BrokerError>,
+        client: fn(BrokerKind, BrokerConnection) -> Result<Arc<dyn Broker>, BrokerError>,
     ) -> Result<Arc<Self>, SourceConnectionError> {
         let mut brokers = BTreeMap::new();
         for (name, configured) in &config.sources.connections {

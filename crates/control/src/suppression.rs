@@ -37,7 +37,7 @@ use baton_model::value::Fields;
 use baton_ports::clock::Clock;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
-use baton_ports::replica::{Replica, read_rows};
+use baton_ports::replica::{ReplicaPort, read_rows};
 use baton_rpc::peer::channels::PeerChannels;
 use baton_storage::records::suppression_list::{self as rows, ListKey, SuppressionChange};
 use baton_storage::records::{LinkKey, ReadRowError};
@@ -85,7 +85,7 @@ pub struct SuppressionList {
 }
 
 /// The replicas of the shards that this node leads.
-pub type LedReplicas = BTreeMap<ShardId, Arc<dyn Replica>>;
+pub type LedReplicas = BTreeMap<ShardId, Arc<dyn ReplicaPort>>;
 
 /// The addresses whose entries can apply to one recipient: the current one, and former ones with the time until which
 /// the recipient had them.

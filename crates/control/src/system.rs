@@ -25,8 +25,8 @@ use baton_model::format::DataFormat;
 use baton_model::ids::NodeId;
 use baton_model::kill_switch::KillSwitch;
 use baton_ports::clock::Clock;
-use baton_ports::errors::AskError;
-use baton_ports::replica::{Replica, read_rows};
+use baton_ports::errors::QueryError;
+use baton_ports::replica::{ReplicaPort, read_rows};
 use baton_storage::records::{NodeRecord, ReadRowError};
 use jiff::Timestamp;
 use tokio::sync::{Mutex, watch};
@@ -42,7 +42,7 @@ pub use crate::sole_writer::GroupWriteError;
 /// This node's handle to the system group.
 pub struct SystemGroup {
     group: GroupHandle,
-    replica: Arc<dyn Replica>,
+    replica: Arc<dyn ReplicaPort>,
     clock: Arc<dyn Clock>,
     node: NodeId,
     local: LocalNode,
@@ -85,7 +85,7 @@ pub struct SystemReadError {
 impl SystemGroup {
     /// Wraps this node's replica of the system group.
     pub fn new(group: GroupHandle, clock: Arc<dyn Clock>, node: NodeId, local: LocalNode) -> Arc<Self> {
-        let replica: Arc<dyn Replica> = Arc::new(group.clone());
+        let replica: Arc<dyn ReplicaPort> = Arc::new(group.clone());
         let writer = SoleWriter::new(Arc::clone(&replica), Arc::clone(&clock), node, "the system group");
         let topology = watch::Sender::default();
         let term = std::sync::Mutex::new(None);
@@ -111,7 +111,7 @@ impl SystemGroup {
     }
 
     /// Returns the local replica.
-    pub fn replica(&self) -> Arc<dyn Replica> {
+    pub fn replica(&self) -> Arc<dyn ReplicaPort> {
         Arc::clone(&self.replica)
     }
 
@@ -203,13 +203,13 @@ impl SystemGroup {
 
     /// Checks that the cluster's data format is at least `needed`, so that all nodes can read what is about to be
     /// written.
-    pub fn check_format(&self, needed: DataFormat) -> Result<(), AskError> {
+    pub fn check_format(&self, needed: DataFormat) -> Result<(), QueryError> {
         if self.topology().format().is_some_and(|format| format >= needed) {
             return Ok(());
         }
         let reason = "some nodes run a release that does not support this feature: upgrade all nodes and remove \
                       `cluster.format_max`";
-        Err(AskError::NotYet { reason: reason.to_owned() })
+        Err(QueryError::FailedPrecondition { reason: reason.to_owned() })
     }
 
     /// The kill switches that are on.

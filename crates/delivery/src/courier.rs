@@ -14,8 +14,8 @@ use baton_model::suppression::{
 };
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::ChannelId;
-use baton_ports::channel::{Delivery, Outcome};
-use baton_ports::courier::{Admission, Attempted, Courier, Obstacle, Screening};
+use baton_ports::channel::{DeliveryAttempt, ProviderOutcome};
+use baton_ports::courier::{AdmissionBlocker, AttemptReport, Courier, ProviderAdmission, ScreeningInput};
 use baton_providers::Slot;
 use baton_storage::records::suppression_list::token_deletion;
 use futures::FutureExt;
@@ -50,7 +50,7 @@ struct NodeAdmission {
 }
 
 impl Courier for NodeCourier {
-    fn try_admit(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>> {
+    fn try_admit(&self, route: &DeliveryRoute) -> Option<Box<dyn ProviderAdmission>> {
         if !self.0.list.allows(route.category) {
             return None;
         }
@@ -63,7 +63,7 @@ impl Courier for NodeCourier {
         route: DeliveryRoute,
         wanted: usize,
         patience: Duration,
-    ) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
+    ) -> BoxFuture<'static, Vec<Box<dyn ProviderAdmission>>> {
         let this = self.clone();
         let admit = async move {
             let CourierParts { providers, list, .. } = &*this.0;
@@ -79,13 +79,13 @@ impl Courier for NodeCourier {
         admit.boxed()
     }
 
-    fn obstacle(&self, route: &DeliveryRoute) -> Obstacle {
+    fn blocker(&self, route: &DeliveryRoute) -> AdmissionBlocker {
         let list = &self.0.list;
         let obstacle = self.0.providers.courier.obstacle(route);
         if list.allows(route.category) {
             obstacle
         } else {
-            Obstacle { reason: list.staleness_reason().to_owned(), ..obstacle }
+            AdmissionBlocker { reason: list.staleness_reason().to_owned(), ..obstacle }
         }
     }
 
@@ -95,12 +95,12 @@ impl Courier for NodeCourier {
 }
 
 impl NodeCourier {
-    fn admission(&self, slot: Option<Slot>) -> Box<dyn Admission> {
+    fn admission(&self, slot: Option<Slot>) -> Box<dyn ProviderAdmission> {
         Box::new(NodeAdmission { parts: Arc::clone(&self.0), slot })
     }
 }
 
-impl Admission for NodeAdmission {
+impl ProviderAdmission for NodeAdmission {
     fn pace(&mut self) -> BoxFuture<'_, ()> {
         async {
             if let Some(slot) = &mut self.slot {
@@ -110,10 +110,14 @@ impl Admission for NodeAdmission {
         .boxed()
     }
 
-    fn attempt(&mut self, mut delivery: Delivery, screening: Screening) -> BoxFuture<'_, Result<Attempted, Reason>> {
+    fn attempt(
+        &mut self,
+        mut delivery: DeliveryAttempt,
+        screening: ScreeningInput,
+    ) -> BoxFuture<'_, Result<AttemptReport, Reason>> {
         let attempt = async move {
             let parts = &*self.parts;
-            let later = |reason| Ok(Obstacle { provider: None, reason }.into());
+            let later = |reason| Ok(AdmissionBlocker { provider: None, reason }.into());
             let Some(slot) = &mut self.slot else { return later("the channel is no longer an inbox".to_owned()) };
             track(&parts.links, &mut delivery);
             let address = screening.destination.as_ref().map(|destination| destination.address.clone());
@@ -133,15 +137,20 @@ impl Admission for NodeAdmission {
             let attempted = slot.deliver(delivery).await;
             // Tokens of devices end all the time, and nobody minds.
             let is_judged = address.as_ref().is_some_and(|address| address.kind != ChannelKind::Chat);
-            if is_judged && matches!(attempted.outcome, Outcome::Accepted { .. } | Outcome::NoAddress { .. }) {
+            if is_judged
+                && matches!(
+                    attempted.outcome,
+                    ProviderOutcome::Accepted { .. } | ProviderOutcome::InvalidAddress { .. }
+                )
+            {
                 let reputation = &parts.providers.reputation;
                 let now = parts.providers.clock.now();
                 reputation.sent(&stream, shard, now);
-                if let Outcome::NoAddress { .. } = attempted.outcome {
+                if let ProviderOutcome::InvalidAddress { .. } = attempted.outcome {
                     reputation.reported(&stream, [shard], now, MessageStatus::Bounced);
                 }
             }
-            if let Outcome::NoAddress { reason } = &attempted.outcome
+            if let ProviderOutcome::InvalidAddress { reason } = &attempted.outcome
                 && parts.list.exists()
             {
                 let by = attempted.provider.clone().unwrap_or_default();
@@ -163,7 +172,7 @@ impl Admission for NodeAdmission {
         attempt.boxed()
     }
 
-    fn successor(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>> {
+    fn admit_next(&self, route: &DeliveryRoute) -> Option<Box<dyn ProviderAdmission>> {
         let slot = self.slot.as_ref().filter(|_| self.parts.list.allows(route.category))?.successor(route)?;
         Some(Box::new(Self { parts: Arc::clone(&self.parts), slot: Some(slot) }))
     }

@@ -113,14 +113,15 @@ fn words(time: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
-    use baton_ports::courier::Obstacle;
+    use baton_ports::courier::AdmissionBlocker;
 
     use super::*;
 
     #[test]
     fn a_queue_is_late_after_a_minute_for_receipts_and_after_an_hour_for_campaigns() {
         let waiting = |category, sends, seconds| {
-            let obstacle = Obstacle { provider: Some("relay".to_owned()), reason: "every slot is taken".to_owned() };
+            let obstacle =
+                AdmissionBlocker { provider: Some("relay".to_owned()), reason: "every slot is taken".to_owned() };
             WaitingSendGroup { obstacle, channel: None, category, sends, longest_wait: Duration::from_secs(seconds) }
         };
         assert_eq!(late(&[waiting(Category::Transactional, 5, 59), waiting(Category::Marketing, 900, 3_000)]), [""; 0]);

@@ -16,8 +16,8 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::send::Category;
 use baton_model::text_id::{CatalogId, ItemId, TemplateId};
 use baton_model::value::{Fields, Value, weight};
-use baton_ports::channel::Rendered;
-use baton_ports::items::{Items, ItemsError};
+use baton_ports::channel::RenderedMessage;
+use baton_ports::items::{ItemResolver, ItemsError};
 use baton_storage::records::item;
 use futures::FutureExt;
 use futures::future::{BoxFuture, try_join_all};
@@ -44,8 +44,8 @@ pub struct CatalogItems {
     pub files: Files,
 }
 
-impl Items for CatalogItems {
-    fn of<'a>(
+impl ItemResolver for CatalogItems {
+    fn resolve<'a>(
         &'a self,
         version: DefinitionsVersion,
         template: &'a TemplateId,
@@ -59,13 +59,17 @@ impl Items for CatalogItems {
         read.boxed()
     }
 
-    fn attach<'a>(&'a self, message: &'a mut Rendered, category: Category) -> BoxFuture<'a, Result<(), ItemsError>> {
+    fn attach<'a>(
+        &'a self,
+        message: &'a mut RenderedMessage,
+        category: Category,
+    ) -> BoxFuture<'a, Result<(), ItemsError>> {
         self.files.attach(message, category).boxed()
     }
 }
 
 impl CatalogItems {
-    /// As [`Items::of`], by those documents.
+    /// As [`ItemResolver::of`], by those documents.
     pub async fn read(
         &self,
         documents: &Definitions,
@@ -90,7 +94,7 @@ impl CatalogItems {
             }
         }
         if weight(&items) > WEIGHT_MAX {
-            return Err(ItemsError::Unfit(format!(
+            return Err(ItemsError::Permanent(format!(
                 "the message's catalog items exceed {WEIGHT_MAX} bytes: use fewer or smaller items"
             )));
         }
@@ -108,7 +112,7 @@ impl CatalogItems {
             if let Value::List(list) = given { &list[..list.len().min(IDS_MAX)] } else { std::slice::from_ref(given) };
         let unfit = || {
             let write = "expected a string, a whole number, or a list of those";
-            ItemsError::Unfit(format!("`vars.{name}` is not a valid item id for catalog `{}`: {write}", from.0))
+            ItemsError::Permanent(format!("`vars.{name}` is not a valid item id for catalog `{}`: {write}", from.0))
         };
         let ids: Vec<Option<ItemId>> =
             named.iter().map(|one| id_of(one).ok_or_else(unfit)).collect::<Result<_, _>>()?;

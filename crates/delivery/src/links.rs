@@ -22,9 +22,9 @@ use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::suppression::{CanonicalAddress, SUPPRESSIBLE_KINDS};
 use baton_model::text_id::{CustomerId, TopicId};
-use baton_ports::callbacks::References;
+use baton_ports::callbacks::CallbackReferences;
 use baton_ports::preferences::UnsubscribeLinks;
-use baton_ports::public_paths::{LINKS, PROVIDERS, TEST, of_form};
+use baton_ports::public_paths::{PROVIDERS, TEST_TOKEN, UNSUBSCRIBE, for_form};
 use baton_storage::records::LinkKey;
 use ring::hmac;
 
@@ -143,12 +143,12 @@ pub struct Links {
 impl Links {
     /// The link of messages that go out to try a template: whoever follows it changes nothing.
     pub fn of_a_test(&self) -> Option<String> {
-        self.url.as_ref().map(|url| format!("{url}{LINKS}{TEST}"))
+        self.url.as_ref().map(|url| format!("{url}{UNSUBSCRIBE}{TEST_TOKEN}"))
     }
 
     /// The same for a form.
     pub fn form_of_a_test(&self, form: FormLink) -> Option<String> {
-        self.url.as_ref().map(|url| format!("{url}{}{TEST}", of_form(form)))
+        self.url.as_ref().map(|url| format!("{url}{}{TEST_TOKEN}", for_form(form)))
     }
 
     /// The message that a confirmation link names, and where it went; `None` if this cluster did not make the link.
@@ -196,12 +196,12 @@ impl Links {
     }
 }
 
-impl References for Links {
+impl CallbackReferences for Links {
     fn reference(&self, customer: &CustomerId, send: SendId) -> Option<String> {
         Some(self.of_references()?.seal(&[&send.0.to_be_bytes(), customer.as_str().as_bytes()].concat()))
     }
 
-    fn callback(&self, provider: &str, reference: &str) -> Option<String> {
+    fn callback_url(&self, provider: &str, reference: &str) -> Option<String> {
         self.url.as_ref().map(|url| format!("{url}{PROVIDERS}{provider}/{reference}"))
     }
 }
@@ -223,7 +223,7 @@ impl UnsubscribeLinks for Links {
         } else {
             Signer::new(topology.link_key.as_ref()?).link(customer, topic)
         };
-        Some(format!("{url}{LINKS}{link}"))
+        Some(format!("{url}{UNSUBSCRIBE}{link}"))
     }
 
     fn form_link(
@@ -240,7 +240,7 @@ impl UnsubscribeLinks for Links {
             }
         };
         let link = self.signer(kind)?.seal(&[send.0.to_be_bytes().as_slice(), &contents].concat());
-        Some(format!("{}{}{link}", self.url.as_ref()?, of_form(form)))
+        Some(format!("{}{}{link}", self.url.as_ref()?, for_form(form)))
     }
 }
 

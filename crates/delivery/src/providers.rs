@@ -11,7 +11,7 @@ use std::time::Duration;
 use baton_config::{DeliveryConfig, ProviderConfig, ProviderKind, SmtpSecurity};
 use baton_model::capabilities::Capabilities;
 use baton_model::text_id::ChannelId;
-use baton_ports::callbacks::References;
+use baton_ports::callbacks::CallbackReferences;
 use baton_ports::channel::Provider;
 use baton_ports::clock::Clock;
 use baton_providers::call::{CallConfig, CallConfigError, CallProvider};
@@ -154,7 +154,7 @@ impl Providers {
     pub fn courier(
         self,
         clock: Arc<dyn Clock>,
-        references: Option<&Arc<dyn References>>,
+        references: Option<&Arc<dyn CallbackReferences>>,
     ) -> Result<Arc<ProviderCourier>, ProviderError> {
         let mut providers = Vec::new();
         for (transport, Limits { gate, is_rate_shared }, secrets) in self.transports {

@@ -3,7 +3,7 @@
 //! A link seals the send, the customer, the purpose and the page, none for the image. So it leads to that page or nowhere, and it does
 //! while no shard answers.
 
-use baton_ports::channel::{Delivery, Rendered};
+use baton_ports::channel::{DeliveryAttempt, RenderedMessage};
 use baton_ports::public_paths::{CONFIRM, SURVEY, TRACK};
 
 use crate::links::Links;
@@ -12,8 +12,10 @@ use crate::links::Links;
 pub const TRACKED: &str = "tracked links";
 
 /// Makes the links of a mail tracked ones, as far as it is to be tracked and the world reaches the cluster.
-pub(crate) fn track(links: &Links, delivery: &mut Delivery) {
-    let Delivery { send_id, customer_id, tracking: Some(tracking), message: Rendered::Email(mail), .. } = delivery
+pub(crate) fn track(links: &Links, delivery: &mut DeliveryAttempt) {
+    let DeliveryAttempt {
+        send_id, customer_id, tracking: Some(tracking), message: RenderedMessage::Email(mail), ..
+    } = delivery
     else {
         return;
     };

@@ -7,7 +7,7 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, RETRY_AFTER, X_CONTENT_TYP
 use axum::response::{IntoResponse, Response};
 use baton_model::access::AccessError;
 use baton_model::printable::one_line;
-use baton_ports::events::EventAnswer;
+use baton_ports::events::EventOutcome;
 use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper};
 use baton_ports::webhooks::WebhookError;
 use serde_json::{Value, json};
@@ -47,20 +47,20 @@ pub(crate) enum Refused {
 }
 
 /// The answer to a request whose calls came to this. A rejected call does not fail its request: it would be rejected again.
-pub(crate) fn of(answers: &[EventAnswer]) -> Result<Response, Refused> {
+pub(crate) fn of(answers: &[EventOutcome]) -> Result<Response, Refused> {
     let mut rejected = Vec::new();
     for (index, answer) in answers.iter().enumerate() {
         match answer {
-            EventAnswer::Accepted(_) | EventAnswer::Duplicate => {}
-            EventAnswer::Rejected { reason, field } => {
+            EventOutcome::Accepted(_) | EventOutcome::Duplicate => {}
+            EventOutcome::Rejected { reason, field } => {
                 let message = one_line(&reason.detail, MESSAGE_CHARS_MAX);
                 rejected
                     .push(json!({"index": index, "reason": reason.code.as_str(), "field": field, "message": message}));
             }
-            EventAnswer::Retry { reason, after } => {
+            EventOutcome::Retry { reason, after } => {
                 return Err(Refused::NotYet { reason: reason.as_str(), after: *after });
             }
-            EventAnswer::Unknown => return Err(Refused::NotYet { reason: "unknown", after: COME_BACK_AFTER }),
+            EventOutcome::Unknown => return Err(Refused::NotYet { reason: "unknown", after: COME_BACK_AFTER }),
         }
     }
     let body =
@@ -85,12 +85,12 @@ impl Refused {
             Self::NoCall
             | Self::NoProvider
             | Self::NotYet { .. }
-            | Self::Webhook(WebhookError::NoSource | WebhookError::NotYet(_)) => None,
-            Self::Webhook(WebhookError::Unsigned(_)) => Some("signature"),
+            | Self::Webhook(WebhookError::NoSource | WebhookError::Unavailable(_)) => None,
+            Self::Webhook(WebhookError::Unauthenticated(_)) => Some("signature"),
             Self::Access(refusal) => Some(refusal.reason()),
             Self::TooLarge(_) => Some("too_large"),
             Self::Encoding => Some("compressed"),
-            Self::Malformed(_) | Self::Webhook(WebhookError::Unreadable(_)) => Some("malformed"),
+            Self::Malformed(_) | Self::Webhook(WebhookError::Malformed(_)) => Some("malformed"),
             Self::Memory => Some("memory"),
         }
     }
@@ -98,7 +98,7 @@ impl Refused {
     /// Counts it, and answers.
     pub(crate) async fn tell(self, gatekeeper: &dyn Gatekeeper) -> Response {
         if let Some(reason) = self.reason() {
-            gatekeeper.count(reason);
+            gatekeeper.count_refusal(reason);
         }
         if matches!(self, Self::Access(AccessError::ManyFailures)) {
             tokio::time::sleep(FAILURE_DELAY).await;
@@ -109,11 +109,11 @@ impl Refused {
     fn into_response(self) -> Response {
         let status = match &self {
             Self::NoCall | Self::NoProvider | Self::Webhook(WebhookError::NoSource) => StatusCode::NOT_FOUND,
-            Self::Webhook(WebhookError::Unsigned(_)) => StatusCode::UNAUTHORIZED,
+            Self::Webhook(WebhookError::Unauthenticated(_)) => StatusCode::UNAUTHORIZED,
             // After 429 Intercom sends nothing for up to two hours.
-            Self::Webhook(WebhookError::NotYet(_)) => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Webhook(WebhookError::Unavailable(_)) => StatusCode::SERVICE_UNAVAILABLE,
             Self::Access(refusal) => status_of(refusal),
-            Self::TooLarge(_) | Self::Malformed(_) | Self::Webhook(WebhookError::Unreadable(_)) => {
+            Self::TooLarge(_) | Self::Malformed(_) | Self::Webhook(WebhookError::Malformed(_)) => {
                 StatusCode::BAD_REQUEST
             }
             Self::Encoding => StatusCode::UNSUPPORTED_MEDIA_TYPE,

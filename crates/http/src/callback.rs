@@ -19,7 +19,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use baton_net::Origin;
-use baton_ports::callbacks::{Callback, Callbacks, Receipt};
+use baton_ports::callbacks::{CallbackReceiver, CallbackRequest, CallbackResponse};
 use baton_ports::gatekeeper::Gatekeeper;
 use baton_ports::public_paths::PROVIDERS;
 use encoding_rs::{Encoding, UTF_8};
@@ -43,7 +43,7 @@ const CHARSETS_BYTES_MAX: usize = 64 << 10;
 /// What the routes ask.
 pub(crate) struct CallbackApi {
     gatekeeper: Arc<dyn Gatekeeper>,
-    callbacks: Arc<dyn Callbacks>,
+    callbacks: Arc<dyn CallbackReceiver>,
     /// Under which the world reaches this listener.
     url: Option<String>,
     /// Of its own: a body is read before anybody knows whose it is.
@@ -54,7 +54,7 @@ impl CallbackApi {
     /// `request_max` is the time for a body to arrive.
     pub(crate) fn new(
         gatekeeper: Arc<dyn Gatekeeper>,
-        callbacks: Arc<dyn Callbacks>,
+        callbacks: Arc<dyn CallbackReceiver>,
         url: Option<String>,
         request_max: Duration,
     ) -> Self {
@@ -72,7 +72,12 @@ impl CallbackApi {
         router.with_state(Arc::new(self))
     }
 
-    async fn take(&self, origin: &Origin, segments: Vec<String>, request: Request) -> Result<Receipt, Refused> {
+    async fn take(
+        &self,
+        origin: &Origin,
+        segments: Vec<String>,
+        request: Request,
+    ) -> Result<CallbackResponse, Refused> {
         let (head, body) = request.into_parts();
         let url = url_of(self.url.as_deref(), origin, &head, 1 + segments.len());
         let mut segments = segments.into_iter();
@@ -90,7 +95,7 @@ impl CallbackApi {
         let password = write_key::password(&head.headers).or_else(|| bearer_token(&head.headers));
         let receipt = self
             .callbacks
-            .take(Callback { provider, reference: segments.next(), url, headers, password, body })
+            .receive(CallbackRequest { provider, reference: segments.next(), url, headers, password, body })
             .await?;
         // It has earned its place at a full port.
         origin.admitted.get_or_init(|| None);
@@ -105,7 +110,7 @@ async fn take(
     request: Request,
 ) -> Response {
     match api.take(&origin, segments, request).await {
-        Ok(Receipt { content_type, body }) => (
+        Ok(CallbackResponse { content_type, body }) => (
             [(CONTENT_TYPE, content_type.as_str()), (CACHE_CONTROL, "no-store"), (X_CONTENT_TYPE_OPTIONS, "nosniff")],
             body,
         )

@@ -54,7 +54,7 @@ pub(crate) struct Connection {
 impl BoundedListener {
     pub(crate) fn bind(address: SocketAddr, entrance: HttpEntrance, connections_max: usize) -> io::Result<Self> {
         let HttpEntrance { gatekeeper, certificates } = entrance;
-        let count = Arc::new(move |reason| gatekeeper.count(reason));
+        let count = Arc::new(move |reason| gatekeeper.count_refusal(reason));
         let listening =
             Listening { certificates, protocol: Protocol::Http, connections_max, greeting_max: IDLE_MAX, count };
         let (incoming, address) = listening.on(address)?;

@@ -11,7 +11,7 @@ use axum::response::{IntoResponse, Response};
 use axum::serve::IncomingStream;
 use baton_model::access::{AccessError, CallerTransport};
 use baton_net::{Certificates, Origin};
-use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper, Visit};
+use baton_ports::gatekeeper::{FAILURE_DELAY, Gatekeeper, IncomingCall};
 use baton_wire::methods;
 
 use crate::connections::BoundedListener;
@@ -41,18 +41,18 @@ pub(crate) async fn guard(
     request: Request,
     next: Next,
 ) -> Response {
-    let key = request.headers().get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
-    let visit = Visit {
+    let key = request.headers().get(AUTHORIZATION).and_then(|value| IncomingCall::parse_bearer_key(value.as_bytes()));
+    let visit = IncomingCall {
         method: methods::by_path(request.uri().path()),
         transport: origin.transport,
         from: origin.address,
         key,
         person: None,
     };
-    let Err(refusal) = gatekeeper.admit(&visit).and_then(|principal| gatekeeper.pace(&principal)) else {
+    let Err(refusal) = gatekeeper.admit(&visit).and_then(|principal| gatekeeper.check_rate_limit(&principal)) else {
         return next.run(request).await;
     };
-    gatekeeper.count(refusal.reason());
+    gatekeeper.count_refusal(refusal.reason());
     if refusal == AccessError::ManyFailures {
         tokio::time::sleep(FAILURE_DELAY).await;
     }
@@ -104,7 +104,7 @@ pub(crate) mod tests {
 
     use baton_model::access::Principal;
     use baton_model::ids::NodeId;
-    use baton_ports::gatekeeper::Listed;
+    use baton_ports::gatekeeper::NodeListing;
 
     use super::*;
 
@@ -115,26 +115,26 @@ pub(crate) mod tests {
     struct Open;
 
     impl Gatekeeper for Open {
-        fn admit(&self, _: &Visit) -> Result<Principal, AccessError> {
+        fn admit(&self, _: &IncomingCall) -> Result<Principal, AccessError> {
             Ok(Principal::Anonymous)
         }
 
-        fn pace(&self, _: &Principal) -> Result<(), AccessError> {
+        fn check_rate_limit(&self, _: &Principal) -> Result<(), AccessError> {
             Ok(())
         }
 
-        fn count(&self, _: &'static str) {}
+        fn count_refusal(&self, _: &'static str) {}
 
-        fn is_closed(&self) -> bool {
+        fn is_secured(&self) -> bool {
             false
         }
 
-        fn knows_origin(&self, _: &str) -> bool {
+        fn allows_origin(&self, _: &str) -> bool {
             false
         }
 
-        fn node(&self, _: NodeId) -> Listed {
-            Listed::Unknown
+        fn node(&self, _: NodeId) -> NodeListing {
+            NodeListing::Unknown
         }
     }
 }

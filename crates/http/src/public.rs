@@ -33,9 +33,9 @@ use axum::http::header::{
 use axum::middleware::map_response;
 use axum::response::Response;
 use axum::routing::get;
-use baton_ports::preferences::{Preferences, PreferencesError};
-use baton_ports::public_paths::{CONFIRM, IMAGES, LINKS, SIGN_UP, SURVEY};
-use baton_ports::surveys::Surveys;
+use baton_ports::preferences::{PreferenceService, PreferencesError};
+use baton_ports::public_paths::{CONFIRM, IMAGES, SIGN_UP, SURVEY, UNSUBSCRIBE};
+use baton_ports::surveys::SurveyService;
 use tokio::sync::Semaphore;
 
 use self::page::Page;
@@ -56,8 +56,8 @@ const IMAGE_READS_MAX: usize = 4;
 const BUSY_FOR: Duration = Duration::from_secs(5);
 
 struct Pages {
-    preferences: Arc<dyn Preferences>,
-    surveys: Arc<dyn Surveys>,
+    preferences: Arc<dyn PreferenceService>,
+    surveys: Arc<dyn SurveyService>,
     places: Semaphore,
     /// Sign-ups and images need no link, so they must not take the places of unsubscribes.
     sign_up_places: Semaphore,
@@ -65,7 +65,7 @@ struct Pages {
 }
 
 /// The routes. `path` is that of the address under which customers reach them: a proxy may leave it in requests or take it out.
-pub(crate) fn router(preferences: Arc<dyn Preferences>, surveys: Arc<dyn Surveys>, path: &str) -> Router {
+pub(crate) fn router(preferences: Arc<dyn PreferenceService>, surveys: Arc<dyn SurveyService>, path: &str) -> Router {
     let pages = Arc::new(Pages {
         preferences,
         surveys,
@@ -75,14 +75,14 @@ pub(crate) fn router(preferences: Arc<dyn Preferences>, surveys: Arc<dyn Surveys
     });
     let router = crate::server::prefixes(path).fold(Router::new(), |router, before| {
         router
-            .route(&format!("{before}{LINKS}{{link}}"), get(preferences::show).post(preferences::change))
+            .route(&format!("{before}{UNSUBSCRIBE}{{link}}"), get(preferences::show).post(preferences::change))
             .route(&format!("{before}{CONFIRM}{{link}}"), get(opt_in::serve).post(opt_in::serve))
             .route(&format!("{before}{SIGN_UP}{{topic}}"), get(sign_up::serve).post(sign_up::serve))
             .route(&format!("{before}{IMAGES}{{name}}"), get(image::serve))
             .route(&format!("{before}{SURVEY}{{link}}"), get(survey::show).post(survey::answer))
     });
     // A link that was cut at its path is one that was cut.
-    let router = router.fallback(async |page: Page| page.refused(&PreferencesError::Link));
+    let router = router.fallback(async |page: Page| page.refused(&PreferencesError::InvalidLink));
     router.layer(DefaultBodyLimit::max(FORM_BYTES_MAX)).with_state(pages).layer(map_response(guarded))
 }
 

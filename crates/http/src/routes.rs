@@ -8,7 +8,7 @@ use axum::http::header::{ACCEPT, CONTENT_TYPE};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
-use baton_ports::readiness::{Obstacle, Readiness};
+use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_telemetry::{METRICS_CONTENT_TYPE, Metrics, PLAIN_METRICS_CONTENT_TYPE};
 use serde_json::json;
 
@@ -32,10 +32,12 @@ async fn livez() -> &'static str {
 }
 
 async fn readyz(State(sources): State<Sources>) -> Response {
-    let obstacles = sources.readiness.obstacles();
+    let obstacles = sources.readiness.blockers();
     let status = if obstacles.is_empty() { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    let reasons: Vec<_> =
-        obstacles.iter().map(|Obstacle { reason, detail }| json!({"reason": reason, "detail": detail})).collect();
+    let reasons: Vec<_> = obstacles
+        .iter()
+        .map(|ReadinessBlocker { reason, detail }| json!({"reason": reason, "detail": detail}))
+        .collect();
     let body = format!("{}\n", json!({"ready": reasons.is_empty(), "reasons": reasons}));
     (status, [(CONTENT_TYPE, "application/json")], body).into_response()
 }

@@ -22,8 +22,8 @@ use axum::routing::{get, post};
 use baton_model::access::{AccessError, ApiKey, Principal};
 use baton_net::Origin;
 use baton_ports::events::IngestEvent;
-use baton_ports::gatekeeper::{Gatekeeper, Visit};
-use baton_ports::intake::{Identity, Intake, Posted, Unreadable};
+use baton_ports::gatekeeper::{Gatekeeper, IncomingCall};
+use baton_ports::intake::{AnalyticsIntake, ClaimedIdentity, InvalidCall, PostedEvent};
 use baton_telemetry::trace::Span;
 use baton_wire::event::{CustomerEvent, EventError};
 use baton_wire::methods;
@@ -48,7 +48,7 @@ const PREFLIGHT_KEPT: Duration = Duration::from_hours(2);
 /// What the routes ask.
 pub(crate) struct SegmentApi {
     gatekeeper: Arc<dyn Gatekeeper>,
-    intake: Arc<dyn Intake>,
+    intake: Arc<dyn AnalyticsIntake>,
     /// Under which the world reaches this listener.
     url: Option<String>,
     budget: Budget,
@@ -58,7 +58,7 @@ impl SegmentApi {
     /// `request_max` is the time for a body to arrive.
     pub(crate) fn new(
         gatekeeper: Arc<dyn Gatekeeper>,
-        intake: Arc<dyn Intake>,
+        intake: Arc<dyn AnalyticsIntake>,
         url: Option<String>,
         request_max: Duration,
     ) -> Self {
@@ -75,7 +75,7 @@ impl SegmentApi {
         let gatekeeper = Arc::clone(&self.gatekeeper);
         // A preflight has no key. Whether the one that follows is for that page is seen then.
         let is_known =
-            move |origin: &HeaderValue, _: &_| origin.to_str().is_ok_and(|origin| gatekeeper.knows_origin(origin));
+            move |origin: &HeaderValue, _: &_| origin.to_str().is_ok_and(|origin| gatekeeper.allows_origin(origin));
         let cors = CorsLayer::new()
             .allow_origin(AllowOrigin::predicate(is_known))
             .allow_methods([Verb::GET, Verb::POST])
@@ -105,7 +105,7 @@ impl SegmentApi {
         // A browser key is public, so its callers must not choose what is sampled.
         let headers = if key.browser.is_some() { HeaderMap::new() } else { head.headers };
         let span = Span::server("POST /v1/{call}", &headers);
-        answer::of(&span.trace().scope(self.intake.take(key, calls)).await)
+        answer::of(&span.trace().scope(self.intake.ingest(key, calls)).await)
     }
 
     fn admit(
@@ -115,7 +115,7 @@ impl SegmentApi {
         headers: &HeaderMap,
         secret: Option<String>,
     ) -> Result<Arc<ApiKey>, AccessError> {
-        let visit = Visit {
+        let visit = IncomingCall {
             method: methods::by_path(route),
             transport: origin.transport,
             from: origin.address,
@@ -127,7 +127,7 @@ impl SegmentApi {
         if let Some(page) = headers.get(ORIGIN) {
             key.check_origin(page.to_str().unwrap_or_default())?;
         }
-        self.gatekeeper.pace(&principal)?;
+        self.gatekeeper.check_rate_limit(&principal)?;
         // What everybody has earns no place at a full port.
         if key.browser.is_none() {
             origin.admitted.get_or_init(|| None);
@@ -180,20 +180,20 @@ fn calls(
     request: &segment::Request<'_>,
     held: &mut Held<'_>,
     has_visitors: bool,
-) -> Result<Vec<Result<Posted, Unreadable>>, Refused> {
+) -> Result<Vec<Result<PostedEvent, InvalidCall>>, Refused> {
     held.grow_to(request.bytes())?;
     let nonce = generate(&SystemRandom::new()).expect("the system has random numbers once it runs").expose();
-    let read = request.calls(nonce).map(|call| call.map_err(|message| Unreadable { field: None, message }));
+    let read = request.calls(nonce).map(|call| call.map_err(|message| InvalidCall { field: None, message }));
     Ok(read.map(|call| call.and_then(|call| posted(call, has_visitors))).collect())
 }
 
-fn posted(Call { event, is_anonymous, signature }: Call, has_visitors: bool) -> Result<Posted, Unreadable> {
+fn posted(Call { event, is_anonymous, signature }: Call, has_visitors: bool) -> Result<PostedEvent, InvalidCall> {
     let CustomerEvent { customer, event } = CustomerEvent::parse(event, has_visitors)
-        .map_err(|EventError { field, message }| Unreadable { field: Some(field), message })?;
+        .map_err(|EventError { field, message }| InvalidCall { field: Some(field), message })?;
     let identity = match signature {
-        Some(signature) => Identity::Signed(signature),
-        None if is_anonymous => Identity::Anonymous,
-        None => Identity::Claimed,
+        Some(signature) => ClaimedIdentity::Signed(signature),
+        None if is_anonymous => ClaimedIdentity::Anonymous,
+        None => ClaimedIdentity::Claimed,
     };
-    Ok(Posted { event: IngestEvent { customer, event }, identity })
+    Ok(PostedEvent { event: IngestEvent { customer, event }, identity })
 }

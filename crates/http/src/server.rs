@@ -8,14 +8,14 @@ use std::time::Duration;
 use axum::Router;
 use axum::middleware::{from_fn_with_state, map_request};
 use baton_console::Console;
-use baton_ports::callbacks::Callbacks;
+use baton_ports::callbacks::CallbackReceiver;
 use baton_ports::inbox::InboxCalls;
-use baton_ports::intake::Intake;
-use baton_ports::preferences::Preferences;
+use baton_ports::intake::AnalyticsIntake;
+use baton_ports::preferences::PreferenceService;
 use baton_ports::readiness::Readiness;
-use baton_ports::surveys::Surveys;
-use baton_ports::tracker::Tracker;
-use baton_ports::webhooks::Webhooks;
+use baton_ports::surveys::SurveyService;
+use baton_ports::tracker::TrackingService;
+use baton_ports::webhooks::SourceWebhooks;
 use baton_telemetry::Metrics;
 use futures::future::BoxFuture;
 use tokio::sync::oneshot;
@@ -49,19 +49,19 @@ pub struct Public {
     /// How long the body of a request may take to arrive.
     pub request_max: Duration,
     /// Answers customers.
-    pub preferences: Arc<dyn Preferences>,
+    pub preferences: Arc<dyn PreferenceService>,
     /// Takes the answers to surveys.
-    pub surveys: Arc<dyn Surveys>,
+    pub surveys: Arc<dyn SurveyService>,
     /// Follows tracked links.
-    pub tracker: Arc<dyn Tracker>,
+    pub tracker: Arc<dyn TrackingService>,
     /// Answers apps that show an inbox.
     pub inboxes: Arc<dyn InboxCalls>,
     /// Takes events.
-    pub intake: Arc<dyn Intake>,
+    pub intake: Arc<dyn AnalyticsIntake>,
     /// Takes what is posted to sources.
-    pub webhooks: Arc<dyn Webhooks>,
+    pub webhooks: Arc<dyn SourceWebhooks>,
     /// Takes what providers tell.
-    pub callbacks: Arc<dyn Callbacks>,
+    pub callbacks: Arc<dyn CallbackReceiver>,
 }
 
 /// The address cannot be listened on.

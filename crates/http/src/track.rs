@@ -14,7 +14,7 @@ use axum::http::{HeaderMap, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use baton_ports::public_paths::TRACK;
-use baton_ports::tracker::{Followed, Tracker};
+use baton_ports::tracker::{TrackedTarget, TrackingService};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 
 /// A GIF of one transparent pixel.
@@ -25,13 +25,13 @@ const PIXEL: &[u8] =
 const ESCAPED: &AsciiSet = &CONTROLS.add(b' ');
 
 /// The routes, with and without `path` before them: a proxy may leave it in requests or take it out.
-pub(crate) fn router(tracker: Arc<dyn Tracker>, path: &str) -> Router {
+pub(crate) fn router(tracker: Arc<dyn TrackingService>, path: &str) -> Router {
     let routes = crate::server::prefixes(path).map(|before| format!("{before}{TRACK}{{link}}"));
     routes.fold(Router::new(), |router, route| router.route(&route, get(follow))).with_state(tracker)
 }
 
 async fn follow(
-    State(tracker): State<Arc<dyn Tracker>>,
+    State(tracker): State<Arc<dyn TrackingService>>,
     method: Method,
     headers: HeaderMap,
     Path(link): Path<String>,
@@ -39,8 +39,8 @@ async fn follow(
     let private = [(CACHE_CONTROL, "no-store"), (REFERRER_POLICY, "no-referrer")];
     let user_agent = headers.get(USER_AGENT).map(|agent| String::from_utf8_lossy(agent.as_bytes())).unwrap_or_default();
     match tracker.follow(&link, method == Method::GET, &user_agent) {
-        Some(Followed::Image) => (private, [(CONTENT_TYPE, "image/gif")], PIXEL).into_response(),
-        Some(Followed::Page(url)) => {
+        Some(TrackedTarget::Image) => (private, [(CONTENT_TYPE, "image/gif")], PIXEL).into_response(),
+        Some(TrackedTarget::Page(url)) => {
             (StatusCode::FOUND, private, [(LOCATION, utf8_percent_encode(&url, ESCAPED).to_string())]).into_response()
         }
         None => (StatusCode::NOT_FOUND, private, "This link is incomplete. Please open it again from the email.\n")

@@ -23,8 +23,8 @@ use axum::routing::post;
 use baton_model::access::{AccessError, Principal};
 use baton_model::source::SourceCounts;
 use baton_net::Origin;
-use baton_ports::gatekeeper::{Gatekeeper, Visit};
-use baton_ports::webhooks::{Proof, WebhookReceipt, WebhookRequest, Webhooks};
+use baton_ports::gatekeeper::{Gatekeeper, IncomingCall};
+use baton_ports::webhooks::{SourceWebhooks, WebhookAuth, WebhookReceipt, WebhookRequest};
 use baton_telemetry::trace::Span;
 use baton_wire::limits::PAYLOAD_BYTES_MAX;
 use baton_wire::methods;
@@ -43,7 +43,7 @@ const CREDENTIALS: [&str; 4] = ["authorization", "proxy-authorization", "cookie"
 /// What the routes ask.
 pub(crate) struct WebhookApi {
     gatekeeper: Arc<dyn Gatekeeper>,
-    webhooks: Arc<dyn Webhooks>,
+    webhooks: Arc<dyn SourceWebhooks>,
     /// Under which the world reaches this listener.
     url: Option<String>,
     /// Of its own: a body is read before anybody knows whose it is.
@@ -54,7 +54,7 @@ impl WebhookApi {
     /// `request_max` is the time for a body to arrive.
     pub(crate) fn new(
         gatekeeper: Arc<dyn Gatekeeper>,
-        webhooks: Arc<dyn Webhooks>,
+        webhooks: Arc<dyn SourceWebhooks>,
         url: Option<String>,
         request_max: Duration,
     ) -> Self {
@@ -74,8 +74,8 @@ impl WebhookApi {
 
     async fn take(&self, origin: &Origin, source: String, request: Request) -> Result<WebhookReceipt, Refused> {
         let (head, body) = request.into_parts();
-        let proof = self.webhooks.proof(&source)?;
-        if proof == Proof::Key {
+        let proof = self.webhooks.required_auth(&source)?;
+        if proof == WebhookAuth::Key {
             self.admit(origin, &head)?;
         }
         let mut held = self.budget.hold();
@@ -84,9 +84,9 @@ impl WebhookApi {
         let headers = without_credentials(&head.headers);
         // A signature is verified only later, so its sender must not choose what is sampled.
         let span =
-            Span::server("POST /in/{source}", &if proof == Proof::Key { head.headers } else { HeaderMap::new() });
-        let request = WebhookRequest { source, proof, url, headers, body: unpacked, packed };
-        let receipt = span.trace().scope(self.webhooks.take(request)).await?;
+            Span::server("POST /in/{source}", &if proof == WebhookAuth::Key { head.headers } else { HeaderMap::new() });
+        let request = WebhookRequest { source, auth: proof, url, headers, body: unpacked, compressed_body: packed };
+        let receipt = span.trace().scope(self.webhooks.receive(request)).await?;
         // It has earned its place at a full port.
         origin.admitted.get_or_init(|| None);
         Ok(receipt)
@@ -96,7 +96,7 @@ impl WebhookApi {
         let mut query = form_urlencoded::parse(head.uri.query().unwrap_or_default().as_bytes());
         let in_query = || query.find(|(name, _)| name == "access_token").map(|(_, key)| key.into_owned());
         let key = write_key::in_headers(&head.headers).or_else(in_query);
-        let visit = Visit {
+        let visit = IncomingCall {
             method: methods::by_path(ROUTE),
             transport: origin.transport,
             from: origin.address,
@@ -111,7 +111,7 @@ impl WebhookApi {
             {
                 Err(AccessError::SecretInPage(key.name.clone()))
             }
-            Principal::Key(_) => self.gatekeeper.pace(&principal),
+            Principal::Key(_) => self.gatekeeper.check_rate_limit(&principal),
             Principal::Anonymous | Principal::Socket | Principal::Person(_) => Err(AccessError::NoKey),
         }
     }
@@ -141,7 +141,7 @@ async fn take(
 }
 
 async fn look(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
-    match api.webhooks.proof(&source) {
+    match api.webhooks.required_auth(&source) {
         Ok(_) => answer::json(StatusCode::OK, &json!({"success": true, "message": "this is a webhook: POST to it"})),
         Err(error) => Refused::from(error).tell(&*api.gatekeeper).await,
     }
@@ -150,7 +150,7 @@ async fn look(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) ->
 /// Whoever asks may deliver, at any rate: a key decides.
 async fn shake_hands(State(api): State<Arc<WebhookApi>>, Path(source): Path<String>) -> Response {
     let any = |name| (HeaderName::from_static(name), "*");
-    match api.webhooks.proof(&source) {
+    match api.webhooks.required_auth(&source) {
         Ok(_) => [(ALLOW, "GET, HEAD, OPTIONS, POST"), any("webhook-allowed-origin"), any("webhook-allowed-rate")]
             .into_response(),
         Err(error) => Refused::from(error).tell(&*api.gatekeeper).await,

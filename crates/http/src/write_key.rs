@@ -4,7 +4,7 @@ use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
 use base64::prelude::{BASE64_STANDARD_NO_PAD, Engine};
 use baton_model::access::KEY_PREFIX;
-use baton_ports::gatekeeper::Visit;
+use baton_ports::gatekeeper::IncomingCall;
 
 /// The key: as the user of basic authentication, as a bearer token, or where Jitsu has it.
 pub(crate) fn in_headers(headers: &HeaderMap) -> Option<String> {
@@ -16,7 +16,7 @@ pub(crate) fn in_headers(headers: &HeaderMap) -> Option<String> {
         let parts = || pair.split(':').map(str::trim).filter(|part| !part.is_empty());
         parts().find(|part| part.starts_with(KEY_PREFIX)).or_else(|| parts().next()).map(str::to_owned)
     });
-    in_pair.or_else(|| Visit::key_in(authorization?.as_bytes()))
+    in_pair.or_else(|| IncomingCall::parse_bearer_key(authorization?.as_bytes()))
 }
 
 /// The password of basic authentication.

@@ -16,7 +16,7 @@ use baton_delivery::providers::RecipeAccount;
 use baton_model::ids::SendId;
 use baton_model::printable::one_line;
 use baton_model::text_id::CustomerId;
-use baton_ports::callbacks::{Callback, Callbacks, Receipt};
+use baton_ports::callbacks::{CallbackReceiver, CallbackRequest, CallbackResponse};
 use baton_ports::webhooks::WebhookError;
 use baton_provider_recipe::{Disbelief, Named, Report, Webhook, WebhookReport};
 use baton_source::Signed;
@@ -46,19 +46,21 @@ pub struct ProviderCallbacks {
     pub calls: OwnCalls,
 }
 
-impl Callbacks for ProviderCallbacks {
+impl CallbackReceiver for ProviderCallbacks {
     fn serves(&self, provider: &str) -> bool {
         self.providers.accounts.get(provider).is_some_and(|known| known.account.has_webhook())
     }
 
-    fn take(&self, callback: Callback) -> BoxFuture<'_, Result<Receipt, WebhookError>> {
+    fn receive(&self, callback: CallbackRequest) -> BoxFuture<'_, Result<CallbackResponse, WebhookError>> {
         let take = async move {
             let provider = callback.provider.clone();
             let known = self.providers.accounts.get(&provider).ok_or(WebhookError::NoSource)?;
             let count = |result, count| self.providers.metrics.recipes.count(&provider, result, count);
             let WebhookReport { reports, replies, ignored, without_sender, subscribe_url } =
                 match self.read(known, callback).await.inspect_err(|_| count("refused", 1))? {
-                    Told::Challenge(body) => return Ok(Receipt { content_type: "text/plain".to_owned(), body }),
+                    Told::Challenge(body) => {
+                        return Ok(CallbackResponse { content_type: "text/plain".to_owned(), body });
+                    }
                     Told::WebhookReport(report) => report,
                 };
             if let Some(url) = subscribe_url {
@@ -75,7 +77,7 @@ impl Callbacks for ProviderCallbacks {
                     "replies without a sender address were dropped, and may be opt-outs"
                 );
             }
-            let not_yet = |error: OwnCallError| WebhookError::NotYet(error.reason);
+            let not_yet = |error: OwnCallError| WebhookError::Unavailable(error.reason);
             let told = reports.len();
             self.take_replies(&provider, known, &replies).await.map_err(not_yet)?;
             let taken = self.take_reports(&provider, reports).await.map_err(not_yet)?;
@@ -83,7 +85,7 @@ impl Callbacks for ProviderCallbacks {
             count("reply", replies.len());
             count("ignored", ignored + told - taken);
             let (content_type, body) = known.account.receipt().unwrap_or(("application/json", "{\"success\":true}\n"));
-            Ok(Receipt { content_type: content_type.to_owned(), body: body.to_owned() })
+            Ok(CallbackResponse { content_type: content_type.to_owned(), body: body.to_owned() })
         };
         take.boxed()
     }
@@ -98,12 +100,12 @@ enum Told {
 
 impl ProviderCallbacks {
     /// Verifies and reads a request, away from the threads that answer others: it may have a thousand items.
-    async fn read(&self, known: &RecipeAccount, mut callback: Callback) -> Result<Told, WebhookError> {
+    async fn read(&self, known: &RecipeAccount, mut callback: CallbackRequest) -> Result<Told, WebhookError> {
         callback.reference.take_if(|reference| self.links.referred(reference).is_none());
         let account = Arc::clone(&known.account);
         let now = self.providers.clock.wall_now();
         let read = tokio::task::spawn_blocking(move || {
-            let Callback { reference, url, headers, password, body, .. } = &callback;
+            let CallbackRequest { reference, url, headers, password, body, .. } = &callback;
             let webhook = Webhook {
                 signed: Signed { url, headers, body },
                 reference: reference.as_deref(),
@@ -114,10 +116,10 @@ impl ProviderCallbacks {
                 |answer| Ok(Told::Challenge(answer)),
             )
         });
-        read.await.map_err(|error| WebhookError::NotYet(error.to_string()))?.map_err(|disbelief| match disbelief {
+        read.await.map_err(|error| WebhookError::Unavailable(error.to_string()))?.map_err(|disbelief| match disbelief {
             Disbelief::NoWebhook => WebhookError::NoSource,
-            Disbelief::Unproven(reason) => WebhookError::Unsigned(reason),
-            Disbelief::Unreadable(reason) => WebhookError::Unreadable(reason),
+            Disbelief::Unproven(reason) => WebhookError::Unauthenticated(reason),
+            Disbelief::Unreadable(reason) => WebhookError::Malformed(reason),
         })
     }
 

@@ -14,7 +14,7 @@ use baton_model::suppression::{CanonicalAddress, LIFTED, LIFTED_CHANNELS};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{EncodedFields, Fields, Value};
-use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_storage::records::suppression_list::{SuppressionChange, SuppressionEffect, TokenOwner};
 use jiff::Timestamp;
 
@@ -82,7 +82,7 @@ async fn deliver(
         }
     };
     let answers = persist(calls, &events.iter().collect::<Vec<_>>()).await;
-    if answers.iter().any(|answer| matches!(answer, EventAnswer::Retry { .. } | EventAnswer::Unknown)) {
+    if answers.iter().any(|answer| matches!(answer, EventOutcome::Retry { .. } | EventOutcome::Unknown)) {
         return Err(OwnCallError { reason: "cannot update a customer who has this address".to_owned() });
     }
     Ok(())

@@ -13,8 +13,8 @@ use baton_model::event::EventWarning;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
-use baton_ports::events::{EventAnswer, IngestEvent};
-use baton_ports::intake::{Intake, Posted, Unreadable};
+use baton_ports::events::{EventOutcome, IngestEvent};
+use baton_ports::intake::{AnalyticsIntake, InvalidCall, PostedEvent};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
@@ -32,18 +32,22 @@ pub struct LibraryIntake {
     pub calls: OwnCalls,
 }
 
-impl Intake for LibraryIntake {
-    fn take(&self, key: Arc<ApiKey>, calls: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
+impl AnalyticsIntake for LibraryIntake {
+    fn ingest(
+        &self,
+        key: Arc<ApiKey>,
+        calls: Vec<Result<PostedEvent, InvalidCall>>,
+    ) -> BoxFuture<'_, Vec<EventOutcome>> {
         let take = async move {
-            let mut answers = vec![EventAnswer::Unknown; calls.len()];
+            let mut answers = vec![EventOutcome::Unknown; calls.len()];
             let mut waiting = Vec::new();
             for (place, call) in calls.into_iter().enumerate() {
                 let customer = call.as_ref().ok().map(|posted| posted.event.customer.clone());
                 match call.and_then(|posted| self.as_trusted(&key, posted)) {
                     Ok(event) => waiting.push((place, event)),
-                    Err(Unreadable { field, message }) => {
+                    Err(InvalidCall { field, message }) => {
                         answers[place] =
-                            EventAnswer::Rejected { reason: Reason::new(ReasonCode::InvalidEvent, message), field };
+                            EventOutcome::Rejected { reason: Reason::new(ReasonCode::InvalidEvent, message), field };
                         self.calls.count(&answers[place]);
                         self.note_rejection(&key, &answers[place], customer.as_ref());
                     }
@@ -63,7 +67,7 @@ impl Intake for LibraryIntake {
         self.calls.has_visitors()
     }
 
-    fn note_unknown_path(&self, path: &str) {
+    fn report_unknown_path(&self, path: &str) {
         // Libraries put their key into some paths.
         let parts: Vec<&str> =
             path.split('/').map(|part| if part.contains(KEY_PREFIX) { "KEY" } else { part }).collect();
@@ -74,7 +78,7 @@ impl Intake for LibraryIntake {
 
 impl LibraryIntake {
     /// The event as far as its key vouches for it.
-    fn as_trusted(&self, key: &ApiKey, posted: Posted) -> Result<IngestEvent, Unreadable> {
+    fn as_trusted(&self, key: &ApiKey, posted: PostedEvent) -> Result<IngestEvent, InvalidCall> {
         if key.browser.is_none() {
             return Ok(posted.event);
         }
@@ -87,8 +91,8 @@ impl LibraryIntake {
         Ok(event)
     }
 
-    fn note_rejection(&self, key: &ApiKey, answer: &EventAnswer, customer: Option<&CustomerId>) {
-        let EventAnswer::Rejected { reason, field } = answer else { return };
+    fn note_rejection(&self, key: &ApiKey, answer: &EventOutcome, customer: Option<&CustomerId>) {
+        let EventOutcome::Rejected { reason, field } = answer else { return };
         let customer = customer.filter(|_| reason.code != ReasonCode::Erased);
         let message = format!("a call with API key `{}` was rejected: {}", key.name, reason.detail);
         self.warnings.note(&EventWarning::new("rejected", field.as_deref().unwrap_or("call"), message), customer);

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use baton_api::own_calls::{OwnCallError, OwnCalls};
-use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use tokio::time::{Instant, sleep};
 
 /// For how long events are tried again. It outlives an election, and libraries wait ten seconds for an answer. After it the sender is told
@@ -18,18 +18,18 @@ const TRY_MIN: Duration = Duration::from_secs(2);
 pub(crate) const TRY_AGAIN_AFTER: Duration = Duration::from_millis(100);
 
 /// The last answer to each event. One that was never tried, because those before it took the time, is `unknown`.
-pub(crate) async fn persist(calls: &OwnCalls, events: &[&IngestEvent]) -> Vec<EventAnswer> {
+pub(crate) async fn persist(calls: &OwnCalls, events: &[&IngestEvent]) -> Vec<EventOutcome> {
     let began = Instant::now();
-    let mut answers = vec![EventAnswer::Unknown; events.len()];
+    let mut answers = vec![EventOutcome::Unknown; events.len()];
     let mut waiting: VecDeque<usize> = (0..events.len()).collect();
     while !waiting.is_empty() && began.elapsed() < WAIT_MAX {
         let waited = began.elapsed();
         let before = waiting.len();
         let tried: Vec<usize> = waiting.drain(..before.min(OwnCalls::EVENTS_MAX)).collect();
         let sent = tried.iter().map(|place| sent_later(events[*place].clone(), waited)).collect();
-        let answered = calls.ingest(sent, WhenParked::Store, WAIT_MAX.saturating_sub(waited).max(TRY_MIN)).await;
+        let answered = calls.ingest(sent, ParkedEventPolicy::Store, WAIT_MAX.saturating_sub(waited).max(TRY_MIN)).await;
         for (place, answer) in tried.into_iter().zip(answered).rev() {
-            if matches!(answer, EventAnswer::Retry { .. } | EventAnswer::Unknown) {
+            if matches!(answer, EventOutcome::Retry { .. } | EventOutcome::Unknown) {
                 waiting.push_front(place);
             }
             answers[place] = answer;

@@ -24,9 +24,11 @@ use baton_model::send::MessageStatus;
 use baton_model::text_id::TopicId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::clock::Clock;
-use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
-use baton_ports::preferences::{Choices, OptIn, Preferences, PreferencesError, TopicChoice, Wish};
-use baton_ports::surveys::Answered;
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
+use baton_ports::preferences::{
+    PendingOptIn, PreferenceChange, PreferenceService, PreferencesError, TopicChoice, TopicPreferences,
+};
+use baton_ports::surveys::SubmissionOutcome;
 use baton_storage::records::images;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -73,18 +75,22 @@ pub struct CustomerPreferences {
 /// What the customer has stated about topics.
 type Statements = BTreeMap<TopicId, StatedFact<Subscription>>;
 
-impl Preferences for CustomerPreferences {
-    fn read(&self, link: String) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
+impl PreferenceService for CustomerPreferences {
+    fn read(&self, link: String) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
         let read = async move {
             let named = self.named(&link)?;
             let known = self.customer(&named, Instant::now() + ANSWER_MAX).await?;
             let choices = self.shown(&named, &known, &self.in_effect(&named, &known).await?);
-            Ok(Choices { why: self.why(&named).await, ..choices })
+            Ok(TopicPreferences { why: self.why(&named).await, ..choices })
         };
         read.boxed()
     }
 
-    fn change(&self, link: String, wish: Wish) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
+    fn change(
+        &self,
+        link: String,
+        wish: PreferenceChange,
+    ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
         let change = async move {
             let named = self.named(&link)?;
             // A call to another node may hang for longer than the customer does.
@@ -95,12 +101,12 @@ impl Preferences for CustomerPreferences {
         change.boxed()
     }
 
-    fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<OptIn>, PreferencesError>> {
+    fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>> {
         async move { Ok(self.pending(&link).await?.map(|pending| pending.shown(self.definitions.newest().current()))) }
             .boxed()
     }
 
-    fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
+    fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>> {
         self.record_consent(link, statement).boxed()
     }
 
@@ -126,16 +132,16 @@ impl Preferences for CustomerPreferences {
 
 impl CustomerPreferences {
     fn named(&self, link: &str) -> Result<Named, PreferencesError> {
-        self.links.named(link).ok_or(PreferencesError::Link)
+        self.links.named(link).ok_or(PreferencesError::InvalidLink)
     }
 
-    fn shown(&self, named: &Named, known: &KnownCustomer, in_effect: &Statements) -> Choices {
+    fn shown(&self, named: &Named, known: &KnownCustomer, in_effect: &Statements) -> TopicPreferences {
         let mut shown = choices(&named.topic, in_effect, self.definitions.newest().current());
         // Nodes from before the suppression list would ignore a choice of channels.
         for topic in shown.topics.iter_mut().filter(|_| !self.list.exists()) {
             topic.channels.clear();
         }
-        Choices { recipient: recipient(named.address.as_ref(), &known.traits), ..shown }
+        TopicPreferences { recipient: recipient(named.address.as_ref(), &known.traits), ..shown }
     }
 
     /// Why the link's message was sent, as its journey says now. The page does without it if the message cannot be found.
@@ -159,7 +165,12 @@ impl CustomerPreferences {
     }
 
     /// States what is missing until nothing is.
-    async fn carry_out(&self, named: &Named, wish: &Wish, end: Instant) -> Result<Choices, PreferencesError> {
+    async fn carry_out(
+        &self,
+        named: &Named,
+        wish: &PreferenceChange,
+        end: Instant,
+    ) -> Result<TopicPreferences, PreferencesError> {
         let is_gone = self.calls.customer(&named.customer, FIRST_LOOK_MAX).await.is_ok_and(|known| known.id.is_none());
         // First, so that it holds even if the customer's shard does not answer.
         self.tell_list(named.address.clone(), named, wish, &[], is_gone).await?;
@@ -169,7 +180,7 @@ impl CustomerPreferences {
             let known = self.customer(named, end).await?;
             let mut in_effect = self.in_effect(named, &known).await?;
             let missing = self.missing(named, wish, &known, &in_effect);
-            if named.address.is_none() || matches!(wish, Wish::Choose(_)) {
+            if named.address.is_none() || matches!(wish, PreferenceChange::Choose(_)) {
                 self.tell_list(self.address(named, &known), named, wish, &missing, known.id.is_none()).await?;
                 self.tell_list_of_channels(named, &known, &missing).await?;
             }
@@ -180,23 +191,24 @@ impl CustomerPreferences {
                 let event = statement(topic, *value, known.subscriptions.get(topic), wish, &salt);
                 IngestEvent { customer: named.customer.clone(), event }
             };
-            let answers = self.calls.ingest(missing.iter().map(event).collect(), WhenParked::Store, CALL_MAX).await;
+            let answers =
+                self.calls.ingest(missing.iter().map(event).collect(), ParkedEventPolicy::Store, CALL_MAX).await;
             let rejection = answers.iter().find_map(|answer| match answer {
-                EventAnswer::Rejected { reason, .. } => Some(reason),
+                EventOutcome::Rejected { reason, .. } => Some(reason),
                 _ => None,
             });
             // After an erasure the list has the wish, and applies it if the address is ever used again.
             if let Some(reason) = rejection.filter(|reason| reason.code != ReasonCode::Erased) {
                 return Err(unavailable(format!("the customer's preference change was rejected: {reason}")));
             }
-            if rejection.is_some() || answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))) {
+            if rejection.is_some() || answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))) {
                 self.count(named, wish).await;
                 let at = self.clock.now();
                 let source = source(wish);
                 in_effect.extend(missing.into_iter().map(|(topic, value)| (topic, StatedFact::new(value, at, source))));
                 return Ok(self.shown(named, &known, &in_effect));
             }
-            if !answers.contains(&EventAnswer::Duplicate) {
+            if !answers.contains(&EventOutcome::Duplicate) {
                 sleep(ASK_AGAIN_AFTER).await;
             } else if rounds == ROUNDS_MAX {
                 return Err(unavailable("the customer's preference changes did not take effect"));
@@ -216,19 +228,19 @@ impl CustomerPreferences {
     fn missing(
         &self,
         named: &Named,
-        wish: &Wish,
+        wish: &PreferenceChange,
         known: &KnownCustomer,
         in_effect: &Statements,
     ) -> Vec<(TopicId, Subscription)> {
         let library = self.definitions.newest();
         let nothing = Statements::new();
         let stated = match wish {
-            Wish::Choose(chosen) if known.is_parked => {
+            PreferenceChange::Choose(chosen) if known.is_parked => {
                 let published =
                     chosen.iter().filter(|(topic, wanted)| default_of(topic, **wanted, library.current()).is_some());
                 return published.map(|(topic, wanted)| (topic.clone(), subscription(*wanted))).collect();
             }
-            Wish::Choose(_) => in_effect,
+            PreferenceChange::Choose(_) => in_effect,
             _ if known.is_parked => &nothing,
             _ => &known.subscriptions,
         };
@@ -237,7 +249,7 @@ impl CustomerPreferences {
         let mut missing = missing(&named.topic, wish, stated, library.current());
         of_profile.retain(|one| one.1 == Subscription::Unsubscribed && !missing.contains(one));
         missing.extend(of_profile);
-        if *wish == Wish::UnsubscribeFromAll
+        if *wish == PreferenceChange::UnsubscribeFromAll
             && self.list.exists()
             && (!missing.is_empty() || stated.get(ALL_TOPICS).is_none_or(|all| all.value == Subscription::Subscribed))
         {
@@ -247,8 +259,9 @@ impl CustomerPreferences {
     }
 
     /// Counts the unsubscribe for the message that had the link. The customer is unsubscribed whether or not that succeeds.
-    async fn count(&self, named: &Named, wish: &Wish) {
-        let leaves = if let Wish::Choose(chosen) = wish { chosen.get(&named.topic) == Some(&false) } else { true };
+    async fn count(&self, named: &Named, wish: &PreferenceChange) {
+        let leaves =
+            if let PreferenceChange::Choose(chosen) = wish { chosen.get(&named.topic) == Some(&false) } else { true };
         let Some(send) = named.send.filter(|_| leaves) else { return };
         let customer = named.customer.clone();
         let detail = source(wish).to_owned();
@@ -259,8 +272,8 @@ impl CustomerPreferences {
     }
 }
 
-fn source(wish: &Wish) -> &'static str {
-    if *wish == Wish::OneClick { BY_LINK } else { BY_PAGE }
+fn source(wish: &PreferenceChange) -> &'static str {
+    if *wish == PreferenceChange::OneClick { BY_LINK } else { BY_PAGE }
 }
 
 fn subscription(is_wanted: bool) -> Subscription {
@@ -274,7 +287,7 @@ fn unavailable(reason: impl std::fmt::Display) -> PreferencesError {
 /// What has still to be stated. Who wants no more of something says so, also where silence means the same today.
 fn missing(
     of_link: &TopicId,
-    wish: &Wish,
+    wish: &PreferenceChange,
     stated: &Statements,
     definitions: &Definitions,
 ) -> Vec<(TopicId, Subscription)> {
@@ -282,12 +295,14 @@ fn missing(
     let refused = |topic: &&TopicId| stated.get(*topic).is_none_or(|known| known.value != Subscription::Unsubscribed);
     let refuse = |topic: &TopicId| (topic.clone(), Subscription::Unsubscribed);
     match wish {
-        Wish::OneClick | Wish::Unsubscribe => Some(of_link).filter(refused).map(refuse).into_iter().collect(),
-        Wish::UnsubscribeFromAll => {
+        PreferenceChange::OneClick | PreferenceChange::Unsubscribe => {
+            Some(of_link).filter(refused).map(refuse).into_iter().collect()
+        }
+        PreferenceChange::UnsubscribeFromAll => {
             let unpublished = Some(of_link).filter(|topic| !topics.contains_key(*topic));
             topics.keys().chain(unpublished).filter(refused).map(refuse).collect()
         }
-        Wish::Choose(chosen) => {
+        PreferenceChange::Choose(chosen) => {
             let differs = |(topic, wanted): (&TopicId, &bool)| {
                 let gets = gets(topic, stated, Some(default_of(topic, *wanted, definitions)?));
                 (gets != *wanted).then(|| (topic.clone(), subscription(*wanted)))
@@ -303,7 +318,7 @@ fn statement(
     topic: &TopicId,
     value: Subscription,
     before: Option<&StatedFact<Subscription>>,
-    wish: &Wish,
+    wish: &PreferenceChange,
     salt: &str,
 ) -> Event {
     let status = if value == Subscription::Subscribed { "subscribed" } else { "unsubscribed" };

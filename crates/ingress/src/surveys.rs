@@ -10,9 +10,9 @@ use baton_model::event::{Event, EventKind};
 use baton_model::survey::{SURVEY_ANSWERED, SurveyQuestion, answer_id};
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_model::value::{EncodedFields, Fields, Value};
-use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_ports::preferences::PreferencesError;
-use baton_ports::surveys::{Answered, Surveys};
+use baton_ports::surveys::{SubmissionOutcome, SurveyService};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
@@ -34,19 +34,19 @@ pub struct SurveyAnswers {
     pub calls: OwnCalls,
 }
 
-impl Surveys for SurveyAnswers {
+impl SurveyService for SurveyAnswers {
     fn read(&self, link: &str) -> Option<u8> {
         self.links.answered(link).map(|(.., answer)| answer)
     }
 
-    fn answer(&self, link: String, comment: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
+    fn answer(&self, link: String, comment: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>> {
         let answer = async move {
-            let (customer, send, answer) = self.links.answered(&link).ok_or(PreferencesError::Link)?;
+            let (customer, send, answer) = self.links.answered(&link).ok_or(PreferencesError::InvalidLink)?;
             let taken = async {
                 let message = retry(|| self.calls.sent_message(&customer, send)).await?;
-                let Some(message) = &message else { return Ok(Answered::TooLate) };
+                let Some(message) = &message else { return Ok(SubmissionOutcome::TooLate) };
                 let Some(question) = question_of(&self.definitions, message).await? else {
-                    return Ok(Answered::TooLate);
+                    return Ok(SubmissionOutcome::TooLate);
                 };
                 record(&self.calls, &customer, message, &question, (answer, comment.trim()), None).await
             };
@@ -97,7 +97,7 @@ async fn record(
     question: &SurveyQuestion,
     (answer, comment): (u8, &str),
     reply: Option<MessageId>,
-) -> Result<Answered, OwnCallError> {
+) -> Result<SubmissionOutcome, OwnCallError> {
     let texts = [
         ("question", question.question.as_str()),
         ("comment", &comment[..comment.floor_char_boundary(COMMENT_BYTES_MAX)]),
@@ -121,9 +121,9 @@ async fn record(
         traits: Fields::new(),
     };
     match persist(calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
-        Some(EventAnswer::Accepted(_)) => Ok(Answered::Recorded),
-        Some(EventAnswer::Duplicate) => Ok(Answered::Before),
-        Some(EventAnswer::Rejected { .. }) => Ok(Answered::TooLate),
+        Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),
+        Some(EventOutcome::Duplicate) => Ok(SubmissionOutcome::AlreadyRecorded),
+        Some(EventOutcome::Rejected { .. }) => Ok(SubmissionOutcome::TooLate),
         _ => Err(OwnCallError { reason: "an answer to a survey has not been accepted yet".to_owned() }),
     }
 }

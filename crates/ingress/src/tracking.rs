@@ -10,7 +10,7 @@ use baton_model::ids::SendId;
 use baton_model::send::MessageStatus;
 use baton_model::text_id::{CustomerId, PurposeId};
 use baton_model::tracking::{ReportOrigin, link_name};
-use baton_ports::tracker::{Followed, Tracker};
+use baton_ports::tracker::{TrackedTarget, TrackingService};
 use tokio::sync::Semaphore;
 
 use crate::persist::retry;
@@ -49,8 +49,8 @@ impl LinkTracker {
     }
 }
 
-impl Tracker for LinkTracker {
-    fn follow(&self, link: &str, counts: bool, user_agent: &str) -> Option<Followed> {
+impl TrackingService for LinkTracker {
+    fn follow(&self, link: &str, counts: bool, user_agent: &str) -> Option<TrackedTarget> {
         let contents = self.links.signer(TRACKED)?.open(link)?;
         let (send, texts) = contents.split_first_chunk()?;
         // Ids hold no control characters.
@@ -59,8 +59,8 @@ impl Tracker for LinkTracker {
         let purpose: PurposeId = texts.next()?.parse().ok()?;
         let page = texts.next()?;
         let (status, followed) = match page {
-            "" => (MessageStatus::Opened, Followed::Image),
-            page => (MessageStatus::Clicked, Followed::Page(page.to_owned())),
+            "" => (MessageStatus::Opened, TrackedTarget::Image),
+            page => (MessageStatus::Clicked, TrackedTarget::Page(page.to_owned())),
         };
         if counts {
             let send = SendId(u128::from_be_bytes(*send));

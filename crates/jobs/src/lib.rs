@@ -21,7 +21,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use baton_journey::nearest::nearest;
 use baton_model::queue::DeliveryRoute;
 use baton_model::send::Category;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_worker::customers::LocalCustomers;
 
 /// The occasion of a daily job: the date in the cluster's time zone.
@@ -31,8 +31,8 @@ pub fn today(customers: &LocalCustomers) -> String {
 }
 
 /// Runs work of the size of a decision or more, off the threads that answer calls.
-pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, AskError> {
-    tokio::task::spawn_blocking(work).await.map_err(AskError::internal)
+pub async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Result<T, QueryError> {
+    tokio::task::spawn_blocking(work).await.map_err(QueryError::internal)
 }
 
 /// An optional value as a protobuf string, which is empty for none.
@@ -41,11 +41,11 @@ pub fn text(value: Option<impl ToString>) -> String {
 }
 
 /// Suggests the nearest of the `known` ids, if one is near.
-pub fn unknown(what: &'static str, id: &str, known: &[&str]) -> AskError {
+pub fn unknown(what: &'static str, id: &str, known: &[&str]) -> QueryError {
     let id = id.to_owned();
     match nearest(&id, known) {
-        Some(meant) => AskError::Misspelt { what, meant: meant.to_owned(), id },
-        None => AskError::NotFound { what, id },
+        Some(meant) => QueryError::Misspelt { what, meant: meant.to_owned(), id },
+        None => QueryError::NotFound { what, id },
     }
 }
 

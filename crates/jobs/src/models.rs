@@ -22,7 +22,7 @@ use baton_journey::step::split::{Adaptation, Split};
 use baton_learning::Fit;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{FitId, StepId};
-use baton_ports::errors::{AskError, DefinitionsError};
+use baton_ports::errors::{DefinitionsError, QueryError};
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
 use baton_rpc::request::invalid_field;
@@ -155,7 +155,7 @@ impl<'d> Model<'d> {
     }
 
     /// The model with that id.
-    pub fn named(definitions: &'d Definitions, id: &str) -> Result<Self, AskError> {
+    pub fn named(definitions: &'d Definitions, id: &str) -> Result<Self, QueryError> {
         let all = Self::all(definitions);
         let known: Vec<_> = all.iter().map(|model| model.id.as_str()).collect();
         all.iter().find(|model| model.id.as_str() == id).cloned().ok_or_else(|| unknown("model", id, &known))

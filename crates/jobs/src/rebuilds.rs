@@ -13,7 +13,7 @@ use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_rpc::status::RpcError;
 use baton_storage::records::merged_into;
 use baton_storage::records::rebuilds::{tombstone_copies, tombstone_copy_write};
@@ -96,7 +96,7 @@ impl ErasureReplay {
                 .write(epoch, vec![erasures::tombstone_write(tombstone), receipts::waiting_write(tombstone)])
                 .await
             {
-                return Err(AskError::unavailable(served.shard, "its leader has changed").into());
+                return Err(QueryError::unavailable(served.shard, "its leader has changed").into());
             }
         }
         Ok(())

@@ -111,7 +111,7 @@ impl Reviewer {
                 Err(
                     failure @ (RpcError::Request(RequestError::InvalidField { .. })
                     | RpcError::Definitions(
-                        DefinitionsError::Overtaken { .. } | DefinitionsError::Invalid { .. },
+                        DefinitionsError::EditConflict { .. } | DefinitionsError::Invalid { .. },
                     )),
                 ) => {
                     tracing::warn!(

@@ -17,7 +17,7 @@ use baton_control::membership::bootstrap::{advice, check_join_config, initialise
 use baton_control::membership::identity::NodeIdentity;
 use baton_model::format::DataFormat;
 use baton_net::Certificates;
-use baton_ports::readiness::Obstacle;
+use baton_ports::readiness::ReadinessBlocker;
 use baton_rpc::server::bootstrap::BootstrapRequest;
 
 use crate::start_error::StartError;
@@ -58,7 +58,7 @@ pub(crate) async fn identity(
                 advice(&config.cluster)
             );
             let guard = waiting::guard(config, certificates);
-            let obstacle = Obstacle { reason: "no_cluster", detail };
+            let obstacle = ReadinessBlocker { reason: "no_cluster", detail };
             Box::pin(waiting::alive(config, &guard, obstacle, async { Ok(join(config, certificates).await?) })).await
         }
         Birth::AsConfigured => Box::pin(waiting::founded(config, &waiting::guard(config, certificates))).await,

@@ -86,7 +86,7 @@ impl Node {
 
     /// Waits until nothing stands in the way of traffic.
     pub async fn ready(&self) {
-        while !self.readiness.obstacles().is_empty() {
+        while !self.readiness.blockers().is_empty() {
             tokio::time::sleep(LOOK_EVERY).await;
         }
     }

@@ -1,4 +1,4 @@
-//! What a plan is made of: nodes as places, and the shards on them.
+//! The input to placement planning: the nodes, and which of them have a replica of each shard.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::AddAssign;
@@ -7,115 +7,116 @@ use baton_model::ids::{NodeId, ShardId};
 
 use crate::observed::ObservedState;
 
-/// The largest node takes so many times what the smallest does.
+/// The largest capacity of a node. The smallest is 1.
 pub const CAPACITY_MAX: u32 = 1_000;
 
 /// The nodes of a cluster and the replicas on them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Layout {
+pub struct ClusterLayout {
     /// Every node.
-    pub nodes: BTreeMap<NodeId, Place>,
+    pub nodes: BTreeMap<NodeId, NodeSpec>,
     /// The nodes with a replica of each shard, the preferred leader first.
     pub shards: BTreeMap<ShardId, Vec<NodeId>>,
     /// Shards whose preferred leader an operator has chosen.
     pub pinned: BTreeMap<ShardId, NodeId>,
-    /// A node that is unreachable or short of space keeps its replicas, and gets no new ones.
+    /// Reachability, disk space and load. A node that is unreachable or short of space keeps its replicas, but gets no
+    /// new ones.
     pub observed: ObservedState,
 }
 
-/// A node as a place for replicas.
+/// The properties of a node that determine which replicas are placed on it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Place {
-    /// Its failure domain. Nodes without one share the empty one.
+pub struct NodeSpec {
+    /// The node's failure domain. All nodes with an empty string count as one zone.
     pub zone: String,
-    /// How much it takes beside others: 1 to [`CAPACITY_MAX`].
+    /// The node's weight relative to other nodes, from 1 to [`CAPACITY_MAX`].
     pub capacity: u32,
-    /// Replicas may come, and stay.
+    /// Whether the node may receive and keep replicas.
     pub takes_replicas: bool,
-    /// Its replicas may lead.
+    /// Whether the node's replicas may be leaders.
     pub may_lead: bool,
 }
 
-impl Layout {
-    /// The nodes that take replicas.
-    pub(crate) fn open(&self) -> impl Iterator<Item = NodeId> {
-        self.nodes.iter().filter(|(_, place)| place.takes_replicas).map(|(node, _)| *node)
+impl ClusterLayout {
+    /// Returns the nodes that may receive and keep replicas.
+    pub(crate) fn eligible_nodes(&self) -> impl Iterator<Item = NodeId> {
+        self.nodes.iter().filter(|(_, spec)| spec.takes_replicas).map(|(node, _)| *node)
     }
 
-    /// Whether a node takes replicas.
-    pub(crate) fn is_open(&self, node: NodeId) -> bool {
-        self.nodes.get(&node).is_some_and(|place| place.takes_replicas)
+    /// Returns whether the node may receive and keep replicas.
+    pub(crate) fn is_eligible(&self, node: NodeId) -> bool {
+        self.nodes.get(&node).is_some_and(|spec| spec.takes_replicas)
     }
 
-    /// Whether a node may lead.
+    /// Returns whether the node is reachable and allowed to lead.
     pub fn may_lead(&self, node: NodeId) -> bool {
-        !self.observed.unreachable.contains(&node) && self.nodes.get(&node).is_some_and(|place| place.may_lead)
+        !self.observed.unreachable.contains(&node) && self.nodes.get(&node).is_some_and(|spec| spec.may_lead)
     }
 
-    /// The node to which a shard is pinned, as long as it has a replica of it and may lead.
+    /// Returns the node to which the shard's leadership is pinned, provided that the node has a replica and may lead.
     pub(crate) fn pinned_to(&self, shard: ShardId) -> Option<NodeId> {
         let node = *self.pinned.get(&shard)?;
         (self.may_lead(node) && self.shards.get(&shard)?.contains(&node)).then_some(node)
     }
 
-    /// The zone of a node; `None` if there is no such node.
+    /// Returns the zone of a node, or `None` if there is no such node.
     pub(crate) fn zone(&self, node: NodeId) -> Option<&str> {
-        self.nodes.get(&node).map(|place| place.zone.as_str())
+        self.nodes.get(&node).map(|spec| spec.zone.as_str())
     }
 
-    /// How full a node is with so many shards, bytes or microseconds, beside its capacity. Different quotients of such numbers differ
-    /// by more than a unit, so this tells them apart.
-    pub(crate) fn fill(&self, node: NodeId, amount: u64) -> u128 {
+    /// Returns `amount` (of shards, bytes or load) divided by the node's capacity, as a fixed-point number. Its 32
+    /// fractional bits are enough to keep unequal ratios distinct.
+    pub(crate) fn utilisation(&self, node: NodeId, amount: u64) -> u128 {
         (u128::from(amount) << 32) / u128::from(self.capacity(node))
     }
 
     pub(crate) fn capacity(&self, node: NodeId) -> u32 {
-        self.nodes.get(&node).map_or(1, |place| place.capacity.max(1))
+        self.nodes.get(&node).map_or(1, |spec| spec.capacity.max(1))
     }
 
-    /// Whether two nodes are more even once one of what they have goes from one to the other.
+    /// Returns whether moving one of the counted items from `from` to `to` would balance the two nodes better.
     pub(crate) fn is_uneven(&self, counts: &BTreeMap<NodeId, usize>, from: NodeId, to: NodeId) -> bool {
-        self.fill(to, counts[&to] as u64 + 1) < self.fill(from, counts[&from] as u64)
+        self.utilisation(to, counts[&to] as u64 + 1) < self.utilisation(from, counts[&from] as u64)
     }
 
-    /// The cluster as it would be if these nodes took nothing.
+    /// Returns a copy in which the `lost` nodes may neither keep replicas nor lead.
     #[must_use]
     pub fn without(&self, lost: &BTreeSet<NodeId>) -> Self {
         let mut layout = self.clone();
-        for (_, place) in layout.nodes.iter_mut().filter(|(node, _)| lost.contains(node)) {
-            place.takes_replicas = false;
-            place.may_lead = false;
+        for (_, spec) in layout.nodes.iter_mut().filter(|(node, _)| lost.contains(node)) {
+            spec.takes_replicas = false;
+            spec.may_lead = false;
         }
         layout
     }
 
-    /// In how many zones these nodes are.
-    pub(crate) fn spread(&self, nodes: &[NodeId]) -> usize {
+    /// Returns the number of distinct zones of `nodes`.
+    pub(crate) fn zone_count(&self, nodes: &[NodeId]) -> usize {
         nodes.iter().filter_map(|node| self.zone(*node)).collect::<BTreeSet<_>>().len()
     }
 
-    /// How many replicas each node has.
-    pub fn replicas(&self) -> BTreeMap<NodeId, usize> {
-        self.sum(usize::MAX, |_| 1)
+    /// Returns the number of replicas on each node.
+    pub fn replica_counts(&self) -> BTreeMap<NodeId, usize> {
+        self.sum_by_node(usize::MAX, |_| 1)
     }
 
-    /// How many shards prefer each node as their leader.
-    pub fn led(&self) -> BTreeMap<NodeId, usize> {
-        self.sum(1, |_| 1)
+    /// Returns the number of shards that prefer each node as their leader.
+    pub fn leader_counts(&self) -> BTreeMap<NodeId, usize> {
+        self.sum_by_node(1, |_| 1)
     }
 
-    /// The size of each node's replicas.
-    pub fn bytes(&self) -> BTreeMap<NodeId, u64> {
-        self.sum(usize::MAX, |shard| self.observed.shard_bytes(shard))
+    /// Returns the total size of each node's replicas.
+    pub fn bytes_by_node(&self) -> BTreeMap<NodeId, u64> {
+        self.sum_by_node(usize::MAX, |shard| self.observed.shard_bytes(shard))
     }
 
-    /// The load of the shards that prefer each node as their leader.
-    pub fn load(&self) -> BTreeMap<NodeId, u64> {
-        self.sum(1, |shard| self.observed.shard_load(shard))
+    /// Returns the total load of the shards that prefer each node as their leader.
+    pub fn load_by_node(&self) -> BTreeMap<NodeId, u64> {
+        self.sum_by_node(1, |shard| self.observed.shard_load(shard))
     }
 
-    /// Adds the weight of each shard to the nodes of its first so many replicas.
-    pub(crate) fn sum<T: Copy + Default + AddAssign>(
+    /// Adds each shard's weight to the nodes of its first `replicas` replicas. Pass 1 to count only preferred leaders.
+    pub(crate) fn sum_by_node<T: Copy + Default + AddAssign>(
         &self,
         replicas: usize,
         weight: impl Fn(ShardId) -> T,

@@ -1,7 +1,7 @@
 //! Replica placement: which nodes store each shard, how a replica moves between nodes, and which replica leads.
 //!
-//! [`plan::plan`] computes a [`plan::Plan`] of moves from a [`layout::Layout`] of nodes and shards, and
-//! [`operation::next`] chooses the next step of one move. The guarantees are in `docs/internals/replication.md`.
+//! [`plan::plan`] computes a [`plan::PlacementPlan`] of moves from a [`layout::ClusterLayout`] of nodes and shards, and
+//! [`operation::next_action`] chooses the next step of one move. The guarantees are in `docs/internals/replication.md`.
 //!
 //! This crate only makes decisions. It performs no I/O and must not depend on the code that carries them out.
 

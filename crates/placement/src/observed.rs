@@ -1,4 +1,5 @@
-//! The observed state of a cluster. Readiness, health, maintenance and planning all decide by it.
+//! The observed state of a cluster: reachability, replication lag, disk space and load. Readiness, health checks,
+//! maintenance and planning are all based on it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -13,9 +14,9 @@ pub const LAG_MAX: Duration = Duration::from_secs(5);
 /// One of a cluster's Raft groups.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum RaftGroup {
-    /// The system group.
+    /// The group that stores the cluster's topology and documents.
     System,
-    /// The group of the suppression list.
+    /// The group that stores the addresses which must not get messages.
     SuppressionList,
     /// The group of a shard.
     Shard(ShardId),
@@ -26,24 +27,27 @@ pub enum RaftGroup {
 pub struct NodeStatus {
     /// The free disk space above the minimum that the node keeps.
     pub spare_bytes: u64,
-    /// The replicas that run on it.
+    /// The replicas that run on the node.
     pub replicas: BTreeMap<RaftGroup, ReplicaStatus>,
-    /// The lowest valid replica id of each shard that it knows to have been rebuilt.
+    /// The lowest valid replica id of each shard that the node knows to have been rebuilt. Lower ids predate the
+    /// rebuild.
     pub fences: BTreeMap<ShardId, ReplicaId>,
 }
 
 /// What a node reports about one replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct ReplicaStatus {
-    /// For how long acknowledged writes may be missing. `None` if it has not caught up since it started.
+    /// How far back acknowledged writes may be missing from the replica. `None` if it has not caught up since it
+    /// started.
     pub lag: Option<Duration>,
-    /// It leads, and a quorum follows it.
+    /// Whether the replica is the leader, and a quorum follows it.
     pub leads: bool,
     /// Its approximate size on disk.
     pub bytes: u64,
-    /// Microseconds per second that it has spent on decisions, averaged over about ten minutes.
+    /// The microseconds per second that the replica has spent on customers' decisions, averaged over about ten minutes.
     pub load: u64,
-    /// The customer time of the last write that it has applied, if any.
+    /// The time of the last applied write, if any. It is customer time, the clock of rules and timers, which tests can
+    /// advance.
     pub applied_at: Option<Timestamp>,
 }
 
@@ -54,7 +58,8 @@ pub struct ObservedState {
     pub unreachable: BTreeSet<NodeId>,
     /// The nodes that an operator may stop at any moment.
     pub in_maintenance: BTreeSet<NodeId>,
-    /// The latest reports. Earlier releases send none, so a node without one is assumed to be current and to have space.
+    /// The latest reports. Earlier releases send none, so a node without one is assumed to be current and to have
+    /// space.
     pub statuses: BTreeMap<NodeId, NodeStatus>,
     /// The nodes that vote in each group.
     pub voters: BTreeMap<RaftGroup, BTreeSet<NodeId>>,
@@ -71,18 +76,18 @@ pub struct QuorumAtRisk {
     pub behind: BTreeSet<NodeId>,
 }
 
-/// Why a node cannot take a replica.
+/// Why a node cannot receive a replica.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum TargetError {
-    /// It does not respond.
+pub enum MoveTargetError {
+    /// The node does not respond.
     Unreachable(NodeId),
-    /// It needs more than this many spare bytes.
+    /// The node needs more than this many spare bytes.
     NoSpace(NodeId, u64),
 }
 
 impl ObservedState {
-    /// Whether every group keeps its quorum without the node. A group of one or two voters needs all of them however long an operator
-    /// waits, so it is no reason to refuse.
+    /// Checks that every group keeps its quorum without the node. Groups of one or two voters are ignored: they always
+    /// need every voter, so waiting would not help the operator.
     pub fn may_stop(&self, node: NodeId) -> Result<(), QuorumAtRisk> {
         let is_absent = |other: &NodeId| self.unreachable.contains(other) || self.in_maintenance.contains(other);
         let mut risk = QuorumAtRisk::default();
@@ -98,19 +103,20 @@ impl ObservedState {
         if risk.groups.is_empty() { Ok(()) } else { Err(risk) }
     }
 
-    /// Whether the node can receive a replica of the shard. It needs space for the snapshot's file and for its installed rows.
-    pub fn may_take(&self, node: NodeId, shard: ShardId) -> Result<(), TargetError> {
+    /// Checks that the node can receive a replica of the shard. It needs space for both the snapshot file and the
+    /// installed rows.
+    pub fn may_receive(&self, node: NodeId, shard: ShardId) -> Result<(), MoveTargetError> {
         if self.unreachable.contains(&node) {
-            return Err(TargetError::Unreachable(node));
+            return Err(MoveTargetError::Unreachable(node));
         }
         let needed_bytes = self.shard_bytes(shard).saturating_mul(2);
         match self.statuses.get(&node) {
-            Some(status) if status.spare_bytes <= needed_bytes => Err(TargetError::NoSpace(node, needed_bytes)),
+            Some(status) if status.spare_bytes <= needed_bytes => Err(MoveTargetError::NoSpace(node, needed_bytes)),
             _ => Ok(()),
         }
     }
 
-    /// Sets aside the space that a replica on its way to the node will still take.
+    /// Reserves the space that an incoming replica of the shard still needs on the node.
     pub fn reserve(&mut self, node: NodeId, shard: ShardId) {
         let arrived_bytes = self.replica(node, RaftGroup::Shard(shard)).map_or(0, |replica| replica.bytes);
         let missing_bytes = self.shard_bytes(shard) - arrived_bytes;
@@ -126,7 +132,8 @@ impl ObservedState {
             && self.replica(node, group).and_then(|replica| replica.lag).is_none_or(|lag| lag > LAG_MAX)
     }
 
-    /// Whether too few voters are reachable to elect a leader. During a move the voters may be out of date, so a working leader overrules them.
+    /// Returns whether too few voters are reachable to elect a leader. The voter list may be stale during a move, so a
+    /// group with a working leader never counts as lost.
     pub fn has_lost_majority(&self, group: RaftGroup) -> bool {
         let mut reachable = self.statuses.keys().filter(|node| !self.unreachable.contains(node));
         self.voters.get(&group).is_some_and(|voters| !is_majority(voters.difference(&self.unreachable).count(), voters))
@@ -144,7 +151,7 @@ impl ObservedState {
         reachable.filter_map(|node| self.replica(*node, RaftGroup::Shard(shard))).map(|replica| replica.load).sum()
     }
 
-    /// The space that a node has for shards, used or not. What other programs take of its disk does not count.
+    /// Returns the node's total space for shards, used or free. It excludes space that other programs use.
     pub fn disk_bytes(&self, node: NodeId) -> Option<u64> {
         let status = self.statuses.get(&node)?;
         let shards = status.replicas.iter().filter(|(group, _)| group.shard().is_some());
@@ -158,13 +165,13 @@ impl ObservedState {
     }
 }
 
-/// Whether so many of the voters are a majority.
+/// Returns whether `count` voters are a majority of `voters`.
 pub fn is_majority(count: usize, voters: &BTreeSet<NodeId>) -> bool {
     2 * count > voters.len()
 }
 
 impl RaftGroup {
-    /// The number under which the log stores the group.
+    /// Returns the number that identifies the group in the Raft log.
     pub const fn number(self) -> u32 {
         match self {
             Self::System => 0,
@@ -173,7 +180,7 @@ impl RaftGroup {
         }
     }
 
-    /// The group with that number.
+    /// The inverse of [`Self::number`].
     pub fn from_number(number: u32) -> Self {
         match number {
             0 => Self::System,
@@ -182,7 +189,7 @@ impl RaftGroup {
         }
     }
 
-    /// The shard, if this is the group of one.
+    /// Returns the shard, if this is a shard's group.
     pub fn shard(self) -> Option<ShardId> {
         if let Self::Shard(shard) = self { Some(shard) } else { None }
     }
@@ -198,7 +205,7 @@ impl fmt::Display for RaftGroup {
     }
 }
 
-impl fmt::Display for TargetError {
+impl fmt::Display for MoveTargetError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unreachable(node) => {
@@ -245,12 +252,12 @@ mod tests {
     }
 
     #[test]
-    fn replicas_on_their_way_use_up_space() {
+    fn incoming_replicas_reserve_space() {
         let mut observed = observed([Some(0); 3]);
         observed.statuses.get_mut(&NodeId(4)).unwrap().spare_bytes = 250;
-        assert_eq!(observed.may_take(NodeId(4), ShardId(0)), Ok(()));
+        assert_eq!(observed.may_receive(NodeId(4), ShardId(0)), Ok(()));
         observed.reserve(NodeId(4), ShardId(0));
         assert_eq!(observed.disk_bytes(NodeId(4)), Some(250));
-        assert_eq!(observed.may_take(NodeId(4), ShardId(0)), Err(TargetError::NoSpace(NodeId(4), 200)));
+        assert_eq!(observed.may_receive(NodeId(4), ShardId(0)), Err(MoveTargetError::NoSpace(NodeId(4), 200)));
     }
 }

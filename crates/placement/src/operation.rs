@@ -1,12 +1,11 @@
-//! One replica on its way: what its shard's leader is asked next.
+//! The state machine that moves one replica of a shard to another node. The controller, the task that drives moves,
+//! repeatedly carries out [`next_action`].
 //!
-//! ```text
-//! pending ─▶ learner_added ─▶ catching_up ─▶ transferring ─▶ joint ─▶ leaving_joint ─▶ removing ─▶ deleting ─▶ done
-//!                     └──── cancelled, failed ◀──────┘  only if the old replica leads
-//! ```
+//! A move passes through the [`MoveState`]s in order up to `Done`, and skips those that it does not need. Before
+//! `Joint`, it can instead end as `Cancelled` or `Failed`.
 //!
-//! What is next follows from what the leader sees and not from what was done before, so that the controller
-//! may die between any two steps. The state is what people are told, and is written before the step that it names.
+//! The next action follows from the shard leader's view of its Raft group, not from earlier actions, so the controller
+//! may crash between any two steps. The state is shown to operators, and is stored before the step that it names.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -15,10 +14,10 @@ use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_model::plural::counted;
 use jiff::Timestamp;
 
-/// A new replica that is at most so many entries behind may vote: it catches up while its vote is being added.
-pub const LAG_MAX: u64 = 100;
+/// A new replica may become a voter once it is at most this many entries behind. It catches up during the promotion.
+pub const LAG_ENTRIES_MAX: u64 = 100;
 
-/// Names an operation. Counted from 1, never given out twice.
+/// The id of an operation. Ids start at 1 and are never reused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct OperationId(pub u64);
 
@@ -30,69 +29,69 @@ impl fmt::Display for OperationId {
 
 /// A replica and its node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Seat {
+pub struct ReplicaLocation {
     /// The replica.
     pub replica: ReplicaId,
     /// Its node.
     pub node: NodeId,
 }
 
-/// A replica of a shard goes to another node, or the shard gets one more.
+/// The move of a shard's replica to another node, or the addition of a replica.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Operation {
-    /// Which.
+pub struct MoveOperation {
+    /// The operation's id.
     pub id: OperationId,
     /// The shard.
     pub shard: ShardId,
-    /// The replica that ends; `None` if the shard gets one more.
-    pub from: Option<Seat>,
-    /// The replica that begins.
-    pub to: Seat,
-    /// The new replica is to be the preferred leader, as the old one was.
+    /// The replica to remove. `None` if the operation only adds one.
+    pub from: Option<ReplicaLocation>,
+    /// The replica to create.
+    pub to: ReplicaLocation,
+    /// Whether the new replica succeeds the old one as the shard's preferred leader.
     pub leads: bool,
-    /// How far it is.
-    pub state: State,
-    /// It was asked to end without effect.
+    /// The operation's progress.
+    pub state: MoveState,
+    /// Whether cancellation was requested.
     pub cancelled: bool,
-    /// It ends because the node to which it goes is lost.
+    /// Whether the operation is being cancelled because its target node is lost.
     pub target_lost: bool,
-    /// Who asked for it.
+    /// The name of the requester.
     pub by: String,
-    /// When it was asked for.
+    /// When the operation was requested.
     pub begun_at: Timestamp,
     /// When its state last changed.
     pub changed_at: Timestamp,
 }
 
-/// How far an operation is.
+/// The progress of a [`MoveOperation`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum State {
-    /// Nothing was done.
+pub enum MoveState {
+    /// The move has not started.
     Pending,
-    /// The new replica belongs to the group and follows.
+    /// The new replica joins the group as a learner, which does not vote.
     LearnerAdded,
-    /// It gets what the group has written.
+    /// The new replica is receiving the shard's data.
     CatchingUp,
-    /// The old replica leads, and another one takes over.
+    /// The old replica is the leader, and is transferring leadership to another voter.
     Transferring,
-    /// The old and the new voters agree on the change.
+    /// The voters are being changed by joint consensus.
     Joint,
-    /// The new voters are confirmed alone, after another controller began it.
+    /// The group is completing a joint consensus that was interrupted, for example under an earlier controller.
     LeavingJoint,
     /// The old replica leaves the group.
     Removing,
     /// The old replica's data is deleted on its node.
     Deleting,
-    /// The new replica has the place of the old one.
+    /// The new replica has replaced the old one.
     Done,
-    /// It ended without effect, because the node to which it went was lost.
+    /// The move was rolled back because its target node was lost.
     Failed,
-    /// It ended without effect.
+    /// The move was rolled back on request.
     Cancelled,
 }
 
-impl State {
-    /// Every state, in the order in which they come.
+impl MoveState {
+    /// Every state, in order.
     pub const ALL: [Self; 11] = [
         Self::Pending,
         Self::LearnerAdded,
@@ -107,7 +106,7 @@ impl State {
         Self::Cancelled,
     ];
 
-    /// As people and programs are told.
+    /// Returns the state's name in the API.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Pending => "pending",
@@ -124,121 +123,130 @@ impl State {
         }
     }
 
-    /// Whether nothing more happens.
-    pub fn is_over(self) -> bool {
+    /// Returns whether this is a final state.
+    pub fn is_finished(self) -> bool {
         matches!(self, Self::Done | Self::Failed | Self::Cancelled)
     }
 
-    /// Whether it may still end without effect: afterwards the new replica votes, or is about to.
+    /// Returns whether the move can still be rolled back. In later states the new replica votes, or is about to.
     pub fn may_be_cancelled(self) -> bool {
         matches!(self, Self::Pending | Self::LearnerAdded | Self::CatchingUp | Self::Transferring)
     }
 
-    /// Whether the members of the group may still change.
-    pub fn holds_group(self) -> bool {
+    /// Returns whether the move may still change the membership of the Raft group.
+    pub fn may_change_membership(self) -> bool {
         self < Self::Deleting
     }
 }
 
-/// What the leader of a shard sees of its group.
+/// A shard leader's view of its Raft group.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Seen {
+pub struct GroupView {
     /// The leader's node.
     pub leader: NodeId,
-    /// The term in which it leads. Of two that believe so the one of the later term is right.
+    /// The leader's Raft term. If two nodes claim to lead, the one with the later term is right.
     pub term: u64,
     /// All replicas of the group.
     pub members: BTreeSet<ReplicaId>,
-    /// Who votes; while the voters change, the old and the new ones.
+    /// The voters. During joint consensus, this includes both the old and the new ones.
     pub voters: BTreeSet<ReplicaId>,
-    /// The voters are being changed, by a controller that may be gone.
+    /// Whether the group is in joint consensus. The controller that began the change may have crashed.
     pub joint: bool,
-    /// The last entry of the log.
+    /// The index of the leader's last log entry.
     pub last_index: u64,
-    /// Up to which entry each replica's log is known to agree with it. Replicas that do not answer are left out, so they get no vote.
+    /// The index up to which each replica's log is known to match the leader's. Unresponsive replicas are omitted, so
+    /// that they are not promoted.
     pub matched: BTreeMap<ReplicaId, u64>,
-    /// The rows that are on their way to replicas which lack too much of the log.
-    pub sending: BTreeMap<ReplicaId, Sending>,
+    /// The snapshots being sent to replicas that are too far behind to catch up from the log.
+    pub snapshots: BTreeMap<ReplicaId, SnapshotProgress>,
 }
 
-/// How much has arrived of rows that are sent. Bytes as they travel, compressed.
+/// The progress of a snapshot transfer, in compressed bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Sending {
-    /// So much is there.
+pub struct SnapshotProgress {
+    /// The bytes that have arrived.
     pub sent: u64,
-    /// So much it will be, about.
+    /// The estimated total size.
     pub total: u64,
 }
 
-/// What the leader of a shard is asked to do. Each may be repeated.
+/// A request to the leader of a shard. Every step is safe to repeat.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
-    /// Only to say what it sees.
-    Look,
-    /// To take a replica in that follows and does not vote.
-    Add(Seat),
-    /// To make these the voters.
-    Vote(BTreeSet<ReplicaId>),
-    /// To transfer leadership to another voter.
+pub enum MembershipStep {
+    /// Change nothing, and only report the group's state.
+    Inspect,
+    /// Add a replica that does not vote.
+    AddLearner(ReplicaLocation),
+    /// Make exactly these replicas the voters.
+    SetVoters(BTreeSet<ReplicaId>),
+    /// Transfer leadership to another voter.
     TransferLeadership,
-    /// To let go of a replica that does not vote.
+    /// Remove a replica that does not vote.
     Remove(ReplicaId),
 }
 
-/// What an operation needs.
+/// What the controller must do next for a move.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Next {
-    /// Write the state, then ask the leader for this.
-    Ask(State, Step),
-    /// Write the state, and look again later. The words say what it waits for.
-    Wait(State, String),
-    /// The group has changed: the new replica gets the place of the old one, whose data may go.
-    Place,
-    /// The group is as it was: the new replica's data may go, and the operation has ended so.
-    GiveUp(State),
+pub enum MoveAction {
+    /// Store the state, then request the step from the shard's leader.
+    Request(MoveState, MembershipStep),
+    /// Store the state, and check again later. The string tells operators what the move is waiting for.
+    Wait(MoveState, String),
+    /// The membership change is complete. Record the new replica in place of the old one, whose data can be deleted.
+    Commit,
+    /// The membership is as it was before the move. End in this state; the new replica's data can be deleted.
+    Abandon(MoveState),
 }
 
-/// What an operation needs next, before its group has the members that it wants. `no_successor`: a transfer of leadership was tried for a
-/// while, and no voter could take over; then the leader is voted out and steps down by itself, which costs an election.
-pub fn next(operation: &Operation, seen: &Seen, no_successor: bool) -> Next {
+/// Returns the next action for a move whose membership change has not been committed or abandoned yet.
+///
+/// `no_successor` means that a leadership transfer was tried for a while, and no voter could take over. The leader is
+/// then removed from the voters and steps down by itself, which costs an election.
+pub fn next_action(operation: &MoveOperation, group: &GroupView, no_successor: bool) -> MoveAction {
     let from = operation.from;
     let to = operation.to.replica;
-    let wanted = || {
-        let mut voters = seen.voters.clone();
+    let target_voters = || {
+        let mut voters = group.voters.clone();
         if let Some(from) = from {
             voters.remove(&from.replica);
         }
         voters.insert(to);
         voters
     };
-    if seen.joint {
-        return Next::Ask(State::LeavingJoint, Step::Vote(wanted()));
+    if group.joint {
+        return MoveAction::Request(MoveState::LeavingJoint, MembershipStep::SetVoters(target_voters()));
     }
-    if seen.voters.contains(&to) {
-        let left = from.filter(|from| seen.members.contains(&from.replica));
-        return left.map_or(Next::Place, |from| Next::Ask(State::Removing, Step::Remove(from.replica)));
+    if group.voters.contains(&to) {
+        let remaining = from.filter(|from| group.members.contains(&from.replica));
+        return remaining.map_or(MoveAction::Commit, |from| {
+            MoveAction::Request(MoveState::Removing, MembershipStep::Remove(from.replica))
+        });
     }
-    let follows = seen.members.contains(&to);
+    let is_member = group.members.contains(&to);
     if operation.cancelled {
-        let ended = if operation.target_lost { State::Failed } else { State::Cancelled };
-        return if follows { Next::Ask(operation.state, Step::Remove(to)) } else { Next::GiveUp(ended) };
+        let final_state = if operation.target_lost { MoveState::Failed } else { MoveState::Cancelled };
+        return if is_member {
+            MoveAction::Request(operation.state, MembershipStep::Remove(to))
+        } else {
+            MoveAction::Abandon(final_state)
+        };
     }
-    if !follows {
-        return Next::Ask(State::LearnerAdded, Step::Add(operation.to));
+    if !is_member {
+        return MoveAction::Request(MoveState::LearnerAdded, MembershipStep::AddLearner(operation.to));
     }
-    match seen.matched.get(&to) {
-        None => Next::Wait(
-            State::CatchingUp,
+    match group.matched.get(&to) {
+        None => MoveAction::Wait(
+            MoveState::CatchingUp,
             format!("node {} has not received any data for the shard yet, or is not responding", operation.to.node),
         ),
-        Some(matched) if matched + LAG_MAX < seen.last_index => {
-            let behind = counted(seen.last_index - matched, "log entry");
-            Next::Wait(State::CatchingUp, format!("node {} is {behind} behind", operation.to.node))
+        Some(matched) if matched + LAG_ENTRIES_MAX < group.last_index => {
+            let behind = counted(group.last_index - matched, "log entry");
+            MoveAction::Wait(MoveState::CatchingUp, format!("node {} is {behind} behind", operation.to.node))
         }
-        Some(_) if !no_successor && from.is_some_and(|from| from.node == seen.leader) => {
-            Next::Ask(State::Transferring, Step::TransferLeadership)
+        Some(_) if !no_successor && from.is_some_and(|from| from.node == group.leader) => {
+            MoveAction::Request(MoveState::Transferring, MembershipStep::TransferLeadership)
         }
-        Some(_) => Next::Ask(State::Joint, Step::Vote(wanted())),
+        Some(_) => MoveAction::Request(MoveState::Joint, MembershipStep::SetVoters(target_voters())),
     }
 }
 

@@ -1,32 +1,31 @@
-//! The states of a split. Only the controller changes them.
+//! The states of a split, which replaces a parent shard with two children that each own half of its customers. Only the
+//! controller, the task that drives placement changes, advances the state.
 //!
-//! ```text
-//! pending ─▶ copying ─▶ sealing ─▶ done
-//!    └──────────┴─▶ cancelled, failed
-//! ```
+//! A split goes from `Pending` through `Copying` and `Sealing` to `Done`. Before `Sealing`, it can instead end as
+//! `Cancelled` or `Failed`.
 //!
-//! The parent's leader seals it only in `sealing`, which cannot be cancelled. Otherwise the children could be deleted while a seal is
-//! on its way.
+//! A sealed parent accepts no more writes. Its leader seals it only in `Sealing`, which cannot be cancelled. Otherwise
+//! the children could be deleted while the seal is being replicated.
 
-/// How far a split is.
+/// The progress of a shard split.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum SplitState {
-    /// It waits for its turn.
+    /// The split has not started.
     Pending,
-    /// The children exist as Raft groups without actors, and receive the parent's rows.
+    /// The children exist as Raft groups and receive the parent's rows, but serve no customers yet.
     Copying,
-    /// The parent's leader may seal it at any moment.
+    /// The parent's leader may seal the parent at any moment.
     Sealing,
-    /// The children have replaced the parent in the slot table.
+    /// The children have replaced the parent in the table that maps customers to shards.
     Done,
-    /// It ended without effect, because the parent's replicas had to change.
+    /// The split was abandoned because the parent's replicas had to change.
     Failed,
-    /// An operator ended it without effect.
+    /// An operator cancelled the split.
     Cancelled,
 }
 
 impl SplitState {
-    /// Its name in the API.
+    /// Returns the state's name in the API.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Pending => "pending",
@@ -38,23 +37,26 @@ impl SplitState {
         }
     }
 
-    /// Whether both the parent and the children have replicas.
+    /// Returns whether both the parent and the children have replicas.
     pub fn is_running(self) -> bool {
         matches!(self, Self::Copying | Self::Sealing)
     }
 
-    /// Whether nothing more happens.
-    pub fn is_over(self) -> bool {
+    /// Returns whether this is a final state.
+    pub fn is_finished(self) -> bool {
         self > Self::Sealing
     }
 
-    /// Whether the parent is certainly not sealed.
+    /// Returns whether the split can be cancelled, which requires that the parent is certainly not sealed.
     pub fn may_be_cancelled(self) -> bool {
         self < Self::Sealing
     }
 
-    /// The next state of a running split. `are_copied`: every replica of both children has the whole scan, so that none could be rebuilt
-    /// from a part of it. `is_sealed`: some replica of the parent has applied the seal.
+    /// Returns the next state of a running split, or `None` if it must wait.
+    ///
+    /// * `are_copied`: every replica of both children has the complete copy of the parent's rows, so no child could be
+    ///   rebuilt from a partial copy.
+    /// * `is_sealed`: some replica of the parent has applied the seal.
     pub fn next(self, are_copied: bool, is_sealed: bool) -> Option<Self> {
         match self {
             Self::Copying if are_copied => Some(Self::Sealing),

@@ -1,53 +1,56 @@
-//! Who takes over the leadership of a Raft group.
+//! Chooses the follower to which the leader of a Raft group transfers leadership.
 
 use baton_model::ids::{NodeId, ReplicaId};
 
-/// A successor that is further behind would keep clients waiting until it has caught up. Entries.
-const LAG_MAX: u64 = 64;
+/// A successor that is more log entries behind than this would keep clients waiting while it catches up.
+const LAG_ENTRIES_MAX: u64 = 64;
 
 /// The replicas of a group, as its leader sees them.
 #[derive(Debug, Clone)]
-pub struct Candidates {
+pub struct SuccessorCandidates {
     /// The leader itself.
     pub leader: ReplicaId,
-    /// The last entry of its log.
+    /// The index of the leader's last log entry. `None` if the log is empty.
     pub last_index: Option<u64>,
-    /// Who should lead, in order: the preferred leader, then the preferred successor while that one is away.
+    /// The replicas that should lead, in order: the preferred leader, then the replica that substitutes while it is
+    /// down.
     pub preferred: Vec<ReplicaId>,
     /// All other replicas.
-    pub followers: Vec<Follower>,
+    pub followers: Vec<FollowerProgress>,
 }
 
-/// A replica that does not lead.
+/// A follower, and how ready it is to take over.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Follower {
+pub struct FollowerProgress {
     /// The replica.
     pub replica: ReplicaId,
     /// Its node.
     pub node: NodeId,
-    /// Up to which entry its log is known to agree with the leader's.
+    /// The index up to which the follower's log is known to match the leader's.
     pub matched: Option<u64>,
-    /// It votes, and its node takes leadership.
+    /// Whether the follower is a voter, and its node accepts leadership.
     pub may_lead: bool,
 }
 
-impl Candidates {
-    /// Who should lead instead of the leader: the first in order that can take over. `None` if that is the leader itself, or none can.
-    pub fn preferred_successor(&self) -> Option<Follower> {
+impl SuccessorCandidates {
+    /// Returns the first replica in `preferred` that ranks above the current leader and can take over, if any.
+    pub fn preferred_successor(&self) -> Option<FollowerProgress> {
         let mut before_leader = self.preferred.iter().take_while(|replica| **replica != self.leader);
-        before_leader.find_map(|replica| self.able().find(|follower| follower.replica == *replica))
+        before_leader.find_map(|replica| self.ready_followers().find(|follower| follower.replica == *replica))
     }
 
-    /// Who can take over soonest: the preferred successor, or else the follower with the longest log.
-    pub fn soonest_successor(&self) -> Option<Follower> {
+    /// Returns the follower to use when leadership must move now: the most preferred one if it is ready, or else the
+    /// ready one with the longest log.
+    pub fn soonest_successor(&self) -> Option<FollowerProgress> {
         let preferred = self.preferred.iter().find(|replica| **replica != self.leader);
-        self.able().max_by_key(|follower| (Some(&follower.replica) == preferred, follower.matched, follower.replica))
+        self.ready_followers()
+            .max_by_key(|follower| (Some(&follower.replica) == preferred, follower.matched, follower.replica))
     }
 
-    /// The followers that can take over at once.
-    fn able(&self) -> impl Iterator<Item = Follower> {
-        let follows_closely = |follower: &Follower| {
-            follower.matched.zip(self.last_index).is_some_and(|(matched, last)| matched + LAG_MAX >= last)
+    /// Returns the followers that can take over immediately.
+    fn ready_followers(&self) -> impl Iterator<Item = FollowerProgress> {
+        let follows_closely = |follower: &FollowerProgress| {
+            follower.matched.zip(self.last_index).is_some_and(|(matched, last)| matched + LAG_ENTRIES_MAX >= last)
         };
         self.followers.iter().copied().filter(move |follower| follower.may_lead && follows_closely(follower))
     }
@@ -57,15 +60,16 @@ impl Candidates {
 mod tests {
     use super::*;
 
-    /// Replica 1 leads and has 1,000 entries; the others follow with so many, and may lead unless said otherwise.
-    fn candidates(preferred: &[u64], followers: &[(u64, u64, bool)]) -> Candidates {
-        let follower = |(replica, matched, may_lead): &(u64, u64, bool)| Follower {
+    /// Builds a group whose leader, replica 1, has 1,000 log entries. Each follower is
+    /// `(replica, matched index, may lead)`.
+    fn candidates(preferred: &[u64], followers: &[(u64, u64, bool)]) -> SuccessorCandidates {
+        let follower = |(replica, matched, may_lead): &(u64, u64, bool)| FollowerProgress {
             replica: ReplicaId(*replica),
             node: NodeId(*replica),
             matched: Some(*matched),
             may_lead: *may_lead,
         };
-        Candidates {
+        SuccessorCandidates {
             leader: ReplicaId(1),
             last_index: Some(1_000),
             preferred: preferred.iter().copied().map(ReplicaId).collect(),
@@ -73,11 +77,11 @@ mod tests {
         }
     }
 
-    fn preferred(candidates: &Candidates) -> Option<u64> {
+    fn preferred(candidates: &SuccessorCandidates) -> Option<u64> {
         candidates.preferred_successor().map(|follower| follower.replica.0)
     }
 
-    fn soonest(candidates: &Candidates) -> Option<u64> {
+    fn soonest(candidates: &SuccessorCandidates) -> Option<u64> {
         candidates.soonest_successor().map(|follower| follower.replica.0)
     }
 
@@ -98,7 +102,7 @@ mod tests {
         assert_eq!(soonest(&candidates(&[1, 2], &[(2, 900, true), (3, 950, true), (4, 960, true)])), Some(4));
         assert_eq!(soonest(&candidates(&[], &[(2, 950, true), (3, 960, false)])), Some(2));
         assert_eq!(soonest(&candidates(&[2], &[(2, 900, true), (3, 0, true)])), None, "they are all behind");
-        let without_log = Candidates { last_index: None, ..candidates(&[2], &[(2, 1_000, true)]) };
+        let without_log = SuccessorCandidates { last_index: None, ..candidates(&[2], &[(2, 1_000, true)]) };
         assert_eq!(soonest(&without_log), None);
     }
 }

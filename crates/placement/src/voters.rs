@@ -1,8 +1,11 @@
-//! Which replicas vote in the system group, which has a replica on every node: three or five, spread over zones.
+//! Chooses the voters of the system group, the Raft group for cluster-wide state, which has a replica on every node. It
+//! aims for three or five voters, spread across zones.
 //!
-//! No change lowers the number of node or zone failures that the group survives. So a learner takes the vote of an absent voter
-//! instead of voting beside it, and there is no fourth voter: four survive one failure, as three do, and may have two votes in one zone.
-//! Only a voter that is lost or decommissioned gives its vote to a learner in any zone: an absent one may just be restarting.
+//! No change lowers the number of node or zone failures that the group survives. A learner therefore replaces an absent
+//! voter instead of being added beside it. No fourth voter is added: four survive one failure, as three do, and may
+//! have two votes in one zone.
+//!
+//! Only a lost or decommissioned voter is replaced regardless of zones, because an absent one may just be restarting.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,64 +14,70 @@ use baton_model::ids::ReplicaId;
 
 /// A replica, as the leader of the group sees it.
 #[derive(Debug, Clone, Copy)]
-pub struct Candidate<'a> {
+pub struct VoterCandidate<'a> {
     /// The replica.
     pub replica: ReplicaId,
     /// The zone of its node.
     pub zone: &'a str,
-    /// What it does.
-    pub part: Part,
-    /// Its node has replicas of shards, or is about to get some.
+    /// The replica's role and health.
+    pub role: ReplicaRole,
+    /// Whether its node has replicas of shards, or is about to get some.
     pub has_shards: bool,
 }
 
-/// The part of a replica in its group. Of two voters, the later one in this list gives up its vote first.
+/// The role and health of a replica. The order matters: of two voters, the later variant loses its vote first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Part {
-    /// It does not vote, and is not ready to.
+pub enum ReplicaRole {
+    /// A non-voter that is not ready for promotion.
     LaggingLearner,
-    /// It does not vote, and might: it answers, and its log is close to the leader's.
+    /// A non-voter that can be promoted: it responds, and its log is close to the leader's.
     Learner,
-    /// It leads, and votes.
+    /// The leader, which also votes.
     Leader,
-    /// It votes.
+    /// A healthy voter.
     Voter,
-    /// It votes, and its node is being decommissioned.
+    /// A voter whose node is being decommissioned.
     LeavingVoter,
-    /// It votes, and its node does not answer.
+    /// A voter whose node does not respond.
     AbsentVoter,
-    /// It votes, and its node has been silent for the balancer's patience, or is both silent and decommissioned.
+    /// A voter whose node has been silent for long enough that the balancer treats it as lost, or is both silent and
+    /// decommissioned.
     LostVoter,
 }
 
-/// The next voters, if they are to change.
-pub fn next_voters(replicas: &[Candidate<'_>]) -> Option<BTreeSet<ReplicaId>> {
-    let voters: Vec<_> = replicas.iter().filter(|one| one.part >= Part::Leader).collect();
-    let votes_in = |zone: &str| voters.iter().filter(|one| one.part <= Part::Voter && one.zone == zone).count();
-    let learners = || replicas.iter().filter(|one| one.part == Part::Learner);
-    let first = learners().min_by_key(|one| (votes_in(one.zone), one.replica));
+/// Returns the voters after the next change, or `None` if no change is needed or possible.
+pub fn next_voters(replicas: &[VoterCandidate<'_>]) -> Option<BTreeSet<ReplicaId>> {
+    let voters: Vec<_> = replicas.iter().filter(|candidate| candidate.role >= ReplicaRole::Leader).collect();
+    let votes_in = |zone: &str| {
+        voters.iter().filter(|candidate| candidate.role <= ReplicaRole::Voter && candidate.zone == zone).count()
+    };
+    let learners = || replicas.iter().filter(|candidate| candidate.role == ReplicaRole::Learner);
+    let first = learners().min_by_key(|candidate| (votes_in(candidate.zone), candidate.replica));
     let second = first.and_then(|first| {
-        let others = learners().filter(|one| one.replica != first.replica);
-        others.min_by_key(|one| (votes_in(one.zone) + usize::from(one.zone == first.zone), one.replica))
+        let others = learners().filter(|candidate| candidate.replica != first.replica);
+        others.min_by_key(|candidate| {
+            (votes_in(candidate.zone) + usize::from(candidate.zone == first.zone), candidate.replica)
+        })
     });
-    let weakness = |one: &&Candidate<'_>| (one.part, votes_in(one.zone), one.replica);
+    let weakness = |candidate: &&VoterCandidate<'_>| (candidate.role, votes_in(candidate.zone), candidate.replica);
     let weakest = voters.iter().copied().max_by_key(weakness)?;
     let with = |new: &[_]| [&voters, new].concat();
-    let without = |old: ReplicaId| voters.iter().copied().filter(move |one| one.replica != old);
+    let without = |old: ReplicaId| voters.iter().copied().filter(move |candidate| candidate.replica != old);
     let swap = first.and_then(|new| {
-        let swapped = |old: &Candidate<'_>| without(old.replica).chain([new]).collect::<Vec<_>>();
-        let keeps_zones = |old: &Candidate<'_>| zones_survived(&swapped(old)) >= zones_survived(&voters);
-        let yields = |old: &&Candidate<'_>| match old.part {
-            Part::LostVoter | Part::LeavingVoter => true,
-            Part::AbsentVoter => keeps_zones(old),
-            Part::Voter => votes_in(old.zone) > votes_in(new.zone) + 1 && keeps_zones(old),
-            Part::Leader | Part::Learner | Part::LaggingLearner => false,
+        let swapped = |old: &VoterCandidate<'_>| without(old.replica).chain([new]).collect::<Vec<_>>();
+        let keeps_zones = |old: &VoterCandidate<'_>| zones_survived(&swapped(old)) >= zones_survived(&voters);
+        let yields = |old: &&VoterCandidate<'_>| match old.role {
+            ReplicaRole::LostVoter | ReplicaRole::LeavingVoter => true,
+            ReplicaRole::AbsentVoter => keeps_zones(old),
+            ReplicaRole::Voter => votes_in(old.zone) > votes_in(new.zone) + 1 && keeps_zones(old),
+            ReplicaRole::Leader | ReplicaRole::Learner | ReplicaRole::LaggingLearner => false,
         };
         voters.iter().copied().filter(yields).max_by_key(weakness).map(swapped)
     });
     let next = match (voters.len(), first, second) {
         (1, Some(first), Some(second)) => with(&[first, second]),
-        // Two voters stop when either fails. That costs nothing only if shards depend on both nodes anyway.
+        // Two voters lose their quorum when either fails. That is acceptable only if shards depend on both nodes
+        // anyway.
         (1, Some(first), None) if first.has_shards => with(&[first]),
         (2, Some(first), _) => with(&[first]),
         (3.., _, _) if swap.is_some() => swap?,
@@ -76,14 +85,14 @@ pub fn next_voters(replicas: &[Candidate<'_>]) -> Option<BTreeSet<ReplicaId>> {
             with(&[first, second])
         }
         (4 | 6.., _, _) => without(weakest.replica).collect(),
-        (5, _, _) if weakest.part == Part::LostVoter => without(weakest.replica).collect(),
+        (5, _, _) if weakest.role == ReplicaRole::LostVoter => without(weakest.replica).collect(),
         _ => return None,
     };
-    Some(next.into_iter().map(|one| one.replica).collect())
+    Some(next.into_iter().map(|candidate| candidate.replica).collect())
 }
 
-/// How many zones can fail, whichever they are, without costing these voters their quorum.
-fn zones_survived(voters: &[&Candidate<'_>]) -> usize {
+/// Returns how many zones can fail, in the worst case, without these voters losing their quorum.
+fn zones_survived(voters: &[&VoterCandidate<'_>]) -> usize {
     let mut zones = BTreeMap::<&str, usize>::new();
     for voter in voters {
         *zones.entry(voter.zone).or_default() += 1;
@@ -97,27 +106,28 @@ fn zones_survived(voters: &[&Candidate<'_>]) -> usize {
 mod tests {
     use super::*;
 
-    /// Replicas from 1 on, each a zone and a part: `l` leads, `v` votes, `d` votes and is decommissioned, `a` votes and is absent, `x`
-    /// votes and is lost, `f` follows, `e` follows and has no shards, `-` is behind.
-    fn candidates(replicas: &str) -> Vec<Candidate<'_>> {
+    /// Parses replicas, numbered from 1. Each word is a zone letter and a role: `l` leader, `v` voter, `d`
+    /// decommissioned voter, `a` absent voter, `x` lost voter, `f` learner, `e` learner without shards, `-` lagging
+    /// learner.
+    fn candidates(replicas: &str) -> Vec<VoterCandidate<'_>> {
         let candidate = |(number, text)| {
-            let (zone, does) = str::split_at(text, 1);
-            let part = match does {
-                "l" => Part::Leader,
-                "v" => Part::Voter,
-                "d" => Part::LeavingVoter,
-                "a" => Part::AbsentVoter,
-                "x" => Part::LostVoter,
-                "f" | "e" => Part::Learner,
-                _ => Part::LaggingLearner,
+            let (zone, letter) = str::split_at(text, 1);
+            let role = match letter {
+                "l" => ReplicaRole::Leader,
+                "v" => ReplicaRole::Voter,
+                "d" => ReplicaRole::LeavingVoter,
+                "a" => ReplicaRole::AbsentVoter,
+                "x" => ReplicaRole::LostVoter,
+                "f" | "e" => ReplicaRole::Learner,
+                _ => ReplicaRole::LaggingLearner,
             };
-            Candidate { replica: ReplicaId(number), zone, part, has_shards: does != "e" }
+            VoterCandidate { replica: ReplicaId(number), zone, role, has_shards: letter != "e" }
         };
         (1..).zip(replicas.split(' ')).map(candidate).collect()
     }
 
     #[test]
-    fn the_next_voters() {
+    fn voters_change_according_to_roles_and_zones() {
         for (replicas, expected, why) in [
             ("Al Be", "", "a second voter would be one more way to fail"),
             ("Al A- Af", "1 3", "shards need both nodes anyway"),
@@ -150,9 +160,13 @@ mod tests {
 
     #[test]
     fn no_change_lowers_the_failures_that_the_group_survives() {
-        // The voters that answer, beyond a quorum.
-        let spare = |voters: &[&Candidate<'_>]| {
-            voters.iter().filter(|one| one.part < Part::AbsentVoter).count().checked_sub(voters.len() / 2 + 1)
+        // The number of responsive voters in excess of a quorum, or `None` without a quorum.
+        let spare = |voters: &[&VoterCandidate<'_>]| {
+            voters
+                .iter()
+                .filter(|candidate| candidate.role < ReplicaRole::AbsentVoter)
+                .count()
+                .checked_sub(voters.len() / 2 + 1)
         };
         let words = ["Av", "Bv", "Cv", "Aa", "Ca", "Bx", "Cd", "Af", "Bf", "Cf", "A-"];
         for mut digits in 0..words.len().pow(5) {
@@ -162,12 +176,14 @@ mod tests {
                 digits /= words.len();
             }
             let all = candidates(&replicas);
-            let before: Vec<_> = all.iter().filter(|one| one.part >= Part::Leader).collect();
+            let before: Vec<_> = all.iter().filter(|candidate| candidate.role >= ReplicaRole::Leader).collect();
             let Some(next) = next_voters(&all) else { continue };
-            let after: Vec<_> = all.iter().filter(|one| next.contains(&one.replica)).collect();
+            let after: Vec<_> = all.iter().filter(|candidate| next.contains(&candidate.replica)).collect();
             assert!(spare(&after) >= spare(&before) && next.contains(&ReplicaId(1)), "{replicas}: {next:?}");
-            let is_given_up = |one: &&Candidate<'_>| matches!(one.part, Part::LeavingVoter | Part::LostVoter);
-            if !before.iter().any(|one| is_given_up(one) && !next.contains(&one.replica)) {
+            let is_given_up = |candidate: &&VoterCandidate<'_>| {
+                matches!(candidate.role, ReplicaRole::LeavingVoter | ReplicaRole::LostVoter)
+            };
+            if !before.iter().any(|candidate| is_given_up(candidate) && !next.contains(&candidate.replica)) {
                 assert!(zones_survived(&after) >= zones_survived(&before), "{replicas}: {next:?}");
             }
         }

@@ -1,50 +1,53 @@
-//! What nodes know of attempts at a shard's messages that began before another one came to lead.
+//! Lets a shard's new leader learn about the delivery attempts that former leaders have started.
+//!
+//! An attempt is *settled* once its outcome is recorded in the shard. An *epoch* is one activation of the shard by a
+//! leader.
 
 use baton_model::ids::{Epoch, SendId};
 use baton_model::text_id::CustomerId;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-/// An attempt that a node has begun, and that is not settled as far as that node knows.
+/// A delivery attempt that a node has started and, as far as that node knows, is not settled.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HeldAttempt {
-    /// At this send.
+pub struct UnsettledAttempt {
+    /// The id of the message.
     pub send: SendId,
-    /// How it ended; `None` while a provider is asked.
-    pub end: Option<HeldEnd>,
+    /// The outcome, or `None` while the request to the provider is in flight.
+    pub end: Option<UnsettledOutcome>,
 }
 
-/// How an attempt ended that its node could not settle.
+/// The outcome of an attempt that its node could not record.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HeldEnd {
-    /// Whom the message is for.
+pub struct UnsettledOutcome {
+    /// The recipient.
     pub customer: CustomerId,
     /// The epoch in which the attempt was permitted.
     pub epoch: Epoch,
-    /// Permits given up to the attempt, itself included.
+    /// How many attempts were permitted, up to and including this one.
     pub number: u32,
     /// How many attempts before it are known to have failed.
     pub failed: u32,
-    /// The outcome, as a row has it.
+    /// The outcome in its storage encoding.
     pub outcome: Bytes,
-    /// The provider that was asked; empty if none was, or if that node does not say.
+    /// The provider that was called. Empty if none was, or if the node does not report it.
     pub provider: String,
-    /// What it said when it took the message.
-    pub answer: String,
+    /// The provider's response when it accepted the message.
+    pub response: String,
 }
 
-/// What was heard of attempts that other nodes have begun.
+/// The unsettled attempts that other nodes have reported.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct HeldElsewhere {
-    /// In any order.
-    pub attempts: Vec<HeldAttempt>,
-    /// Nobody who could know of more was silent.
-    pub is_all: bool,
+pub struct RemoteAttempts {
+    /// The attempts, in no particular order.
+    pub attempts: Vec<UnsettledAttempt>,
+    /// Whether every queried node responded.
+    pub is_complete: bool,
 }
 
-/// The other nodes with a replica of a shard: each may have led it.
+/// The other nodes with a replica of a shard, each of which may be a former leader.
 pub trait OtherReplicas: Send + Sync {
-    /// Asks them for the attempts that they hold. Whoever decides in an epoch before this one stops and begins none any more. Comes to its
-    /// end within a second or so, also when nobody answers.
-    fn held_attempts(&self, epoch: Epoch) -> BoxFuture<'static, HeldElsewhere>;
+    /// Queries the nodes for their unsettled attempts. A node that still leads in an epoch before `epoch` stops, and
+    /// starts no more attempts. Completes within about a second, even if no node responds.
+    fn unsettled_attempts(&self, epoch: Epoch) -> BoxFuture<'static, RemoteAttempts>;
 }

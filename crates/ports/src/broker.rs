@@ -1,6 +1,8 @@
-//! Brokers that keep records in order under offsets: Kafka, and NATS `JetStream`, whose stream is a topic of one partition.
+//! The interface to message brokers that keep records in order under offsets: Kafka and NATS `JetStream`. A NATS stream
+//! counts as a topic with one partition.
 //!
-//! How far a partition is read is for its reader to know. After any error the reader opens it again from there.
+//! A *source* is a document that turns a topic's records into events. Its reader tracks its own offset, and reopens the
+//! partition there after any error.
 
 mod connection;
 
@@ -11,24 +13,26 @@ use baton_model::source::{RecordStamp, SourcePayload};
 use baton_model::text_id::SourceId;
 use futures::future::BoxFuture;
 
-pub use connection::{Connection, Login, Mechanism, Tls};
+pub use connection::{BrokerConnection, BrokerLogin, BrokerTls, SaslMechanism};
 
-/// The most records of one fetch: as many events as one call to a shard takes.
+/// The most records per fetch, which is also the most events per call to a shard.
 pub const FETCH_RECORDS_MAX: usize = 1_000;
 
-/// A fetch ends with the record that brings it to so many bytes.
+/// A fetch ends once its records reach this size.
 pub const FETCH_BYTES_MAX: usize = 1 << 20;
 
-/// One configured connection.
+/// A configured connection to a broker.
 pub trait Broker: Send + Sync {
-    /// How many partitions a topic has.
+    /// Returns the number of partitions of a topic.
     fn partitions(&self, topic: &str) -> BoxFuture<'_, Result<u32, BrokerError>>;
 
-    /// The offsets that a partition has: from its oldest record to the one that comes next.
-    fn extent(&self, topic: &str, partition: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>>;
+    /// Returns a partition's offsets, from its oldest record to the next one to be written.
+    fn offset_range(&self, topic: &str, partition: u32) -> BoxFuture<'_, Result<Range<u64>, BrokerError>>;
 
-    /// A record at or after an offset within the extent, if there is one. It is the first such record if `from` is the start of the
-    /// extent, and elsewhere if the broker can tell without consuming anything.
+    /// Identifies a record at or after `from`, which must be within the offset range, if there is one.
+    ///
+    /// It is the first such record if `from` is the start of the range, or if the broker can find that record without
+    /// consuming anything.
     fn sample(&self, topic: &str, partition: u32, from: u64)
     -> BoxFuture<'_, Result<Option<RecordStamp>, BrokerError>>;
 
@@ -37,7 +41,7 @@ pub trait Broker: Send + Sync {
         Box::pin(async { Ok(false) })
     }
 
-    /// Deletes what the broker stores about a source of a [cluster](Reading::cluster) that no longer reads the topic.
+    /// Deletes the broker's state for a source of a [cluster](ReaderSpec::cluster) that no longer reads the topic.
     fn release<'a>(
         &'a self,
         _topic: &'a str,
@@ -47,18 +51,18 @@ pub trait Broker: Send + Sync {
         Box::pin(async { Ok(()) })
     }
 
-    /// Begins to read.
-    fn open(&self, reading: Reading) -> BoxFuture<'_, Result<Box<dyn Partition>, BrokerError>>;
+    /// Opens a partition for reading.
+    fn open(&self, spec: ReaderSpec) -> BoxFuture<'_, Result<Box<dyn BrokerPartition>, BrokerError>>;
 }
 
-/// What is to be read.
+/// Identifies a reader, its partition and its starting offset.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reading {
+pub struct ReaderSpec {
     /// The last eight characters of the cluster's id.
     pub cluster: String,
     /// The source that reads. It has one reader of a partition at a time.
     pub source: SourceId,
-    /// No reader of this source in this cluster had a greater one before.
+    /// Orders successive readers: no earlier reader of this source in this cluster had a greater epoch.
     pub epoch: Epoch,
     /// The cluster was restored from a backup, so the broker may still have a reader of the cluster that it replaces.
     pub is_restored: bool,
@@ -70,34 +74,34 @@ pub struct Reading {
     pub from: u64,
 }
 
-impl Reading {
-    /// The reader as the broker's tools show it: letters, digits, `-` and `_`.
-    pub fn reader(&self) -> String {
+impl ReaderSpec {
+    /// Returns the name that the broker's tools show. It consists of letters, digits, `-` and `_`.
+    pub fn reader_name(&self) -> String {
         format!("baton-{}-{}", self.cluster, self.source)
     }
 }
 
 /// A partition that is being read.
-pub trait Partition: Send {
-    /// The next records, in order and without leaving one out; none after a short wait.
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>>;
+pub trait BrokerPartition: Send {
+    /// Returns the next records in order, skipping none. The batch is empty if none arrive within a short wait.
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords, BrokerError>>;
 
-    /// The records before that offset are not needed again.
+    /// Notifies the broker that the records before the offset `before` are no longer needed.
     fn acknowledge(&mut self, before: u64) -> BoxFuture<'_, Result<(), BrokerError>>;
 }
 
-/// Some records.
+/// The result of one fetch.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Fetched {
-    /// In the order of their offsets, which may have gaps.
+pub struct FetchedRecords {
+    /// The records, ordered by offset. Offsets may have gaps.
     pub records: Vec<SourcePayload>,
-    /// There is no other record before this offset.
+    /// The offset to continue from. All records before it have been returned.
     pub next: u64,
     /// The client has reconnected by itself since the last records, possibly to a recreated topic.
     pub has_reconnected: bool,
 }
 
-/// What went wrong, for operators. It has no secret and nothing of a record.
+/// A broker failure, described for operators. It contains no secrets and no record contents.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct BrokerError(pub String);

@@ -1,24 +1,24 @@
-//! The budgets of journeys, which all nodes spend from.
+//! The spending limits of journeys, which all nodes share.
 
 use baton_model::budget::BudgetCharge;
 use futures::future::BoxFuture;
 
-/// Pays for attempts before they are made, so that a crash can lose money but never overspend.
+/// Charges delivery attempts before they are made, so that a crash can waste budget but never overspend.
 pub trait Budgets: Send + Sync {
-    /// Takes the cost of one attempt.
-    fn take<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>>;
+    /// Deducts the cost of one attempt from the budget.
+    fn reserve<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>>;
 
-    /// Gives back what was taken for an attempt that has certainly delivered nothing.
+    /// Refunds the cost of an attempt that certainly delivered nothing.
     fn refund<'a>(&'a self, charge: &'a BudgetCharge) -> BoxFuture<'a, ()>;
 }
 
-/// Why an attempt is not paid for.
+/// Why the cost of an attempt cannot be reserved.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum BudgetError {
-    /// What is left does not cover it.
+    /// The remaining budget is too small.
     #[error("the budget is used up")]
-    UsedUp,
-    /// Nobody can say now.
+    Exhausted,
+    /// The budget cannot be checked right now.
     #[error("the journey's budget cannot be checked: {0}")]
     Unavailable(String),
 }

@@ -1,4 +1,4 @@
-//! What providers call back about: messages that they were given, and replies.
+//! The webhooks through which providers report deliveries and customers' replies.
 
 use baton_model::ids::SendId;
 use baton_model::text_id::CustomerId;
@@ -7,43 +7,45 @@ use futures::future::BoxFuture;
 
 use crate::webhooks::WebhookError;
 
-/// Names sends to providers, so that their reports find them.
-pub trait References: Send + Sync {
-    /// What only this cluster can make and read; the same for the same send. `None` while the cluster has no key for it.
+/// Creates *references*: opaque tokens that a provider returns with its reports, to identify the message.
+pub trait CallbackReferences: Send + Sync {
+    /// Returns the stable reference of a message, which only this cluster can create and decode. `None` until the
+    /// cluster has a key for references.
     fn reference(&self, customer: &CustomerId, send: SendId) -> Option<String>;
 
-    /// Where a provider reports about the send of that reference; `None` if the world reaches no node.
-    fn callback(&self, provider: &str, reference: &str) -> Option<String>;
+    /// Returns the URL for a provider's reports about the referenced message, or `None` if the cluster has no public
+    /// URL.
+    fn callback_url(&self, provider: &str, reference: &str) -> Option<String>;
 }
 
-/// The webhooks of providers.
-pub trait Callbacks: Send + Sync {
-    /// Whether there is such a webhook. Asked before a body is read.
+/// Handles the webhook requests of providers.
+pub trait CallbackReceiver: Send + Sync {
+    /// Returns whether the provider has a webhook. Called before the request body is read.
     fn serves(&self, provider: &str) -> bool;
 
-    /// Verifies a request and takes what it tells. It ends well once all of that is durable.
-    fn take(&self, callback: Callback) -> BoxFuture<'_, Result<Receipt, WebhookError>>;
+    /// Verifies and processes a request. Succeeds once everything that it reports is durable.
+    fn receive(&self, callback: CallbackRequest) -> BoxFuture<'_, Result<CallbackResponse, WebhookError>>;
 }
 
-/// One request. It has no `Debug`, for the sake of what it says.
-pub struct Callback {
-    /// Of which provider.
+/// A provider's webhook request. It does not implement `Debug`, because its contents are sensitive.
+pub struct CallbackRequest {
+    /// The name of the provider.
     pub provider: String,
-    /// What its path ends with.
+    /// The message's reference, if the path ends with one.
     pub reference: Option<String>,
-    /// As the provider has it.
+    /// The URL as the provider requested it.
     pub url: String,
-    /// By their names in lower case, without credentials.
+    /// The headers by lower-case name, without credentials.
     pub headers: std::collections::BTreeMap<String, String>,
     /// The password of basic authentication, or a bearer token.
     pub password: Option<String>,
-    /// Unpacked; of several parts, those that are no files as a form.
+    /// The decompressed body. A multipart body is converted to a form, without its files.
     pub body: Bytes,
 }
 
-/// What a provider is answered.
+/// The response to a provider's webhook request.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Receipt {
+pub struct CallbackResponse {
     /// The media type.
     pub content_type: String,
     /// The body.

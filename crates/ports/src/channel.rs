@@ -1,9 +1,10 @@
-//! What the senders of the outbox need from the world: something that writes a message, and something that carries it.
+//! The interfaces for rendering and delivering messages.
 //!
-//! A [`Renderer`] turns a template and variables into a [`Rendered`] message; a [`Provider`] makes one attempt to deliver
-//! it and says how that ended. Neither retries, waits or counts: limits, backoff and fail-over are the sender's. The send
-//! id travels with every attempt as the provider's idempotency key, the epoch and the attempt number beside it, so that
-//! whoever receives can tell a repeated attempt from a second message.
+//! A [`MessageRenderer`] turns a template and variables into a [`RenderedMessage`]. A [`Provider`] makes one attempt to
+//! deliver it. The caller is responsible for retries, rate limits, backoff and failover.
+//!
+//! A *send* is one message to one customer. Every attempt carries the send id as its idempotency key, along with the
+//! epoch and attempt number, so that a receiver can distinguish a retry from a new message.
 
 mod extras;
 mod feed_notice;
@@ -28,99 +29,100 @@ use futures::future::BoxFuture;
 use jiff::Timestamp;
 
 use crate::items::ItemsError;
-pub use extras::{Attachment, Extras};
+pub use extras::{EmailAttachment, EmailExtras};
 pub use feed_notice::FeedNotice;
-pub use list_change::ListChange;
-pub use outcome::Outcome;
+pub use list_change::ExternalListChange;
+pub use outcome::ProviderOutcome;
 
-/// Carries messages of one channel to the outside, such as one account at one mail relay.
+/// Delivers the messages of a channel, for example through one account at an SMTP relay.
 pub trait Provider: Send + Sync {
     /// The name that configuration, logs and metrics use.
     fn name(&self) -> &str;
 
-    /// Whether it takes a [`ListChange`].
+    /// Returns whether the provider accepts [`RenderedMessage::List`].
     fn changes_lists(&self) -> bool {
         false
     }
 
-    /// Whether it waits for another system, which may be slow.
+    /// Returns whether delivery waits for another system, which may be slow.
     fn is_remote(&self) -> bool {
         true
     }
 
-    /// The mailbox that mails come from unless they name one, if it carries mails.
+    /// Returns the default sender mailbox of an email provider.
     fn sender(&self) -> Option<String> {
         None
     }
 
-    /// How many calls it has refused for their host or address, if journeys say where it goes.
+    /// Returns how many calls were blocked because of their host or address. `None` unless journeys choose the URL.
     fn refused_calls(&self) -> Option<u64> {
         None
     }
 
-    /// Whether it reaches devices of that platform, as their apps name it.
-    fn serves(&self, _platform: &str) -> bool {
+    /// Returns whether the provider reaches devices of this platform, as apps name it.
+    fn serves_platform(&self, _platform: &str) -> bool {
         true
     }
 
-    /// How many of its answers it could not read, if a recipe reads them.
-    fn unread_answers(&self) -> Option<u64> {
+    /// Returns how many responses could not be interpreted. `None` unless the provider is defined by a recipe, which
+    /// describes an HTTP API.
+    fn unreadable_responses(&self) -> Option<u64> {
         None
     }
 
-    /// Downloads an attachment, if it is a provider that calls services.
+    /// Downloads an attachment. Returns `None` unless this provider makes service calls.
     fn download<'a>(&'a self, _url: &'a str) -> Option<BoxFuture<'a, Result<Bytes, ItemsError>>> {
         None
     }
 
     /// Makes one attempt. Never panics and always ends: each adapter bounds its attempt in time.
-    fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome>;
+    fn deliver(&self, delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome>;
 }
 
 /// One attempt to deliver one send.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Delivery {
-    /// The message; the same for every attempt, on every provider of the channel.
+pub struct DeliveryAttempt {
+    /// The id of the message, which is the same for every attempt and provider.
     pub send_id: SendId,
     /// The activation of the shard that permitted this attempt.
     pub epoch: Epoch,
     /// Which attempt this is within the epoch, from 1.
     pub attempt: u32,
-    /// Whom the message is for.
+    /// The recipient.
     pub customer_id: CustomerId,
     /// The channel it goes out on.
     pub channel: ChannelId,
-    /// Transactional messages go first where a provider has no room for all.
+    /// The message's category. Transactional messages go first when a provider is at capacity.
     pub category: Category,
-    /// Whose token the address is, for a push message.
+    /// For a push message, the device whose token is the address.
     pub device: Option<Device>,
-    /// What is to be tracked of a mail, with the customer's consent.
+    /// The tracking to add to an email, if the customer has consented.
     pub tracking: Option<Tracking>,
-    /// When the attempt starts, on the wall clock. Signatures carry it, so it is never the clock of the rules.
+    /// The wall-clock start of the attempt. Signatures include it, so it never comes from the test clock.
     pub attempted_at: Timestamp,
-    /// What is sent.
-    pub message: Rendered,
+    /// The content.
+    pub message: RenderedMessage,
     /// The values in the message that must be removed from the provider's response.
     pub sensitive: SensitiveValues,
 }
 
-/// A message as it goes out.
+/// A message that is ready for a provider.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Rendered {
-    /// For mail relays.
-    Email(Email),
-    /// For push, SMS, chat and webhooks.
-    Note(Note),
-    /// For a service that a journey asks.
-    Request(Request),
+pub enum RenderedMessage {
+    /// An email.
+    Email(EmailMessage),
+    /// A short message for push, SMS, chat or a webhook.
+    Note(ShortMessage),
+    /// A journey's call to an HTTP service.
+    Request(ServiceRequest),
     /// Additions to an external list, or removals from it.
-    List(ListChange),
+    List(ExternalListChange),
     /// Changes from the change feed, or a notice about it.
     Feed(FeedNotice),
 }
 
-impl Rendered {
-    /// The address it goes to.
+impl RenderedMessage {
+    /// Returns the destination: an address, a URL or a list id. Empty for the change feed.
     pub fn to(&self) -> &str {
         match self {
             Self::Email(email) => &email.to,
@@ -132,28 +134,28 @@ impl Rendered {
     }
 }
 
-/// A mail. At least one of `text` and `html` is there.
+/// An email, which has `text`, `html` or both.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Email {
+pub struct EmailMessage {
     /// The sender's mailbox, such as `Shop <hello@shop.example>`; without one, the provider's own.
     pub from: Option<String>,
-    /// Where answers go, if not to the sender.
+    /// The address for replies, if it is not the sender's.
     pub reply_to: Option<String>,
     /// The customer's mailbox.
     pub to: String,
-    /// Where one `POST` unsubscribes the customer (RFC 8058), if the mail can be unsubscribed from.
+    /// The URL for one-click unsubscribing (RFC 8058), if the email offers it.
     pub unsubscribe: Option<String>,
-    /// One line.
+    /// The subject, on one line.
     pub subject: String,
     /// The plain text.
     pub text: Option<String>,
     /// The HTML.
     pub html: Option<String>,
     /// Copies, custom headers and attachments.
-    pub extras: Box<Extras>,
+    pub extras: Box<EmailExtras>,
 }
 
-impl fmt::Debug for Email {
+impl fmt::Debug for EmailMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Email")
             .field("to", &Masked(&self.to))
@@ -164,32 +166,32 @@ impl fmt::Debug for Email {
 
 /// A short message: what push, SMS, chat and webhooks have in common.
 #[derive(Clone, PartialEq)]
-pub struct Note {
+pub struct ShortMessage {
     /// The customer's address on the channel: a telephone number, a device token, or their id at the receiver.
     pub to: String,
-    /// One line, where the channel shows one.
+    /// A one-line title, for channels that show one.
     pub title: Option<String>,
     /// The text.
     pub body: String,
     /// Fields for the receiving program, such as a deep link.
     pub data: Fields,
-    /// What goes out in place of the text where the provider holds templates.
-    pub held: Option<HeldTemplate>,
+    /// Replaces the text at providers that host their own templates.
+    pub hosted_template: Option<HostedTemplate>,
 }
 
-/// A template that a provider holds and has approved.
+/// A template that is stored at a provider and approved by it.
 #[derive(Clone, PartialEq, Eq)]
-pub struct HeldTemplate {
-    /// As the provider calls it.
+pub struct HostedTemplate {
+    /// The provider's name for the template.
     pub name: String,
-    /// As the provider writes it, such as `en_US`.
+    /// The provider's language code, such as `en_US`.
     pub language: String,
-    /// What stands in its places, in their order.
+    /// The values of the placeholders, in order.
     pub parameters: Vec<String>,
 }
 
-/// Without its parameters, which are about a person.
-impl fmt::Debug for HeldTemplate {
+/// Omits the parameters, which are personal data.
+impl fmt::Debug for HostedTemplate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("HeldTemplate")
             .field("name", &self.name)
@@ -198,7 +200,7 @@ impl fmt::Debug for HeldTemplate {
     }
 }
 
-impl fmt::Debug for Note {
+impl fmt::Debug for ShortMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Note")
             .field("data", &self.data)
@@ -210,18 +212,18 @@ impl fmt::Debug for Note {
 
 /// A call of a service over HTTP.
 #[derive(Clone, PartialEq)]
-pub struct Request {
-    /// Such as `POST`.
+pub struct ServiceRequest {
+    /// The HTTP method, such as `POST`.
     pub method: String,
-    /// Where to.
+    /// The URL to call.
     pub url: String,
-    /// Headers of its own.
+    /// Additional headers.
     pub headers: BTreeMap<String, String>,
-    /// JSON; none if there are no fields.
+    /// The fields of the JSON body. Without fields, no body is sent.
     pub body: Fields,
 }
 
-impl fmt::Debug for Request {
+impl fmt::Debug for ServiceRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Request")
             .field("method", &self.method)
@@ -231,34 +233,34 @@ impl fmt::Debug for Request {
     }
 }
 
-/// Writes messages from templates. Rendering is a function of its input: it reads no clock and no network.
-pub trait Renderer: Send + Sync {
-    /// The message that `request` asks for.
-    fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError>;
+/// Renders messages from templates. Rendering is pure: it uses no clock and no network.
+pub trait MessageRenderer: Send + Sync {
+    /// Renders one message.
+    fn render(&self, request: &RenderRequest) -> Result<RenderedMessage, RenderError>;
 
-    /// The fields of [`Variables`] that a template may read. Rendering with only these gives the same text.
-    fn reads(&self, _version: DefinitionsVersion, _template: &TemplateId) -> FieldSelection {
+    /// Returns the variables that a template may read. Rendering with only these gives the same result.
+    fn variables_used(&self, _version: DefinitionsVersion, _template: &TemplateId) -> FieldSelection {
         FieldSelection::All
     }
 }
 
-/// What one rendering needs.
+/// The input for rendering one message.
 #[derive(Clone, PartialEq)]
 pub struct RenderRequest {
-    /// The set of documents whose template counts.
+    /// The version of the published documents that contains the template.
     pub version: DefinitionsVersion,
     /// The template.
     pub template: TemplateId,
     /// What kind of message the channel carries.
-    pub form: Form,
+    pub form: MessageFormat,
     /// The customer's address on the channel.
     pub to: String,
     /// The customer's language, if it is known.
     pub language: Option<Language>,
-    /// As [`Email::unsubscribe`].
+    /// The URL for one-click unsubscribing, if any.
     pub unsubscribe: Option<String>,
-    /// What the template may refer to.
-    pub variables: Variables,
+    /// The values that the template can use.
+    pub variables: TemplateVariables,
 }
 
 impl fmt::Debug for RenderRequest {
@@ -274,24 +276,24 @@ impl fmt::Debug for RenderRequest {
 
 /// What kind of message a channel carries.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Form {
-    /// A mail, from this mailbox or the provider's own, unless the template names one.
+pub enum MessageFormat {
+    /// An email.
     Email {
-        /// As [`Email::from`].
+        /// The sender, unless the template sets one. `None` uses the provider's default.
         from: Option<String>,
     },
     /// A short message; the template's subject is its title, the step's `vars` are its data.
     Note,
 }
 
-/// The five names a template may refer to. All come with the permit of the attempt.
+/// The five top-level variables of a template, as of the decision that permitted the attempt.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Variables {
+pub struct TemplateVariables {
     /// The customer's traits.
     pub customer: Fields,
-    /// The event that started the enrolment.
+    /// The event that started the enrolment, which is the customer's run through the journey.
     pub event: Fields,
-    /// What the enrolment captured on its way.
+    /// The values that the enrolment has captured so far.
     pub context: Fields,
     /// The `vars` of the step.
     pub vars: Fields,
@@ -299,24 +301,24 @@ pub struct Variables {
     pub message: Fields,
 }
 
-/// Why a message could not be written. The send ends as `render_error` with this text.
+/// Why a message could not be rendered. The send ends as `render_error` with this error's message.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RenderError {
-    /// No such set of documents is compiled on this node.
+    /// This version of the documents is not compiled on this node.
     #[error("definitions version {version} is not compiled on this node")]
     UnknownVersion {
-        /// The version that was asked for.
+        /// The requested version.
         version: DefinitionsVersion,
     },
-    /// The set has no such template.
+    /// The version has no such template.
     #[error("template `{template}` is not in definitions version {version}")]
     UnknownTemplate {
-        /// The template that was asked for.
+        /// The requested template.
         template: TemplateId,
-        /// Where it was looked for.
+        /// The version that was searched.
         version: DefinitionsVersion,
     },
-    /// The template refers to something that is not there.
+    /// The template uses a variable that has no value.
     #[error(
         "{part} of template `{template}`: `{variable}` has no value for customer `{customer}`: give it one, or write `| default: …` or `{{% if %}}`"
     )]
@@ -340,7 +342,7 @@ pub enum RenderError {
         /// The most bytes it may have.
         bytes_max: usize,
     },
-    /// Anything else that the template does wrong with the values it met.
+    /// The template failed on these values for another reason.
     #[error("{part} of template `{template}`: {reason}")]
     Failed {
         /// The template.

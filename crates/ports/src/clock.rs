@@ -1,7 +1,8 @@
-//! The two times of Baton.
+//! Baton's two kinds of time.
 //!
-//! *Customer time* decides rules, timers and caps, and may be scaled or stepped in development. *Machine time* runs Raft,
-//! deadlines, retries and rates, and nobody may touch it. Only `node` implements these; everything else is told.
+//! *Customer time* drives rules, timers and frequency caps, and can be scaled or stepped in development. *Machine time*
+//! drives Raft, deadlines, retries and rate limits, and cannot be manipulated. The node provides the clock, and other
+//! components receive it as an argument.
 
 use std::time::Duration;
 
@@ -12,24 +13,24 @@ use jiff::Timestamp;
 pub struct MachineTime(pub Duration);
 
 impl MachineTime {
-    /// The time since `earlier`; zero if that is later.
+    /// Returns the time since `earlier`, or zero if that is later than `self`.
     pub fn since(self, earlier: Self) -> Duration {
         self.0.saturating_sub(earlier.0)
     }
 }
 
-/// Tells both times.
+/// The source of customer time and machine time.
 pub trait Clock: Send + Sync {
-    /// Customer time, in whole milliseconds.
+    /// Returns customer time, in whole milliseconds.
     fn now(&self) -> Timestamp;
 
-    /// The wall clock, for what leaves the cluster: signatures and headers. Nothing is decided by it.
+    /// Returns the wall-clock time, for outgoing signatures and headers. No decision depends on it.
     fn wall_now(&self) -> Timestamp;
 
-    /// Machine time.
+    /// Returns machine time.
     fn machine_now(&self) -> MachineTime;
 
-    /// How long to wait, in machine time, until customer time is `instant`: zero if it has passed, `None` if customer time
-    /// stands still until somebody steps it.
+    /// Returns the machine time until customer time reaches `instant`: zero if it has passed, and `None` if the clock
+    /// only advances when it is stepped.
     fn until(&self, instant: Timestamp) -> Option<Duration>;
 }

@@ -1,10 +1,14 @@
-//! What makes attempts: admits a send to a provider within that provider's limits, and tells how the attempt ended.
+//! The interface through which shards make delivery attempts within the limits of providers.
 //!
-//! ```text
-//! admission (slot and rate token, in memory) ─▶ permit (durable) ─▶ pace ─▶ last checks ─▶ request
-//! ```
+//! A *send* is one message to one customer, and its *route* selects the providers that can carry it. An attempt has
+//! these steps:
 //!
-//! Admission comes first, so that a send which waits for its provider has nothing written, and is not in doubt after a crash.
+//! 1. *Admission* reserves a concurrency slot and a rate token, in memory.
+//! 2. The shard commits a durable *permit* for the attempt.
+//! 3. The attempt is paced to the provider's rate, passes the final checks, and makes its request.
+//!
+//! Admission comes first so that a send which waits for its provider has no permit yet. After a crash, it is therefore
+//! known not to have been sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,53 +21,61 @@ use baton_model::suppression::DestinationAddress;
 use baton_model::text_id::JourneyId;
 use futures::future::BoxFuture;
 
-use crate::channel::{Delivery, Outcome};
+use crate::channel::{DeliveryAttempt, ProviderOutcome};
 
-/// How long a message waits for admission if it must end promptly: a test, a request for an item, or any while the test clock is stepped.
-pub const BRIEFLY: Duration = Duration::from_secs(2);
+/// How long to wait for admission when a prompt result is needed: for a test message, for a catalog lookup, and while
+/// the test clock is stepped.
+pub const SHORT_ADMISSION_WAIT: Duration = Duration::from_secs(2);
 
 /// Makes attempts over the providers of a node. Never retries: the shard that owns the send does, with a new permit.
 pub trait Courier: Send + Sync {
-    /// Admits one send now, if that overtakes no send that waits.
-    fn try_admit(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>>;
+    /// Admits one send immediately, if there is capacity and it overtakes no waiting send.
+    fn try_admit(&self, route: &DeliveryRoute) -> Option<Box<dyn ProviderAdmission>>;
 
-    /// Waits for its turn, `patience` at most, and admits up to `wanted` sends. Admits none, without waiting, while all providers of the
-    /// route are paused or not configured.
+    /// Waits up to `wait_max` for capacity, and admits up to `wanted` sends. Returns none immediately if all providers
+    /// of the route are paused or not configured.
     fn admit(
         &self,
         route: DeliveryRoute,
         wanted: usize,
-        patience: Duration,
-    ) -> BoxFuture<'static, Vec<Box<dyn Admission>>>;
+        wait_max: Duration,
+    ) -> BoxFuture<'static, Vec<Box<dyn ProviderAdmission>>>;
 
-    /// Why sends on a route wait.
-    fn obstacle(&self, route: &DeliveryRoute) -> Obstacle;
+    /// Returns why the sends on a route are waiting.
+    fn blocker(&self, route: &DeliveryRoute) -> AdmissionBlocker;
 
-    /// Whether the reports of a provider may name messages by its own ids.
+    /// Returns whether a provider's delivery reports may identify messages by the provider's own ids.
     fn reports_by_id(&self, _provider: &str) -> bool {
         false
     }
 }
 
 /// A slot and a rate token at one provider. Dropping it frees the slot, and returns the token if no attempt was made.
-pub trait Admission: Send {
-    /// Waits until a request now keeps to the provider's rate. Permits that were committed together would otherwise arrive as a burst.
+pub trait ProviderAdmission: Send {
+    /// Waits until the provider's rate allows a request. Attempts whose permits were committed together would otherwise
+    /// arrive as a burst.
     fn pace(&mut self) -> BoxFuture<'_, ()>;
 
-    /// Makes the one attempt, within the provider's time limit. The error is why the message must not go to its address at all.
-    fn attempt(&mut self, delivery: Delivery, screening: Screening) -> BoxFuture<'_, Result<Attempted, Reason>>;
+    /// Makes the attempt, within the provider's time limit. An error means that the final checks forbid sending to this
+    /// address.
+    fn attempt(
+        &mut self,
+        delivery: DeliveryAttempt,
+        screening: ScreeningInput,
+    ) -> BoxFuture<'_, Result<AttemptReport, Reason>>;
 
-    /// Admits the next send of the same route in place of this one, whose request has ended, without waiting for a free slot. Call it once
-    /// at most. `None` if the provider's rate or circuit breaker does not allow it, or if it is the turn of other sends.
-    fn successor(&self, route: &DeliveryRoute) -> Option<Box<dyn Admission>>;
+    /// Passes the slot to the next send of the same route, after this send's request has ended. Call it at most once.
+    ///
+    /// Returns `None` if the provider's rate or circuit breaker forbids it, or if other sends should go first.
+    fn admit_next(&self, route: &DeliveryRoute) -> Option<Box<dyn ProviderAdmission>>;
 }
 
-/// What is checked right before a request, against kill switches and the suppression list.
+/// The facts that are checked against kill switches and the suppression list, right before a request.
 #[derive(Clone)]
-pub struct Screening {
-    /// The journey that sends; `None` for a test, which no kill switch holds.
+pub struct ScreeningInput {
+    /// The sending journey. `None` for a test message, to which kill switches do not apply.
     pub journey: Option<JourneyId>,
-    /// Where the message goes, if the list covers such addresses.
+    /// The address, if the suppression list covers its type.
     pub destination: Option<DestinationAddress>,
     /// What kind of message it is.
     pub contact: ContactIntent,
@@ -71,26 +83,26 @@ pub struct Screening {
     pub profile: Option<Arc<Profile>>,
 }
 
-/// How an attempt ended, and who was asked.
+/// The outcome of an attempt, and its provider.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Attempted {
-    /// The name of the provider that was asked, or of the one that could not be. `None` if there was none to ask.
+pub struct AttemptReport {
+    /// The provider that was called, or that was unavailable. `None` if there was no candidate.
     pub provider: Option<String>,
-    /// What a provider said stands in it on one line of a bounded length, without control characters and secrets.
-    pub outcome: Outcome,
+    /// The outcome. Text from the provider is reduced to one bounded line, without control characters or secrets.
+    pub outcome: ProviderOutcome,
 }
 
 /// Why a send is not admitted.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct AdmissionBlocker {
     /// The provider that it waits for, if there is one.
     pub provider: Option<String>,
-    /// For people.
+    /// A human-readable explanation.
     pub reason: String,
 }
 
-impl From<Obstacle> for Attempted {
-    fn from(Obstacle { provider, reason }: Obstacle) -> Self {
-        Self { provider, outcome: Outcome::NotAsked { reason, after: None } }
+impl From<AdmissionBlocker> for AttemptReport {
+    fn from(AdmissionBlocker { provider, reason }: AdmissionBlocker) -> Self {
+        Self { provider, outcome: ProviderOutcome::NotAttempted { reason, after: None } }
     }
 }

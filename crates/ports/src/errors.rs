@@ -1,4 +1,4 @@
-//! Why a request to a node fails. `baton-rpc` has the one table from these to gRPC statuses.
+//! The errors of requests to a node. `baton-rpc` maps them to gRPC statuses.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -9,51 +9,52 @@ use baton_model::plural::{agreeing, counted};
 
 use crate::routing::RETRY_WITHOUT_LEADER;
 
-/// Why a question about one customer could not be answered. Nothing was changed.
+/// Why a request, typically about one customer, failed. Nothing was changed, unless the error is [`Self::Unknown`].
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum AskError {
-    /// There is no such thing.
+pub enum QueryError {
+    /// The resource does not exist.
     #[error("{what} `{id}` does not exist")]
     NotFound {
-        /// What was asked for, such as `customer`.
+        /// The kind of resource, such as `customer`.
         what: &'static str,
-        /// As it was asked for.
+        /// The requested id.
         id: String,
     },
-    /// There is no such thing, and one that is called almost so.
+    /// The resource does not exist, but one with a similar id does.
     #[error("{what} `{id}` does not exist; did you mean `{meant}`?")]
     Misspelt {
-        /// What was asked for, such as `segment`.
+        /// The kind of resource, such as `segment`.
         what: &'static str,
-        /// As it was asked for.
+        /// The requested id.
         id: String,
-        /// What was probably meant.
+        /// The similar id.
         meant: String,
     },
-    /// It existed in an earlier version of the documents.
+    /// The resource existed in an earlier version of the documents.
     #[error("{what} `{id}` was deleted")]
     Deleted {
-        /// What was asked for, such as `journey`.
+        /// The kind of resource, such as `journey`.
         what: &'static str,
-        /// As it was asked for.
+        /// The requested id.
         id: String,
     },
-    /// The customer is an alias. The node that was called asks again about the primary, so a client does not see this.
+    /// The customer was merged into another. The receiving node repeats the request for that customer, so clients never
+    /// see this.
     #[error("the customer was merged into `{into}`")]
     Merged {
-        /// The primary.
+        /// The customer that remains after the merge.
         into: baton_model::text_id::CustomerId,
     },
-    /// The customer is about to become an alias.
+    /// The customer is being merged into another.
     #[error("the customer is being merged into another: try again")]
     Merging,
-    /// The conversation is not as the agent expects.
+    /// The conversation with the customer is not in the state that the calling agent expects.
     #[error("{reason}")]
     Conversation {
         /// What differs, and what to do.
         reason: String,
     },
-    /// The question itself is wrong.
+    /// The request is invalid.
     #[error("{field}: {message}")]
     Invalid {
         /// The field of the request.
@@ -61,57 +62,57 @@ pub enum AskError {
         /// What is wrong and what to write instead.
         message: String,
     },
-    /// Nobody can answer for that shard right now.
+    /// No node can serve the shard right now.
     #[error("shard {shard} is unavailable: {reason}; try again in {after:?}")]
     Unavailable {
         /// The shard of the customer.
         shard: ShardId,
-        /// Why.
+        /// Why the shard is unavailable.
         reason: String,
-        /// When it makes sense to try again.
+        /// The suggested delay before a retry.
         after: Duration,
     },
-    /// The state of the cluster does not allow it.
+    /// The state of the cluster does not allow the request.
     #[error("{reason}")]
-    NotYet {
+    FailedPrecondition {
         /// Why, and what to do.
         reason: String,
     },
-    /// A bound is reached.
+    /// A capacity limit is reached.
     #[error("{bound} is full: try again in {after:?}")]
     Exhausted {
-        /// Which bound.
+        /// The name of the resource that is full.
         bound: &'static str,
-        /// When it makes sense to try again.
+        /// The suggested delay before a retry.
         after: Duration,
     },
-    /// The question may or may not have taken effect.
+    /// The request may or may not have taken effect.
     #[error("the outcome is unknown; it is safe to retry")]
     Unknown,
-    /// A fault of Baton.
+    /// An internal error in Baton.
     #[error("internal error: {detail}")]
     Internal {
-        /// For the logs of whoever runs the node.
+        /// Details for the node's log.
         detail: String,
     },
 }
 
-impl AskError {
-    /// The shard cannot answer now.
+impl QueryError {
+    /// Creates [`Self::Unavailable`] with the retry delay for a shard without a leader.
     pub fn unavailable(shard: ShardId, reason: impl Display) -> Self {
         Self::Unavailable { shard, reason: format!("{reason}"), after: RETRY_WITHOUT_LEADER }
     }
 
-    /// A fault of Baton.
+    /// Creates [`Self::Internal`].
     pub fn internal(detail: impl Display) -> Self {
         Self::Internal { detail: format!("{detail}") }
     }
 }
 
-/// Why the cluster did not do it.
+/// Why an operation on the cluster failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ClusterError {
-    /// Not in this state of the cluster.
+    /// The state of the cluster does not allow the operation.
     #[error("{reason}")]
     Refused {
         /// Why, and what to do instead.
@@ -125,33 +126,33 @@ pub enum ClusterError {
         /// What is wrong.
         reason: String,
     },
-    /// Not now.
+    /// The operation is temporarily impossible.
     #[error("{reason}; try again")]
     Unavailable {
-        /// Why.
+        /// What prevents it.
         reason: String,
     },
 }
 
 impl ClusterError {
-    /// Not in this state of the cluster.
+    /// Creates [`Self::Refused`].
     pub fn refused(reason: impl Display) -> Self {
         Self::Refused { reason: format!("{reason}") }
     }
 
-    /// Not now.
+    /// Creates [`Self::Unavailable`].
     pub fn unavailable(reason: impl Display) -> Self {
         Self::Unavailable { reason: format!("{reason}") }
     }
 }
 
-/// Why documents were not published or found.
+/// Why documents, such as journeys and segments, cannot be published or read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum DefinitionsError {
-    /// A proposal cannot be stored, approved or rejected.
+    /// A proposed change of documents cannot be stored, approved or rejected.
     #[error("{reason}")]
     Proposal {
-        /// Why not.
+        /// The explanation for the user.
         reason: String,
     },
     /// A draft was not saved, because it has changed since it was read.
@@ -162,59 +163,59 @@ pub enum DefinitionsError {
         /// Who saved it last, if it still exists.
         editor: Option<String>,
     },
-    /// The set is not valid. Nothing was published.
+    /// The documents are invalid. Nothing was published.
     #[error("nothing was published: the documents have {}", counted(faults.len(), "error"))]
     Invalid {
-        /// Each fault, in order of file and line.
-        faults: Vec<DocumentFault>,
+        /// The errors, ordered by file and line.
+        faults: Vec<DocumentDiagnostic>,
     },
     /// There is no such document.
     #[error("{kind} `{id}` does not exist")]
     NotFound {
-        /// The kind asked for.
+        /// The requested kind.
         kind: String,
-        /// The id asked for.
+        /// The requested id.
         id: String,
     },
     /// The document existed before a version deleted it.
     #[error("{kind} `{id}` was deleted in version {version}: request an earlier version to read it")]
     Deleted {
-        /// The kind asked for.
+        /// The requested kind.
         kind: String,
-        /// The id asked for.
+        /// The requested id.
         id: String,
         /// The version that deleted it.
         version: DefinitionsVersion,
     },
     /// Documents to delete are still in use. Nothing was published.
-    #[error("nothing was deleted, because {}", listed(references))]
+    #[error("nothing was deleted, because {}", format_references(references))]
     Referenced {
-        /// Each use, in words.
+        /// A description of each use.
         references: Vec<String>,
     },
     /// The cluster cannot delete documents yet, or the request would delete all of them.
     #[error("nothing was deleted, because {reason}")]
     Refused {
-        /// Why.
+        /// The explanation for the user.
         reason: String,
     },
-    /// Somebody else was quicker. Nothing was published.
+    /// The document has changed since the version that was edited. Nothing was published.
     #[error(
         "`{name}` was changed in version {version}, but your edit is based on version {edited}: apply your change to \
          the latest version, or publish it as a new document if it was deleted"
     )]
-    Overtaken {
-        /// `Kind/id`.
+    EditConflict {
+        /// The document, as `Kind/id`.
         name: String,
         /// The version that changed it.
         version: DefinitionsVersion,
         /// The version that was edited.
         edited: DefinitionsVersion,
     },
-    /// The system group cannot take it now.
+    /// The Raft group that stores the documents is temporarily unavailable.
     #[error("the documents are temporarily unavailable: {reason}; try again")]
     Unavailable {
-        /// Why.
+        /// Why it is unavailable.
         reason: String,
     },
 }
@@ -222,7 +223,7 @@ pub enum DefinitionsError {
 /// The most references in an error, which has to fit into a header. The rest are counted.
 const REFERENCES_MAX: usize = 10;
 
-fn listed(references: &[String]) -> String {
+fn format_references(references: &[String]) -> String {
     let more = references.len().checked_sub(REFERENCES_MAX).filter(|more| *more > 0);
     let more = more.map(|more| format!("{more} more {}", agreeing(more, "reference exists", "references exist")));
     references.iter().take(REFERENCES_MAX).cloned().chain(more).collect::<Vec<_>>().join("; ")
@@ -230,14 +231,14 @@ fn listed(references: &[String]) -> String {
 
 /// One error or warning about a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct DocumentFault {
+pub struct DocumentDiagnostic {
     /// What kind of error or warning it is.
     pub code: DiagnosticCode,
     /// The file.
     pub file: String,
-    /// From 1.
+    /// The line, from 1. It is 0 if there is no location.
     pub line: u64,
-    /// From 1.
+    /// The column, from 1.
     pub column: u64,
     /// The field, such as `steps[2].next`.
     pub path: String,
@@ -245,14 +246,14 @@ pub struct DocumentFault {
     pub message: String,
 }
 
-impl DocumentFault {
-    /// A warning that has no place in any file.
-    pub fn general(code: DiagnosticCode, message: String) -> Self {
+impl DocumentDiagnostic {
+    /// Creates a warning that refers to no particular file.
+    pub fn without_location(code: DiagnosticCode, message: String) -> Self {
         Self { code, file: String::new(), line: 0, column: 0, path: String::new(), message }
     }
 }
 
-impl Display for DocumentFault {
+impl Display for DocumentDiagnostic {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { code, file, line, column, path, message } = self;
         if *line > 0 {
@@ -266,16 +267,16 @@ impl Display for DocumentFault {
     }
 }
 
-/// Why nobody was founded or joined.
+/// Why a node cannot initialise or join a cluster.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum MembershipError {
-    /// There is a cluster already.
+    /// The node already belongs to a cluster.
     #[error("this node already belongs to cluster {cluster}")]
-    Founded {
-        /// Which.
+    AlreadyInitialised {
+        /// The id of that cluster.
         cluster: ClusterId,
     },
-    /// The token is not the cluster's.
+    /// The join token does not match the cluster's.
     #[error("cluster.join_token does not match this cluster: set it to the token that `baton cluster token` prints")]
     WrongToken,
     /// The node is configured for another number of shards.
@@ -283,34 +284,34 @@ pub enum MembershipError {
         "cluster.shard_count is {configured}, but the cluster was initialised with {actual}: set it to {actual}, or remove it"
     )]
     ShardCount {
-        /// What the node says.
+        /// The node's shard count.
         configured: u32,
-        /// What the cluster has.
+        /// The cluster's shard count.
         actual: u32,
     },
     /// A field of the request is wrong.
     #[error("{field}: {message}")]
     Invalid {
-        /// Which.
+        /// The name of the field.
         field: &'static str,
         /// What is wrong and what to write instead.
         message: String,
     },
-    /// Somebody else decides, or nobody can right now. Nothing was changed, or repeating it changes nothing.
+    /// This node cannot handle the request right now. It is safe to retry.
     #[error("temporarily unavailable: {reason}; try again")]
     Unavailable {
-        /// Why.
+        /// What prevents it.
         reason: String,
     },
 }
 
-/// Why a key opens no inbox.
+/// Why a key to a customer's in-app inbox is rejected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InboxKeyError {
-    /// This cluster did not make it.
+    /// This cluster did not issue the key.
     #[error("invalid inbox key: have your server request one from InboxService.CreateKey")]
     Unknown,
-    /// Its time is over.
+    /// The key has expired.
     #[error("the inbox key has expired: have your server request a new one from InboxService.CreateKey")]
     Expired,
     /// The API key that issued it no longer works.
@@ -318,5 +319,5 @@ pub enum InboxKeyError {
     Revoked,
     /// This node's list of API keys may be out of date.
     #[error("this node has lost contact with the cluster and cannot verify this inbox key: try again")]
-    OutOfTouch,
+    StaleKeyList,
 }

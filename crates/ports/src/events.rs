@@ -1,4 +1,4 @@
-//! Taking events.
+//! The interface for ingesting events, and the outcomes that an event can have.
 
 use std::time::Duration;
 
@@ -8,11 +8,13 @@ use baton_model::reason::Reason;
 use baton_model::text_id::CustomerId;
 use futures::future::BoxFuture;
 
-/// Takes events for customers.
-pub trait Events: Send + Sync {
-    /// Takes a batch and answers each event, in the order of the batch. Events of one customer are decided in that order;
-    /// once one of a customer could not be taken, the later ones of that customer are answered `retry: predecessor`.
-    fn ingest(&self, events: Vec<IngestEvent>, parked: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>>;
+/// Passes events to the shards of their customers.
+pub trait EventIngester: Send + Sync {
+    /// Ingests a batch, and returns the outcome of each event in order.
+    ///
+    /// A customer's events are decided in batch order. Once one cannot be ingested, that customer's later events get
+    /// [`RetryReason::Predecessor`].
+    fn ingest(&self, events: Vec<IngestEvent>, parked: ParkedEventPolicy) -> BoxFuture<'_, Vec<EventOutcome>>;
 
     /// Whether an event that has only an anonymous id belongs to a [visitor](CustomerId::of_visitor).
     fn has_visitors(&self) -> bool {
@@ -20,10 +22,10 @@ pub trait Events: Send + Sync {
     }
 }
 
-/// What becomes of the events of a parked customer.
+/// How to treat the events of a *parked* customer, whose decisions are suspended after repeated failures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum WhenParked {
-    /// The sender keeps them: `retry: customer_parked`.
+pub enum ParkedEventPolicy {
+    /// The sender must retry them, and gets [`RetryReason::CustomerParked`].
     Retry,
     /// The shard stores them in order, and they count as accepted. For senders that cannot hold one customer back.
     Store,
@@ -32,81 +34,81 @@ pub enum WhenParked {
 /// One event of one customer.
 #[derive(Debug, Clone, PartialEq)]
 pub struct IngestEvent {
-    /// Whose.
+    /// The customer that the event is about.
     pub customer: CustomerId,
-    /// What.
+    /// The event.
     pub event: Event,
 }
 
-/// What became of one event.
+/// The outcome of ingesting one event.
 #[derive(Debug, Clone, PartialEq)]
-pub enum EventAnswer {
-    /// It is decided, durable and applied.
-    Accepted(Acceptance),
-    /// It was taken before. Nothing happened again.
+pub enum EventOutcome {
+    /// The decision about the event is durable and applied.
+    Accepted(EventAcceptance),
+    /// The event was accepted earlier, and has no further effect.
     Duplicate,
-    /// It was not taken and never will be.
+    /// The event is rejected permanently.
     Rejected {
-        /// Why.
+        /// Why it is rejected.
         reason: Reason,
         /// The field that is wrong, if one is.
         field: Option<String>,
     },
-    /// It was certainly not taken: send it again, with the same message id.
+    /// The event was certainly not accepted. Send it again with the same message id.
     Retry {
-        /// Why.
+        /// Why it was not accepted.
         reason: RetryReason,
-        /// When it makes sense to try again.
+        /// The suggested delay before the retry.
         after: Duration,
     },
-    /// It may have been taken: send it again, with the same message id. Nothing happens twice.
+    /// The event may have been accepted. Send it again with the same message id, which prevents duplicates.
     Unknown,
 }
 
-/// An event that was taken.
+/// The details of an accepted event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Acceptance {
-    /// Where its decision stands.
-    pub position: Position,
-    /// What its sender should look at.
+pub struct EventAcceptance {
+    /// The log position of the decision about the event.
+    pub position: DecisionPosition,
+    /// Warnings for the sender.
     pub warnings: Vec<EventWarning>,
 }
 
-impl From<Position> for Acceptance {
-    fn from(position: Position) -> Self {
+impl From<DecisionPosition> for EventAcceptance {
+    fn from(position: DecisionPosition) -> Self {
         Self { position, warnings: Vec::new() }
     }
 }
 
-/// Where a decision stands in the log of its shard.
+/// The position of a decision in the log of its shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Position {
+pub struct DecisionPosition {
     /// The shard.
     pub shard: ShardId,
-    /// The activation.
+    /// The leader's activation in which the decision was made.
     pub epoch: Epoch,
-    /// The batch.
+    /// The number of the batch within the epoch.
     pub seq: Seq,
 }
 
-/// Why an event was not taken this time.
+/// Why an event must be sent again.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RetryReason {
-    /// The shard has no leader that may decide, or changes it.
+    /// The shard has no active leader, or is changing leaders.
     NoLeader,
-    /// As many commands of this customer wait as may.
+    /// The customer's command queue is full.
     CustomerBusy,
-    /// As many commands of this shard wait as may.
+    /// The shard's command queue is full.
     ShardBusy,
-    /// An earlier event of the same customer in this call was not taken.
+    /// An earlier event of the same customer in this call was not accepted.
     Predecessor,
     /// The disk is almost full.
     DiskFull,
     /// The test clock is being stepped.
     ClockStepping,
-    /// Decisions about the customer failed again and again: publish what mends it, or resume the customer.
+    /// Decisions about the customer failed repeatedly. Publish a fix, or resume the customer.
     CustomerParked,
-    /// The cluster has an archive but no documents, so it may be waiting for its restore.
+    /// The cluster has a backup archive but no documents, so it may be waiting to be restored.
     NoDocuments,
 }
 
@@ -123,7 +125,7 @@ impl RetryReason {
         Self::NoDocuments,
     ];
 
-    /// Its spelling in answers and metrics.
+    /// Returns the name used in responses and metrics.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::NoLeader => "no_leader",

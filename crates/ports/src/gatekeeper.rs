@@ -1,4 +1,4 @@
-//! Whom the servers of a node let in.
+//! Authentication, authorisation and rate limits for the servers of a node.
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -7,59 +7,59 @@ use std::time::Duration;
 use baton_model::access::{AccessError, CallerTransport, KEY_PREFIX, MethodAccess, Principal, SsoUser};
 use baton_model::ids::NodeId;
 
-/// How long the answer [`AccessError::ManyFailures`] is held back.
+/// How long the response is delayed for a caller that has failed to authenticate too often.
 pub const FAILURE_DELAY: Duration = Duration::from_secs(1);
 
-/// Asked for every call: cheap and without waiting.
+/// Decides which calls a server admits. It runs for every call, so it must be cheap and must not block.
 pub trait Gatekeeper: Send + Sync {
-    /// Who calls, if they may. Asked again and again while a call stays open.
-    fn admit(&self, visit: &Visit) -> Result<Principal, AccessError>;
+    /// Authorises a call and returns the caller's identity. Called repeatedly while a call stays open.
+    fn admit(&self, call: &IncomingCall) -> Result<Principal, AccessError>;
 
-    /// Takes one request off the rate of a caller.
-    fn pace(&self, principal: &Principal) -> Result<(), AccessError>;
+    /// Charges one request to the caller's rate limit.
+    fn check_rate_limit(&self, principal: &Principal) -> Result<(), AccessError>;
 
-    /// Counts something that was turned away, under one of a few words.
-    fn count(&self, reason: &'static str);
+    /// Counts a refusal in the metrics. `reason` must come from a small, fixed set of labels.
+    fn count_refusal(&self, reason: &'static str);
 
-    /// Whether nodes need a certificate, and everybody else TLS and a key.
-    fn is_closed(&self) -> bool;
+    /// Returns whether nodes need a certificate, and clients need TLS and an API key.
+    fn is_secured(&self) -> bool;
 
-    /// Whether a browser key is for pages of that origin.
-    fn knows_origin(&self, origin: &str) -> bool;
+    /// Returns whether any browser key allows pages of this origin.
+    fn allows_origin(&self, origin: &str) -> bool;
 
-    /// What the node table says of a number.
-    fn node(&self, node: NodeId) -> Listed;
+    /// Looks up a node id in the cluster's node table.
+    fn node(&self, node: NodeId) -> NodeListing;
 }
 
-/// One call. It has no `Debug`, for the sake of its key.
+/// A call to be authorised. It does not implement `Debug`, because it contains an API key.
 #[derive(Clone)]
-pub struct Visit {
-    /// What is asked for.
+pub struct IncomingCall {
+    /// The API method.
     pub method: &'static MethodAccess,
-    /// How.
+    /// The kind of connection.
     pub transport: CallerTransport,
-    /// From where; `None` over the socket.
+    /// The client's address, or `None` for the Unix socket.
     pub from: Option<IpAddr>,
-    /// The secret that is shown.
+    /// The API key that the client presented.
     pub key: Option<String>,
     /// The user for whom the node's own console calls. No request from the network can set this.
     pub person: Option<Arc<SsoUser>>,
 }
 
-/// A number in the node table.
+/// The status of a node id in the cluster's node table.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Listed {
-    /// A node, with its peer address.
-    At(String),
-    /// It was one.
+pub enum NodeListing {
+    /// A current node, with its peer address.
+    Member(String),
+    /// The node was removed from the cluster.
     Removed,
-    /// It is none, or this node has not heard of it yet.
+    /// The id is unused, or this node has not learned of it yet.
     Unknown,
 }
 
-impl Visit {
-    /// The key in a header `authorization`. What a proxy puts there for its own purposes is none.
-    pub fn key_in(authorization: &[u8]) -> Option<String> {
+impl IncomingCall {
+    /// Extracts a Baton API key from an `authorization` header. Ignores other credentials, such as those of a proxy.
+    pub fn parse_bearer_key(authorization: &[u8]) -> Option<String> {
         let (scheme, key) = str::from_utf8(authorization).ok()?.trim().split_once(' ')?;
         let key = key.trim_start();
         (scheme.eq_ignore_ascii_case("bearer") && key.starts_with(KEY_PREFIX)).then(|| key.to_owned())
@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_key_of_baton_is_one() {
+    fn only_bearer_tokens_with_the_baton_prefix_are_keys() {
         for (header, key) in [
             ("Bearer baton_a", Some("baton_a")),
             ("bearer  baton_a ", Some("baton_a")),
@@ -79,7 +79,7 @@ mod tests {
             ("Basic baton_a", None),
             ("", None),
         ] {
-            assert_eq!(Visit::key_in(header.as_bytes()).as_deref(), key, "{header}");
+            assert_eq!(IncomingCall::parse_bearer_key(header.as_bytes()).as_deref(), key, "{header}");
         }
     }
 }

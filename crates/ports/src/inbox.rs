@@ -1,35 +1,35 @@
-//! Inboxes as browsers and apps ask for them: in the JSON of `baton.v1.InboxService`.
+//! Customers' in-app inboxes, which browsers and apps read in the JSON form of `baton.v1.InboxService`.
 
 use futures::future::BoxFuture;
 
-/// Answers the holder of a key to an inbox.
+/// Serves requests that carry the key to one customer's inbox.
 pub trait InboxCalls: Send + Sync {
-    /// Takes the change, and gives the inbox as it is then.
+    /// Applies `change`, and returns the resulting inbox as JSON.
     fn inbox(&self, key: String, change: InboxChange) -> BoxFuture<'_, Result<String, InboxError>>;
 }
 
-/// The ids of messages that the customer did something with. Those that are not in the inbox are passed over.
+/// The ids of messages that the customer has interacted with. Ids that are not in the inbox are ignored.
 #[derive(Debug, Clone, PartialEq, Eq, Default, serde::Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct InboxChange {
-    /// They were shown.
+    /// The messages that were displayed.
     pub seen: Vec<String>,
-    /// They were followed.
+    /// The messages that were clicked.
     pub clicked: Vec<String>,
-    /// They are not to be shown any more.
+    /// The messages to hide from now on.
     pub dismissed: Vec<String>,
 }
 
-/// Why there is no answer.
+/// Why an inbox request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InboxError {
-    /// The key is none of this cluster, or no longer.
+    /// The key was not issued by this cluster, or is no longer valid.
     #[error("{0}")]
     Key(String),
-    /// The change is wrong.
+    /// The change is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// Nobody can say now.
+    /// The inbox is temporarily unavailable.
     #[error("the inbox is temporarily unavailable; it is safe to retry")]
     Unavailable,
 }

@@ -1,48 +1,53 @@
-//! Events of senders that read no answer to a single event, and give up soon: the libraries of Segment and their relatives.
+//! Ingests events from analytics libraries such as Segment's, which ignore per-event results and give up quickly. A
+//! *call* is one item of a request, such as `track` or `identify`.
 
 use std::sync::Arc;
 
 use baton_model::access::ApiKey;
 use futures::future::BoxFuture;
 
-use crate::events::{EventAnswer, IngestEvent};
+use crate::events::{EventOutcome, IngestEvent};
 
-/// Does for a sender what a careful client does itself.
-pub trait Intake: Send + Sync {
-    /// Takes the calls of one request, and answers each in their order. What is not taken at once is tried again for some seconds. What
-    /// is refused is noted where operators see it.
-    fn take(&self, key: Arc<ApiKey>, calls: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>>;
+/// Retries events and reports errors on behalf of senders that do neither.
+pub trait AnalyticsIntake: Send + Sync {
+    /// Ingests the calls of one request, and returns their outcomes in order. Temporary failures are retried for a few
+    /// seconds. Rejections are recorded for operators.
+    fn ingest(
+        &self,
+        key: Arc<ApiKey>,
+        calls: Vec<Result<PostedEvent, InvalidCall>>,
+    ) -> BoxFuture<'_, Vec<EventOutcome>>;
 
-    /// Tells operators that a request was sent to a path below `/v1` that does not exist.
-    fn note_unknown_path(&self, path: &str);
+    /// Reports to operators that a request was sent to an unknown path below `/v1`.
+    fn report_unknown_path(&self, path: &str);
 
-    /// See [`Events::has_visitors`](crate::events::Events::has_visitors).
+    /// Returns whether an event with only an anonymous id belongs to a visitor, a customer who is not identified yet.
     fn has_visitors(&self) -> bool {
         false
     }
 }
 
-/// A call that is an event.
-pub struct Posted {
+/// A call that was parsed into an event.
+pub struct PostedEvent {
     /// The event.
     pub event: IngestEvent,
-    /// Whose it claims to be.
-    pub identity: Identity,
+    /// The identity that the call claims.
+    pub identity: ClaimedIdentity,
 }
 
-/// Whose an event claims to be. It matters for browser keys alone.
-pub enum Identity {
-    /// A visitor's, whom the site does not know.
+/// How an event identifies its customer. This matters only for browser keys, which are public.
+pub enum ClaimedIdentity {
+    /// An anonymous visitor.
     Anonymous,
-    /// A user's.
+    /// A user id without proof.
     Claimed,
-    /// A user's, and this is to be the site's signature of their id.
+    /// A user id with the site's signature of it, which is not verified yet.
     Signed(String),
 }
 
-/// A call that is no event.
+/// A call that cannot be parsed into an event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Unreadable {
+pub struct InvalidCall {
     /// The field that is wrong, if one is.
     pub field: Option<String>,
     /// What is wrong, and what to write instead.

@@ -1,4 +1,4 @@
-//! What a message needs from outside its customer: catalog items and attachments.
+//! Fetches the external content of a message: catalog items, such as products, and attachments.
 
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::Category;
@@ -6,13 +6,13 @@ use baton_model::text_id::TemplateId;
 use baton_model::value::Fields;
 use futures::future::BoxFuture;
 
-use crate::channel::Rendered;
+use crate::channel::RenderedMessage;
 
-/// Looks items up.
-pub trait Items: Send + Sync {
-    /// Those of the variables of a template that name items, each with the items in the place of their ids. Ends within the time limits
-    /// of the catalogs.
-    fn of<'a>(
+/// Looks up catalog items and downloads attachments.
+pub trait ItemResolver: Send + Sync {
+    /// Returns the template variables that refer to catalog items, with each id replaced by its item. Completes within
+    /// the time limits of the catalogs.
+    fn resolve<'a>(
         &'a self,
         version: DefinitionsVersion,
         template: &'a TemplateId,
@@ -20,16 +20,20 @@ pub trait Items: Send + Sync {
     ) -> BoxFuture<'a, Result<Fields, ItemsError>>;
 
     /// Fills in the contents of a message's attachments. Recent downloads are cached.
-    fn attach<'a>(&'a self, message: &'a mut Rendered, category: Category) -> BoxFuture<'a, Result<(), ItemsError>>;
+    fn attach<'a>(
+        &'a self,
+        message: &'a mut RenderedMessage,
+        category: Category,
+    ) -> BoxFuture<'a, Result<(), ItemsError>>;
 }
 
-/// Why a message cannot have its items.
+/// Why the items or attachments of a message cannot be fetched.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ItemsError {
-    /// Asking again would end alike.
+    /// A retry would fail in the same way.
     #[error("{0}")]
-    Unfit(String),
-    /// Nobody can say now, and nothing stands in.
+    Permanent(String),
+    /// The content is temporarily unavailable, and there is no fallback.
     #[error("{0}")]
     Unavailable(String),
 }

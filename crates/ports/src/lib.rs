@@ -1,7 +1,7 @@
 //! The traits through which the core reaches storage, providers, clocks and other nodes.
 //!
-//! The main ones are [`record_store::RecordStore`] (an ordered key-value store), [`replica::Replica`] (a member of a
-//! Raft group), [`channel::Provider`] (message delivery) and [`clock::Clock`]. Adapter crates implement them, and
+//! The main ones are [`record_store::RecordStore`] (an ordered key-value store), [`replica::ReplicaPort`] (a member of
+//! a Raft group), [`channel::Provider`] (message delivery) and [`clock::Clock`]. Adapter crates implement them, and
 //! `baton-node` wires them together.
 //!
 //! This crate must not depend on any framework.

@@ -1,4 +1,5 @@
-//! What customers themselves say about the topics that they get: links in their messages, and the page behind them.
+//! The links and pages with which customers manage their subscriptions to topics, such as "offers", and confirm their
+//! consent.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,12 +15,14 @@ use baton_model::text_id::{CustomerId, TopicId};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 
-use crate::surveys::Answered;
+use crate::surveys::SubmissionOutcome;
 
-/// Makes the links of messages.
+/// Creates the unsubscribe and form links in messages.
 pub trait UnsubscribeLinks: Send + Sync {
-    /// Where the customer unsubscribes from the topic of a send, which went to `address`, and sees all other topics. The same for each
-    /// attempt; `None` if no such page is configured.
+    /// Returns the URL at which the recipient of `send` can unsubscribe from `topic` and see all other topics.
+    /// `address` is where the message goes.
+    ///
+    /// The URL is the same for each attempt. Returns `None` if the page is not configured.
     fn link(
         &self,
         customer: &CustomerId,
@@ -28,7 +31,8 @@ pub trait UnsubscribeLinks: Send + Sync {
         address: Option<&CanonicalAddress>,
     ) -> Option<String>;
 
-    /// Where the customer submits a form about a send, which went to `address`; `None` if no such page is configured.
+    /// Returns the URL of a survey or confirmation form for `send`, which goes to `address`. Returns `None` if the page
+    /// is not configured.
     fn form_link(
         &self,
         customer: &CustomerId,
@@ -38,37 +42,42 @@ pub trait UnsubscribeLinks: Send + Sync {
     ) -> Option<String>;
 }
 
-/// Answers whoever follows a link. A link is the part of its address that names the customer and the topic, as it came.
-pub trait Preferences: Send + Sync {
-    /// What the customer gets.
-    fn read(&self, link: String) -> BoxFuture<'_, Result<Choices, PreferencesError>>;
+/// Serves the preference pages. Each `link` is the unverified token from the URL, which identifies the customer and the
+/// topic.
+pub trait PreferenceService: Send + Sync {
+    /// Returns the customer's subscriptions.
+    fn read(&self, link: String) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>>;
 
-    /// Does what the customer wants, and says what they get from now on. Asked again, it changes nothing.
-    fn change(&self, link: String, wish: Wish) -> BoxFuture<'_, Result<Choices, PreferencesError>>;
+    /// Applies a change and returns the resulting subscriptions. It is idempotent.
+    fn change(
+        &self,
+        link: String,
+        change: PreferenceChange,
+    ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>>;
 
-    /// What a confirmation link asks for; `None` if it has expired. Records nothing.
-    fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<OptIn>, PreferencesError>>;
+    /// Returns the consent that a confirmation link requests, or `None` if the link has expired. Records nothing.
+    fn opt_in(&self, link: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>>;
 
     /// Records the consent of a confirmation link, with the `statement` that its page shows.
-    fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<Answered, PreferencesError>>;
+    fn confirm(&self, link: String, statement: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>>;
 
-    /// A topic, if it has a sign-up form.
+    /// Returns the topic if it has a sign-up form.
     fn sign_up_form(&self, topic: &str) -> Option<TopicChoice>;
 
     /// Asks the owner of a valid email address to confirm a subscription. The result does not depend on the address.
     fn sign_up(&self, topic: TopicId, email: String) -> BoxFuture<'_, Result<(), PreferencesError>>;
 
-    /// The content of an uploaded image.
+    /// Returns the content of an uploaded image.
     fn image(&self, id: String) -> BoxFuture<'_, Result<Option<Vec<u8>>, PreferencesError>>;
 
-    /// How the pages look.
+    /// Returns the branding of the pages.
     fn brand(&self) -> Arc<Brand>;
 }
 
-/// Who has followed a link.
+/// The customer to whom a link was sent.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Recipient {
-    /// Enough of the address that had the link for its owner to recognise it.
+pub struct LinkRecipient {
+    /// The address that received the link, masked so that its owner can still recognise it.
     pub masked_address: Option<String>,
     /// The language in the customer's traits.
     pub language: Option<Language>,
@@ -76,62 +85,63 @@ pub struct Recipient {
 
 /// A consent that waits for its confirmation.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OptIn {
-    /// Whose.
-    pub recipient: Recipient,
+pub struct PendingOptIn {
+    /// The customer who is to confirm.
+    pub recipient: LinkRecipient,
     /// The topic that they also subscribe to.
     pub topic: Option<TopicChoice>,
 }
 
-/// What a customer wants.
+/// A change that a customer makes to their subscriptions.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wish {
-    /// No more of the link's topic, said in their mail program.
+pub enum PreferenceChange {
+    /// Unsubscribes from the link's topic through the email client's one-click button.
     OneClick,
-    /// The same, said on the page.
+    /// Unsubscribes from the link's topic on the page.
     Unsubscribe,
-    /// No more of any topic.
+    /// Unsubscribes from all topics.
     UnsubscribeFromAll,
-    /// These topics, or topics on a type of channel, or not. Others stay as they are.
+    /// Subscribes to (`true`) or unsubscribes from each listed topic, or topic on one type of channel. Other topics are
+    /// unchanged.
     Choose(BTreeMap<TopicId, bool>),
 }
 
-/// What a customer gets.
+/// A customer's subscriptions, as the preference page shows them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Choices {
+pub struct TopicPreferences {
     /// The topic of the message whose link was followed.
     pub topic: TopicChoice,
-    /// Whose link it is.
-    pub recipient: Recipient,
+    /// The customer to whom the link was sent.
+    pub recipient: LinkRecipient,
     /// Every published topic that is not hidden, by name.
     pub topics: Vec<TopicChoice>,
     /// Why the customer got that message, if its journey says so.
     pub why: Option<String>,
 }
 
-/// A topic, and whether a customer gets it.
+/// A topic, and whether a customer is subscribed to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TopicChoice {
-    /// Which.
+    /// The id of the topic.
     pub id: TopicId,
-    /// How customers read it.
+    /// The display name.
     pub name: String,
-    /// What it is; empty if nobody wrote it.
+    /// The description, which may be empty.
     pub description: String,
-    /// Whether the customer gets it.
+    /// Whether the customer is subscribed.
     pub subscribed: bool,
     /// When the customer subscribed, unless they get it by default.
     pub since: Option<Timestamp>,
     /// Its name and description in other languages.
     pub languages: BTreeMap<Language, TopicTranslation>,
-    /// Its types of channel, if there is a choice.
+    /// The subscription per type of channel, if the topic offers that choice.
     pub channels: Vec<ChannelChoice>,
 }
 
 /// A topic on one type of channel.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ChannelChoice {
-    /// The subject of statements about it.
+    /// The id under which the choice for this topic and type of channel is recorded.
     pub id: TopicId,
     /// The type of channel.
     pub kind: ChannelKind,
@@ -139,18 +149,18 @@ pub struct ChannelChoice {
     pub subscribed: bool,
 }
 
-/// Why a link was not answered.
+/// Why a request to a preference page failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum PreferencesError {
-    /// This cluster did not make it, or it was changed or cut on its way.
+    /// This cluster did not issue the link, or the link was altered or truncated.
     #[error("this link is invalid or was not issued by this cluster")]
-    Link,
-    /// Nobody can answer now. The wish may have been taken; saying it again does no harm.
+    InvalidLink,
+    /// A temporary failure. The change may have been applied, and is safe to repeat.
     #[error("{reason}")]
     Unavailable {
-        /// Why, for whoever runs the node.
+        /// The cause, for operators.
         reason: String,
-        /// When it makes sense to try again.
+        /// The suggested delay before a retry.
         after: Duration,
     },
 }

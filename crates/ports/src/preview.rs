@@ -1,38 +1,38 @@
-//! A message before it goes out, for people to look at.
+//! Previews of rendered messages.
 
 use baton_model::language::Language;
 
-use crate::channel::{Extras, HeldTemplate};
+use crate::channel::{EmailExtras, HostedTemplate};
 
-/// A message as it would go out. Where something is missing, its name stands in the text: `{{ customer.first_name }}`.
+/// A message as it would be sent. A missing variable appears as a placeholder, such as `{{ customer.first_name }}`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Preview {
-    /// The language whose texts were taken; those for everybody if there is none.
+pub struct MessagePreview {
+    /// The language of the translation that was used, or `None` for the default content.
     pub language: Option<Language>,
-    /// As [`Email::from`](crate::channel::Email::from).
+    /// The sender of an email, if it is not the provider's default.
     pub from: Option<String>,
-    /// As [`Email::reply_to`](crate::channel::Email::reply_to).
+    /// The address for replies, if it is not the sender's.
     pub reply_to: Option<String>,
-    /// The subject of a mail, the title of a short message.
+    /// The subject of an email, or the title of a short message.
     pub subject: Option<String>,
     /// The plain text.
     pub text: Option<String>,
-    /// The HTML of a mail.
+    /// The HTML of an email.
     pub html: Option<String>,
-    /// As [`Note::held`](crate::channel::Note::held).
-    pub held: Option<HeldTemplate>,
+    /// The template stored at the provider that would be sent instead of the text.
+    pub hosted_template: Option<HostedTemplate>,
     /// The copies, custom headers and attachments of an email.
-    pub extras: Extras,
-    /// Everything for which the message would not go out.
-    pub holes: Vec<Hole>,
+    pub extras: EmailExtras,
+    /// All problems that would prevent sending.
+    pub problems: Vec<PreviewProblem>,
 }
 
-/// Something for which a message would not go out.
+/// A problem that would prevent a message from being sent.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hole {
+pub struct PreviewProblem {
     /// The part of the template, such as `subject` or `languages.de.subject`.
     pub part: String,
-    /// What has no value, as the template names it; empty if it is something else.
+    /// The missing variable as the template names it. Empty for other problems.
     pub variable: String,
     /// What is wrong.
     pub reason: String,

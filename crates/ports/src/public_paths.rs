@@ -1,12 +1,12 @@
-//! The paths below the public URL, which messages link to and the public HTTP server answers.
+//! The paths below the public URL, which messages link to and the public listener serves.
 
 use baton_model::form_link::FormLink;
 
-/// The path of links, below the address of the pages.
-pub const LINKS: &str = "/unsubscribe/";
+/// The path of unsubscribe links, below the public URL.
+pub const UNSUBSCRIBE: &str = "/unsubscribe/";
 
-/// The link of messages that go out to try a template: it names nobody.
-pub const TEST: &str = "test";
+/// The token in the links of test messages. It identifies no customer.
+pub const TEST_TOKEN: &str = "test";
 
 /// The path of the answers to surveys, below the public URL.
 pub const SURVEY: &str = "/survey/";
@@ -23,11 +23,11 @@ pub const IMAGES: &str = "/images/";
 /// The path of tracked links, below the public URL.
 pub const TRACK: &str = "/track/";
 
-/// What the addresses of providers begin with, behind the public URL.
+/// The path of provider webhooks, below the public URL.
 pub const PROVIDERS: &str = "/providers/";
 
-/// The path of a form.
-pub fn of_form(form: FormLink) -> &'static str {
+/// Returns the path of a form.
+pub fn for_form(form: FormLink) -> &'static str {
     match form {
         FormLink::Answer(_) => SURVEY,
         FormLink::Confirmation => CONFIRM,

@@ -1,16 +1,16 @@
 //! Whether a node should get traffic, and if not, why.
 
-/// Answers whether the node can serve. Cheap and without waiting: load balancers ask every second.
+/// Reports whether the node can serve. Load balancers poll it every second, so it must be cheap and must not block.
 pub trait Readiness: Send + Sync {
-    /// Everything that stands in the way. Nothing means ready.
-    fn obstacles(&self) -> Vec<Obstacle>;
+    /// Returns all reasons why the node is not ready. An empty list means that it is ready.
+    fn blockers(&self) -> Vec<ReadinessBlocker>;
 }
 
 /// One reason why a node should get no traffic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Obstacle {
+pub struct ReadinessBlocker {
     /// A stable name for programs, such as `shards_without_leader`.
     pub reason: &'static str,
-    /// What a person needs to know: which, how many, what to do.
+    /// An explanation for operators: what is affected, and what to do.
     pub detail: String,
 }

@@ -1,14 +1,14 @@
-//! The records of a node behind one narrow port: named keyspaces of ordered rows, written in atomic batches.
+//! The interface to a node's key-value store: named keyspaces of ordered rows, written in atomic batches.
 //!
-//! Invariants that every adapter keeps, and that one conformance suite checks:
-//! - a batch is seen whole or not at all, by readers and after a crash;
-//! - a written batch may be lost by a crash until [`RecordStore::persist`] returned, but never a batch before one that is
-//!   kept: what is found after a crash is the rows as they were at one earlier instant. Only making and dropping a
-//!   keyspace may count earlier than batches written before it;
-//! - a range and a [`Keyspace::snapshot`] see the rows as they were when they were taken, and stop no writer;
-//! - a dropped keyspace is gone, also after a reopen.
+//! Every engine keeps these invariants, which one conformance suite checks:
 //!
-//! Every call may block on a disk: call from storage threads, never from an async worker or an arbiter.
+//! * A batch is atomic, both for readers and across a crash.
+//! * A crash may lose batches until [`RecordStore::persist`] returns, but the surviving batches are always a prefix.
+//!   Only creating or dropping a keyspace may become durable ahead of earlier batches.
+//! * A range and a [`Keyspace::snapshot`] see the rows as of their creation, and block no writer.
+//! * A dropped keyspace stays gone after a reopen.
+//!
+//! Every call may block on the disk. Call from storage threads, never from an async worker or an actor.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -18,7 +18,7 @@ use std::sync::Arc;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
 
-/// The longest key that every engine takes. No key is empty.
+/// The longest key that every engine supports. Keys must not be empty.
 pub const KEY_BYTES_MAX: usize = 65_535;
 
 /// A store of named keyspaces. It is closed when it and every keyspace and snapshot of it are dropped.
@@ -26,11 +26,10 @@ pub trait RecordStore: Send + Sync + 'static {
     /// Opens the keyspace `name`, and creates it if there is none.
     fn open(&self, name: &KeyspaceName) -> Result<Arc<dyn Keyspace>, RecordError>;
 
-    /// The names of all keyspaces, in order.
+    /// Returns the names of all keyspaces, in order.
     fn names(&self) -> Result<Vec<KeyspaceName>, RecordError>;
 
-    /// Drops a keyspace with all its rows. Dropping one that does not exist is no error. Handles and snapshots of it
-    /// that are still held must not be used any more.
+    /// Drops a keyspace with all its rows, if it exists. Its remaining handles and snapshots must no longer be used.
     fn drop_keyspace(&self, name: &KeyspaceName) -> Result<(), RecordError>;
 
     /// Returns when every batch that was written before the call is on the disk, in all keyspaces.
@@ -43,7 +42,7 @@ pub trait RecordStore: Send + Sync + 'static {
     }
 }
 
-/// Is told repeatedly what a scrub is waiting for, if anything. The scrub continues while it returns `true`.
+/// Called repeatedly with what a scrub is waiting for, if anything. Returning `false` cancels the scrub.
 pub type ScrubObserver = dyn Fn(Option<ScrubWait>) -> bool;
 
 /// What a scrub is waiting for.
@@ -63,7 +62,7 @@ pub enum ScrubError {
     /// Only fjall can be made to rewrite its files.
     #[error("sled cannot remove deleted data: replace this node with one that has `storage.customers = \"fjall\"`")]
     Unsupported,
-    /// Its observer ended it.
+    /// The observer cancelled the scrub.
     #[error("the scrub was cancelled")]
     Cancelled,
     /// The store failed.
@@ -73,27 +72,27 @@ pub enum ScrubError {
 
 /// One set of ordered rows.
 pub trait Keyspace: Records {
-    /// Writes the rows as one atomic batch; later writes of the same key win. Durable only after
-    /// [`RecordStore::persist`]. A key outside of 1 to [`KEY_BYTES_MAX`] bytes refuses the whole batch.
+    /// Writes the rows as one atomic batch, in which the last write of a key wins. They are durable only after
+    /// [`RecordStore::persist`]. A key that is empty or longer than [`KEY_BYTES_MAX`] fails the whole batch.
     fn write(&self, writes: &[RowWrite]) -> Result<(), RecordError>;
 
-    /// The rows as they are now, unmoved by later writes. Costs memory only while rows change under it; drop it soon.
+    /// Returns an immutable view of the current rows. Drop it soon, because it costs memory as rows change.
     fn snapshot(&self) -> Result<Arc<dyn Records>, RecordError>;
 
-    /// What the rows take on the disk, about; 0 if the engine cannot tell.
+    /// Returns the approximate size of the rows on disk, or 0 if the engine cannot measure it.
     fn disk_bytes(&self) -> u64;
 }
 
 /// Rows that can be read: a keyspace as it is now, or a snapshot of one.
 pub trait Records: Send + Sync {
-    /// The value of a row.
+    /// Returns the value of a key.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, RecordError>;
 
-    /// The rows of `range`, read as the iterator is pulled, from either end. After an error it ends.
+    /// Returns a lazy iterator over the rows of `range`, which ends after an error.
     fn range(&self, range: KeyRange) -> Rows;
 }
 
-/// Rows from the smallest key up, or from the greatest down. To read a few of both ends costs little more than those of one.
+/// A double-ended iterator over rows in key order. Reading a few rows from both ends costs little more than from one.
 pub type Rows = Box<dyn DoubleEndedIterator<Item = Result<Row, RecordError>> + Send>;
 
 /// One stored row.
@@ -108,9 +107,9 @@ pub struct Row {
 /// A range of keys, in byte order.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct KeyRange {
-    /// Where it starts.
+    /// The lower bound.
     pub start: Bound<Bytes>,
-    /// Where it ends.
+    /// The upper bound.
     pub end: Bound<Bytes>,
 }
 
@@ -127,18 +126,18 @@ impl KeyRange {
         Self { start: Bound::Included(start), end }
     }
 
-    /// The keys from `start` up to but without `end`.
+    /// The keys from `start` (inclusive) to `end` (exclusive).
     pub fn between(start: impl Into<Bytes>, end: impl Into<Bytes>) -> Self {
         Self { start: Bound::Included(start.into()), end: Bound::Excluded(end.into()) }
     }
 
-    /// The keys of this range that come after `key`: to go on where a page ended, ascending.
+    /// Moves the start to just after `key`, for the next page in ascending order.
     #[must_use]
     pub fn after(self, key: impl Into<Bytes>) -> Self {
         Self { start: Bound::Excluded(key.into()), end: self.end }
     }
 
-    /// The keys of this range that come before `key`: to go on where a page ended, descending.
+    /// Moves the end to just before `key`, for the next page in descending order.
     #[must_use]
     pub fn before(self, key: impl Into<Bytes>) -> Self {
         Self { start: self.start, end: Bound::Excluded(key.into()) }
@@ -149,7 +148,8 @@ impl KeyRange {
         RangeBounds::<Bytes>::contains(&(self.start.as_ref(), self.end.as_ref()), key)
     }
 
-    /// Whether no key can be in the range. Engines differ in what they make of an inverted range, so ask before.
+    /// Returns whether no key can be in the range. Check this before calling an engine, because engines treat inverted
+    /// ranges differently.
     pub fn is_empty(&self) -> bool {
         match (&self.start, &self.end) {
             (Bound::Unbounded, _) | (_, Bound::Unbounded) => false,
@@ -168,7 +168,7 @@ fn first_key_after_prefix(prefix: &[u8]) -> Option<Bytes> {
     Some(end.into())
 }
 
-/// The name of a keyspace: 1 to 100 of `a-z 0-9 . - _`.
+/// The name of a keyspace: 1 to 100 characters from `a-z 0-9 . - _`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct KeyspaceName(String);
 
@@ -176,7 +176,7 @@ impl KeyspaceName {
     /// The longest name, well below the limit of every engine (255).
     pub const LENGTH_MAX: usize = 100;
 
-    /// Checks a name.
+    /// Validates a name.
     pub fn new(name: impl Into<String>) -> Result<Self, KeyspaceNameError> {
         let name = name.into();
         let known = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || matches!(b, b'.' | b'-' | b'_');
@@ -186,7 +186,7 @@ impl KeyspaceName {
         Ok(Self(name))
     }
 
-    /// The name as text.
+    /// Returns the name as a string.
     pub fn as_str(&self) -> &str {
         &self.0
     }
@@ -198,11 +198,11 @@ impl fmt::Display for KeyspaceName {
     }
 }
 
-/// A text that cannot name a keyspace.
+/// A string is not a valid keyspace name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("invalid keyspace name `{name}`: expected 1 to 100 characters from a-z, 0-9, `.`, `-` and `_`")]
 pub struct KeyspaceNameError {
-    /// The text as it was given.
+    /// The invalid name.
     pub name: String,
 }
 
@@ -221,7 +221,7 @@ impl Records for BTreeMap<Bytes, Bytes> {
     }
 }
 
-/// Passes rows on up to and with the first error: what comes after one cannot be trusted.
+/// Ends `rows` after its first error, because later rows cannot be trusted.
 pub fn until_error(rows: impl DoubleEndedIterator<Item = Result<Row, RecordError>> + Send + 'static) -> Rows {
     Box::new(UntilError(Some(rows)))
 }
@@ -252,13 +252,13 @@ impl<I: DoubleEndedIterator<Item = Result<Row, RecordError>>> DoubleEndedIterato
     }
 }
 
-/// Refuses a batch with a key that not every engine takes.
+/// Fails if a key is empty or longer than [`KEY_BYTES_MAX`].
 pub fn check_keys(writes: &[RowWrite]) -> Result<(), RecordError> {
     let refused = writes.iter().map(|row| row.key.len()).find(|length| !(1..=KEY_BYTES_MAX).contains(length));
     refused.map_or(Ok(()), |length| Err(RecordError::KeyLength { length }))
 }
 
-/// Why the record store could not do what it was asked.
+/// Why an operation on the record store failed.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     /// A key is empty or too long. Nothing of its batch was written.
@@ -267,24 +267,24 @@ pub enum RecordError {
         /// Its length.
         length: usize,
     },
-    /// The disk refused. After a failed write the store refuses every later one until the process starts again.
+    /// An I/O operation failed. After a failed write, the store rejects all writes until the process restarts.
     #[error("disk error while trying to {action}")]
     Io {
         /// What the store was doing.
         action: &'static str,
-        /// What the disk or the engine said.
+        /// The error from the disk or the engine.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },
-    /// What is to be synced cannot be opened. No sync has failed, so a later one can be believed.
+    /// A file cannot be opened for syncing. No sync has failed, so a later successful sync can be trusted.
     #[error("cannot sync records to disk: too many open files")]
-    NoFiles,
-    /// Stored bytes are not what was written.
+    TooManyOpenFiles,
+    /// Stored data is corrupt.
     #[error("found corrupt records while trying to {action}: rebuild this replica from its peers or a snapshot")]
     Corrupt {
         /// What the store was doing.
         action: &'static str,
-        /// What the engine said.
+        /// The error from the engine.
         #[source]
         source: Box<dyn std::error::Error + Send + Sync>,
     },

@@ -1,14 +1,15 @@
-//! One shard's replica on this node, as its actors see it: a log that takes proposals, and the rows that came of it.
+//! The interface through which a shard's actors use its local Raft replica: they propose entries and read the resulting
+//! rows.
 //!
-//! Invariants: proposals are appended in the order in which [`Replica::propose`] was called, not in the order in which
-//! the futures are polled; a read shows applied rows only, which are committed by construction.
+//! Proposals are appended in the order of the calls to [`ReplicaPort::propose`], not in the order in which their
+//! futures are polled. Reads see only applied, and therefore committed, rows.
 
 use std::sync::Arc;
 use std::time::Instant;
 
 use baton_model::ids::NodeId;
-use baton_shard_protocol::entry::{Applied, Entry, RowWrite};
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowWrite};
+use baton_shard_protocol::gate::EpochGate;
 use futures::channel::oneshot;
 use futures::future::BoxFuture;
 use futures::stream::BoxStream;
@@ -16,109 +17,111 @@ use futures::stream::BoxStream;
 use crate::record_store::Records;
 
 /// One replica of one shard.
-pub trait Replica: Send + Sync + 'static {
-    /// Proposes an entry. The future ends when it is applied on this replica, or when its fate is known otherwise.
-    fn propose(&self, entry: Entry) -> BoxFuture<'static, Result<Applied, ProposeError>>;
+pub trait ReplicaPort: Send + Sync + 'static {
+    /// Proposes an entry. The future resolves when this replica has applied it, or when the proposal fails.
+    fn propose(&self, entry: GroupEntry) -> BoxFuture<'static, Result<ApplyOutcome, ProposeError>>;
 
-    /// Who leads, now and at every change. Changes in quick succession may be seen as one.
-    fn leadership(&self) -> BoxStream<'static, Leadership>;
+    /// Streams the current leadership and its changes. Rapid changes may be merged.
+    fn leadership(&self) -> BoxStream<'static, ReplicaLeadership>;
 
-    /// Ends well once a quorum confirmed that this replica leads, so that a read begun afterwards is linearizable.
+    /// Succeeds once a quorum has confirmed that this replica leads, so that a subsequent read is linearizable.
     fn confirm_leadership(&self) -> BoxFuture<'static, Result<(), ProposeError>>;
 
-    /// The instant of which a read that begins after this ended is up to date at least: all that was acknowledged before it
-    /// is in the rows. `None` if that is not known. No other replica is asked.
+    /// Returns an instant such that a subsequent read sees every write acknowledged before it, or `None` if no such
+    /// instant is known. A follower contacts no other replica.
     fn fresh_as_of(&self) -> BoxFuture<'static, Option<Instant>>;
 
     /// Runs `job` on a storage thread, with the applied rows as they are at one instant.
-    fn read(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>>;
+    fn read(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>>;
 
-    /// The same on a thread of low priority: for what nobody waits for.
-    fn read_ahead(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>>;
+    /// Like [`Self::read`], but at low priority, for reads that no request is waiting for.
+    fn read_ahead(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>>;
 
-    /// The same for a job that looks at all rows: it takes turns with others of its kind, and ends with the replica.
-    fn walk(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>>;
+    /// Like [`Self::read`], but for a job that reads many rows. It takes turns with other scans, and is cancelled when
+    /// the replica stops.
+    fn scan(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>>;
 
-    /// The shard's fence as of the last applied entry.
-    fn gate(&self) -> Gate;
+    /// Returns the gate, which rejects the batches of former leaders, as of the last applied entry.
+    fn gate(&self) -> EpochGate;
 
-    /// Whether this replica is the preferred leader or stands in for it: so it leads, or may be the preferred successor of whoever does.
+    /// Returns whether this replica is the preferred leader or one of its designated successors.
     fn is_in_succession(&self) -> bool;
 
-    /// Whether this replica is the shard's preferred leader: whoever leads instead transfers leadership to it once it is ready.
+    /// Returns whether this replica is the preferred leader. Any other leader transfers leadership to it once it is
+    /// ready.
     fn is_preferred_leader(&self) -> bool;
 
-    /// Tells `listener`, and nobody else any more, which rows are applied.
+    /// Sets the listener for row changes, replacing any previous one.
     fn set_apply_listener(&self, listener: Arc<dyn ApplyListener>);
 }
 
-/// Is told of a replica's rows as they change. It is called under locks: it notes what it needs and returns.
+/// Is notified of changes to a replica's rows. It is called under locks, so it must return quickly.
 pub trait ApplyListener: Send + Sync + 'static {
-    /// These are applied next, in this order; [`Replica::gate`] tells of them already. Reads that begin now may see them or not, and later
-    /// ones do.
+    /// Called with the rows that are being applied, in order. [`ReplicaPort::gate`] already reflects them. Concurrent
+    /// reads may or may not see them, and later reads do.
     fn applied(&self, rows: &[RowWrite]);
 
-    /// Whatever was told is no longer so: all rows were replaced.
+    /// Called when a snapshot has replaced all rows, which invalidates earlier notifications.
     fn replaced(&self);
 }
 
-/// A reader of rows.
+/// A closure that reads from a view of the rows, and delivers its own result.
 pub type ReadJob = Box<dyn FnOnce(&dyn Records) + Send>;
 
 /// The rows of a replica could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("the rows could not be read: {reason}")]
-pub struct ReadFailed {
-    /// What happened.
+pub struct ReplicaReadError {
+    /// The underlying error message.
     pub reason: String,
 }
 
-/// Reads rows of a replica and hands back what was made of them.
+/// Runs `read` through [`ReplicaPort::read`], and returns its result.
 pub async fn read_rows<T: Send + 'static>(
-    replica: Arc<dyn Replica>,
+    replica: Arc<dyn ReplicaPort>,
     read: impl FnOnce(&dyn Records) -> T + Send + 'static,
-) -> Result<T, ReadFailed> {
-    hand_back(|job| replica.read(job), read).await
+) -> Result<T, ReplicaReadError> {
+    run_read_job(|job| replica.read(job), read).await
 }
 
-/// The same for what nobody waits for: [`Replica::read_ahead`].
+/// Runs `read` through [`ReplicaPort::read_ahead`], and returns its result.
 pub async fn read_rows_ahead<T: Send + 'static>(
-    replica: Arc<dyn Replica>,
+    replica: Arc<dyn ReplicaPort>,
     read: impl FnOnce(&dyn Records) -> T + Send + 'static,
-) -> Result<T, ReadFailed> {
-    hand_back(|job| replica.read_ahead(job), read).await
+) -> Result<T, ReplicaReadError> {
+    run_read_job(|job| replica.read_ahead(job), read).await
 }
 
-/// The same for what looks at all rows: [`Replica::walk`].
-pub async fn walk_rows<T: Send + 'static>(
-    replica: Arc<dyn Replica>,
+/// Runs `read` through [`ReplicaPort::scan`], and returns its result.
+pub async fn scan_rows<T: Send + 'static>(
+    replica: Arc<dyn ReplicaPort>,
     read: impl FnOnce(&dyn Records) -> T + Send + 'static,
-) -> Result<T, ReadFailed> {
-    hand_back(|job| replica.walk(job), read).await
+) -> Result<T, ReplicaReadError> {
+    run_read_job(|job| replica.scan(job), read).await
 }
 
-async fn hand_back<T: Send + 'static>(
-    run: impl FnOnce(ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>>,
+async fn run_read_job<T: Send + 'static>(
+    run: impl FnOnce(ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>>,
     read: impl FnOnce(&dyn Records) -> T + Send + 'static,
-) -> Result<T, ReadFailed> {
-    let (found, finding) = oneshot::channel();
+) -> Result<T, ReplicaReadError> {
+    let (sender, receiver) = oneshot::channel();
     let job = Box::new(move |records: &dyn Records| {
-        // Whoever asked may have gone; then nobody wants the answer.
-        let _ = found.send(read(records));
+        // The caller may have stopped waiting.
+        let _ = sender.send(read(records));
     });
     run(job).await?;
-    finding.await.map_err(|_| ReadFailed { reason: "the reader stopped without returning a result".to_owned() })
+    receiver.await.map_err(|_| ReplicaReadError { reason: "the reader stopped without returning a result".to_owned() })
 }
 
-/// Who leads a shard, as this replica knows.
+/// A replica's view of who leads its shard.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Leadership {
-    /// This replica leads, in that term.
+pub enum ReplicaLeadership {
+    /// This replica leads.
     Leading {
         /// The Raft term; it only grows.
         term: u64,
     },
-    /// Another one leads, or there is no leader that this replica knows.
+    /// Another replica leads, or no leader is known.
     Following {
         /// The leader's node, if it is known.
         leader: Option<NodeId>,
@@ -128,25 +131,25 @@ pub enum Leadership {
 /// Why an entry was not applied here.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
-    /// It was never appended, so it will never be applied.
+    /// This replica is not the leader. The entry was never appended, so it will never be applied.
     #[error("this replica is not the leader")]
     NotLeading {
-        /// Who does, if it is known.
+        /// The leader's node, if known.
         leader: Option<NodeId>,
     },
-    /// The replica takes no more entries for the moment. It was never appended either.
+    /// The replica's queue is full. The entry was never appended.
     #[error("this replica is busy")]
     Busy,
-    /// It may or may not be applied.
+    /// The entry may or may not be applied.
     #[error("the outcome is unknown: {reason}")]
     Unknown {
-        /// What happened.
+        /// Why the outcome is unknown.
         reason: String,
     },
     /// The replica has stopped: its log or its disk failed, or the node shuts down.
     #[error("the replica has stopped: {reason}")]
     Stopped {
-        /// What happened.
+        /// Why the replica stopped.
         reason: String,
     },
 }

@@ -1,4 +1,4 @@
-//! Who decides about what, and where they are reached: what a node that was asked needs to know to ask the right one.
+//! Locates leaders and replicas, so that a node can forward a request to the node that can serve it.
 
 use std::time::Duration;
 
@@ -6,60 +6,61 @@ use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
 use futures::future::BoxFuture;
 
-/// When to ask again about a shard without a leader. An election takes one to two seconds: who comes back so often loses
-/// little of it, and costs little.
+/// The retry delay for a shard without a leader. It adds little to an election of one to two seconds, and the retries
+/// are still cheap.
 pub const RETRY_WITHOUT_LEADER: Duration = Duration::from_millis(50);
 
-/// The newest this node knows of who leads what. It may be behind: whoever is asked in error says so.
+/// This node's view of the cluster's leaders. It may be stale, in which case the wrongly chosen node rejects the
+/// request.
 pub trait Routing: Send + Sync + 'static {
-    /// The shard of a customer, until that shard is split.
+    /// Returns a customer's shard, which changes only when that shard is split.
     fn shard_of(&self, customer: &CustomerId) -> ShardId;
 
-    /// Every shard, in order. Empty until the cluster's nodes are there.
+    /// Returns all shards in order. Empty until the cluster's initial nodes have joined.
     fn shards(&self) -> Vec<ShardId>;
 
-    /// Who decides about the customers of a shard.
-    fn shard(&self, shard: ShardId) -> Route;
+    /// Returns the route to a shard's leader.
+    fn shard_leader(&self, shard: ShardId) -> LeaderRoute;
 
-    /// Who decides about the customers of a shard, as soon as somebody does.
-    fn shard_once_led(&self, shard: ShardId) -> BoxFuture<'_, Route>;
+    /// Waits for a shard to have a leader, and returns the route to it.
+    fn wait_for_shard_leader(&self, shard: ShardId) -> BoxFuture<'_, LeaderRoute>;
 
-    /// Who has the rows of a shard, the best to ask first: only this node if it has them.
-    fn holders(&self, shard: ShardId) -> Vec<PeerNode>;
+    /// Returns the nodes with a replica of a shard, best first. Returns only this node if it has one.
+    fn replica_nodes(&self, shard: ShardId) -> Vec<PeerNode>;
 
-    /// Who decides about documents, nodes and settings.
-    fn system(&self) -> Route;
+    /// Returns the route to the leader of the system group, which stores documents, nodes and settings.
+    fn system_leader(&self) -> LeaderRoute;
 
-    /// This node.
-    fn here(&self) -> PeerNode;
+    /// Returns this node.
+    fn local_node(&self) -> PeerNode;
 
-    /// Every other node, in the order of their numbers.
+    /// Returns all other nodes, ordered by id.
     fn peers(&self) -> Vec<PeerNode>;
 }
 
-/// Where a call goes.
+/// Where to send a request that needs a leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Route {
-    /// This node answers.
-    Here,
-    /// Another one does.
+pub enum LeaderRoute {
+    /// This node is the leader.
+    Local,
+    /// Another node is the leader.
     Peer(PeerNode),
     /// There is no leader right now.
     NoLeader {
-        /// Why, in words.
+        /// A human-readable explanation.
         reason: String,
-        /// When it makes sense to try again.
+        /// The suggested delay before a retry.
         after: Duration,
     },
 }
 
-/// A node, as others reach it.
+/// A node and its addresses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PeerNode {
-    /// Which.
+    /// The id of the node.
     pub node: NodeId,
-    /// Where peers call, as `host:port`.
+    /// The address for other nodes, as `host:port`.
     pub peer_address: String,
-    /// Where services call, as `host:port`.
+    /// The address for API clients, as `host:port`.
     pub grpc_address: String,
 }

@@ -1,16 +1,17 @@
-//! The links by which opens and clicks of mails are noted.
+//! The links that track opens and clicks of emails.
 
-/// Follows such links.
-pub trait Tracker: Send + Sync {
-    /// What a link stands for, at once; `None` if this cluster did not make it. If it `counts`, that is noted meanwhile.
-    fn follow(&self, link: &str, counts: bool, user_agent: &str) -> Option<Followed>;
+/// Resolves tracking links and records their use.
+pub trait TrackingService: Send + Sync {
+    /// Returns a link's target without waiting, or `None` if this cluster did not issue the link. With `should_record`,
+    /// the open or click is recorded in the background.
+    fn follow(&self, link: &str, should_record: bool, user_agent: &str) -> Option<TrackedTarget>;
 }
 
-/// What a link stands for.
+/// The target of a tracking link.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Followed {
-    /// The image that tells of an open.
+pub enum TrackedTarget {
+    /// The tracking pixel, which signals an open.
     Image,
-    /// The page that the mail named.
+    /// The original URL of a link in the email.
     Page(String),
 }

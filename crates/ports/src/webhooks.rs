@@ -1,4 +1,4 @@
-//! Requests that other systems post to a source.
+//! Webhook requests to a *source*, which is a document that turns another system's payloads into events.
 
 use std::collections::BTreeMap;
 
@@ -6,63 +6,63 @@ use baton_model::source::SourceCounts;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 
-/// The sources that are webhooks.
-pub trait Webhooks: Send + Sync {
-    /// What a request to that source has to show. Asked before its body is read.
-    fn proof(&self, source: &str) -> Result<Proof, WebhookError>;
+/// Handles the requests to all webhook sources.
+pub trait SourceWebhooks: Send + Sync {
+    /// Returns how requests to a source must authenticate. Called before the request body is read.
+    fn required_auth(&self, source: &str) -> Result<WebhookAuth, WebhookError>;
 
-    /// Checks the signature of a request, unless it has shown a key to a source that asks for one, and takes its events. It ends well once
-    /// each is durable or set aside.
-    fn take(&self, request: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>>;
+    /// Verifies a request's signature, unless it has presented an API key to a source that requires one, and ingests
+    /// its events. Succeeds once each event is durable or set aside as unusable.
+    fn receive(&self, request: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>>;
 }
 
-/// How a sender shows who it is.
+/// How the sender of a webhook authenticates.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Proof {
-    /// By a key of the cluster.
+pub enum WebhookAuth {
+    /// With an API key of the cluster.
     Key,
-    /// By signing.
+    /// With a signature of the request.
     Signature,
 }
 
-/// One request. It has no `Debug`, for the sake of what it says.
+/// A webhook request. It does not implement `Debug`, because its contents are sensitive.
 pub struct WebhookRequest {
-    /// To which source.
+    /// The id of the source.
     pub source: String,
-    /// What it was asked for: the source may have changed since.
-    pub proof: Proof,
-    /// As the sender has it.
+    /// The authentication that was required on arrival. The source may have changed since.
+    pub auth: WebhookAuth,
+    /// The URL as the sender requested it.
     pub url: String,
-    /// By their names in lower case, without credentials.
+    /// The headers by lower-case name, without credentials.
     pub headers: BTreeMap<String, String>,
-    /// Unpacked.
+    /// The decompressed body.
     pub body: Bytes,
-    /// As it came, if that was packed.
-    pub packed: Option<Bytes>,
+    /// The original body, if it was compressed.
+    pub compressed_body: Option<Bytes>,
 }
 
-/// What became of a request.
+/// The outcome of a webhook request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WebhookReceipt {
-    /// In numbers.
+    /// The counts of the request's events, by outcome.
     pub counts: SourceCounts,
-    /// Why the last few were set aside.
+    /// The reasons for the last few events that were set aside as unusable.
     pub set_aside: Vec<String>,
 }
 
-/// Why a request is not taken.
+/// Why a webhook request failed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum WebhookError {
-    /// Nothing is served there.
+    /// There is no webhook at this path.
     #[error("unknown webhook: run `baton source list` to see the path of each source")]
     NoSource,
-    /// It does not prove who sent it.
+    /// The request does not prove who sent it.
     #[error("{0}")]
-    Unsigned(String),
-    /// It is the sender's, and cannot be read.
+    Unauthenticated(String),
+    /// The request is authentic, but cannot be parsed.
     #[error("{0}")]
-    Unreadable(String),
-    /// It may be taken later. Some of its events may be taken already.
+    Malformed(String),
+    /// A retry may succeed. Some of the events may already be accepted.
     #[error("{0}; it is safe to send the request again")]
-    NotYet(String),
+    Unavailable(String),
 }

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use baton_model::value::Value;
-use baton_ports::channel::{Delivery, Outcome, Provider, Rendered, Request};
+use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage, ServiceRequest};
 use baton_ports::items::ItemsError;
 use baton_telemetry::trace::Trace;
 use bytes::Bytes;
@@ -92,7 +92,7 @@ impl CallProvider {
     }
 
     /// The request, if it may be made.
-    fn prepare(&self, delivery: &Delivery, request: &Request) -> Result<reqwest::RequestBuilder, String> {
+    fn prepare(&self, delivery: &DeliveryAttempt, request: &ServiceRequest) -> Result<reqwest::RequestBuilder, String> {
         let url = self.allowed(&request.url)?;
         let method = Method::from_bytes(request.method.as_bytes()).map_err(|error| error.to_string())?;
         let mut headers = HeaderMap::new();
@@ -133,15 +133,15 @@ impl Provider for CallProvider {
         Some(Box::pin(self.file(url)))
     }
 
-    fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
+    fn deliver(&self, delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome> {
         Box::pin(async move {
-            let Rendered::Request(request) = &delivery.message else {
+            let RenderedMessage::Request(request) = &delivery.message else {
                 let reason = format!("`{}` is a `call` provider and cannot send messages", self.name);
-                return Outcome::FailedForGood { reason };
+                return ProviderOutcome::FailedPermanently { reason };
             };
             let prepared = match self.prepare(&delivery, request) {
                 Ok(prepared) => prepared,
-                Err(reason) => return Outcome::FailedForGood { reason },
+                Err(reason) => return ProviderOutcome::FailedPermanently { reason },
             };
             match prepared.headers(Trace::current().headers()).send().await {
                 Ok(response) => {
@@ -154,10 +154,10 @@ impl Provider for CallProvider {
                     if may_pass(status, request) {
                         return later(status, &headers, &body.unwrap_or_default(), delivery.attempted_at);
                     }
-                    Outcome::Answered { status, body: body.map_or(Value::Null, |body| value(&body)) }
+                    ProviderOutcome::Responded { status, body: body.map_or(Value::Null, |body| value(&body)) }
                 }
                 Err(error) => match Forbidden::behind(&error) {
-                    Some(forbidden) => Outcome::FailedForGood { reason: self.refuse(forbidden) },
+                    Some(forbidden) => ProviderOutcome::FailedPermanently { reason: self.refuse(forbidden) },
                     None => lost(&error),
                 },
             }
@@ -167,7 +167,7 @@ impl Provider for CallProvider {
 
 /// Whether the service may answer otherwise later. A refusal is an answer: of this customer it may not tell. Only a login that is not
 /// known is our trouble, which an operator mends, unless the journey brought one of its own.
-fn may_pass(status: u16, request: &Request) -> bool {
+fn may_pass(status: u16, request: &ServiceRequest) -> bool {
     let own_login = || request.headers.keys().any(|name| name.eq_ignore_ascii_case(AUTHORIZATION.as_str()));
     matches!(status, 407 | 408 | 425 | 429 | 500..=599) || status == 401 && !own_login()
 }

@@ -8,9 +8,9 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 use baton_model::queue::DeliveryRoute;
 use baton_model::text_id::ChannelId;
-use baton_ports::channel::{Delivery, Provider};
+use baton_ports::channel::{DeliveryAttempt, Provider};
 use baton_ports::clock::Clock;
-use baton_ports::courier::{Attempted, BRIEFLY, Obstacle};
+use baton_ports::courier::{AdmissionBlocker, AttemptReport, SHORT_ADMISSION_WAIT};
 use tokio::sync::{Notify, Semaphore};
 
 use crate::Secret;
@@ -144,7 +144,9 @@ impl ProviderCourier {
 
     /// The providers with a recipe, and how many of their answers none of its lines took.
     pub fn unread_answers(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.providers.iter().filter_map(|Served { provider, .. }| Some((provider.name(), provider.unread_answers()?)))
+        self.providers
+            .iter()
+            .filter_map(|Served { provider, .. }| Some((provider.name(), provider.unreadable_responses()?)))
     }
 
     /// The name of each provider, the channels that use it by default, and its attempts.
@@ -186,25 +188,32 @@ impl ProviderCourier {
         let mut order =
             self.order(&route.channel, &route.providers).map_err(|reason| format!("{reason} on this node"))?;
         if let Some(platform) = &route.platform {
-            order.retain(|place| self.providers[*place].provider.serves(platform));
+            order.retain(|place| self.providers[*place].provider.serves_platform(platform));
         }
         Ok(order)
     }
 
     /// Makes one attempt at a message that is in no outbox, if a provider is free soon.
-    pub async fn attempt(self: &Arc<Self>, channel: &ChannelId, providers: &[String], delivery: Delivery) -> Attempted {
+    pub async fn attempt(
+        self: &Arc<Self>,
+        channel: &ChannelId,
+        providers: &[String],
+        delivery: DeliveryAttempt,
+    ) -> AttemptReport {
         let route =
             DeliveryRoute { category: delivery.category, ..DeliveryRoute::urgent(channel.clone(), providers.to_vec()) };
-        let Some(mut slot) = self.admit(&route, 1, BRIEFLY).await.pop() else { return self.obstacle(&route).into() };
+        let Some(mut slot) = self.admit(&route, 1, SHORT_ADMISSION_WAIT).await.pop() else {
+            return self.obstacle(&route).into();
+        };
         slot.pace().await;
         slot.deliver(delivery).await
     }
 
     /// Why sends on a route wait.
-    pub fn obstacle(&self, route: &DeliveryRoute) -> Obstacle {
+    pub fn obstacle(&self, route: &DeliveryRoute) -> AdmissionBlocker {
         let order = match self.serving(route) {
             Ok(order) => order,
-            Err(reason) => return Obstacle { provider: None, reason },
+            Err(reason) => return AdmissionBlocker { provider: None, reason },
         };
         let gates = self.gates();
         let name = |place: &usize| self.providers[*place].provider.name();
@@ -223,7 +232,7 @@ impl ProviderCourier {
                 format!("{why}: {}", order.iter().map(name).collect::<Vec<_>>().join(", "))
             }
         };
-        Obstacle { provider: working.or(order.first()).map(|place| name(place).to_owned()), reason }
+        AdmissionBlocker { provider: working.or(order.first()).map(|place| name(place).to_owned()), reason }
     }
 
     /// No update leaves the gates half written, so a panic elsewhere does not spoil them.

@@ -9,7 +9,7 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use baton_ports::channel::{Delivery, Outcome, Provider};
+use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome};
 use futures::future::BoxFuture;
 use tokio::sync::{mpsc, oneshot};
 
@@ -41,7 +41,7 @@ pub struct OpenFileError {
 
 struct Pending {
     line: Vec<u8>,
-    done: oneshot::Sender<Outcome>,
+    done: oneshot::Sender<ProviderOutcome>,
 }
 
 impl FileSink {
@@ -71,14 +71,19 @@ impl Provider for FileSink {
         false
     }
 
-    fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
+    fn deliver(&self, delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome> {
         Box::pin(async move {
             let (done, outcome) = oneshot::channel();
             let line = line::write(&delivery);
             if self.queue.send(Pending { line, done }).await.is_err() {
-                return Outcome::RetryLater { reason: "the file writer thread has stopped".to_owned(), after: None };
+                return ProviderOutcome::RetryLater {
+                    reason: "the file writer thread has stopped".to_owned(),
+                    after: None,
+                };
             }
-            outcome.await.unwrap_or_else(|_| Outcome::Unknown { reason: "the file writer thread stopped".to_owned() })
+            outcome
+                .await
+                .unwrap_or_else(|_| ProviderOutcome::Unknown { reason: "the file writer thread stopped".to_owned() })
         })
     }
 }
@@ -110,19 +115,19 @@ fn write_until_closed(mut file: File, mut pending: mpsc::Receiver<Pending>) {
 }
 
 /// Appends and syncs; on failure takes back what was written, so that the next batch starts on a line of its own.
-fn append(file: &mut File, bytes: &[u8]) -> Outcome {
+fn append(file: &mut File, bytes: &[u8]) -> ProviderOutcome {
     let length = file.metadata().map(|metadata| metadata.len());
     if let Err(error) = file.write_all(bytes) {
         let taken_back = length.and_then(|length| file.set_len(length));
         let reason = format!("cannot write: {error}");
         return match taken_back {
-            Ok(()) => Outcome::RetryLater { reason, after: None },
-            Err(_) => Outcome::Unknown { reason },
+            Ok(()) => ProviderOutcome::RetryLater { reason, after: None },
+            Err(_) => ProviderOutcome::Unknown { reason },
         };
     }
     match file.sync_data() {
-        Ok(()) => Outcome::Accepted { provider_message_id: None },
-        Err(error) => Outcome::Unknown { reason: format!("cannot sync: {error}") },
+        Ok(()) => ProviderOutcome::Accepted { provider_message_id: None },
+        Err(error) => ProviderOutcome::Unknown { reason: format!("cannot sync: {error}") },
     }
 }
 

@@ -15,8 +15,8 @@ use std::time::Duration;
 
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::Fields;
-use baton_ports::callbacks::References;
-use baton_ports::channel::{Delivery, Outcome, Provider, Rendered};
+use baton_ports::callbacks::CallbackReferences;
+use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
 use baton_provider_recipe::{Account, AccountError, Auth, HttpRequest};
 use baton_telemetry::trace::Trace;
 use futures::future::BoxFuture;
@@ -64,7 +64,7 @@ pub struct HttpProvider {
     platforms: Vec<String>,
     authenticator: Authenticator,
     client: Client,
-    references: Option<Arc<dyn References>>,
+    references: Option<Arc<dyn CallbackReferences>>,
     refused: AtomicU64,
     unread: AtomicU64,
 }
@@ -77,7 +77,7 @@ pub struct Exchange {
     /// The same; `None` if none came.
     pub answer: Option<String>,
     /// What that means.
-    pub outcome: Outcome,
+    pub outcome: ProviderOutcome,
 }
 
 /// A request and its answer, with all secrets but those of headers.
@@ -129,7 +129,7 @@ impl HttpProvider {
 
     /// The same, whose requests say how reports find their send.
     #[must_use]
-    pub fn with_references(self, references: Option<Arc<dyn References>>) -> Self {
+    pub fn with_references(self, references: Option<Arc<dyn CallbackReferences>>) -> Self {
         Self { references, ..self }
     }
 
@@ -150,7 +150,7 @@ impl HttpProvider {
     }
 
     /// Makes one attempt, and tells all of it but the secrets.
-    pub async fn exchange(&self, delivery: &Delivery) -> Exchange {
+    pub async fn exchange(&self, delivery: &DeliveryAttempt) -> Exchange {
         let mut transcript = Transcript::default();
         let secrets = Secrets::new(&self.secrets());
         let outcome = self.attempt(delivery, Some(&mut transcript)).await.unwrap_or_else(|ended| ended);
@@ -163,16 +163,20 @@ impl HttpProvider {
     }
 
     /// The error is how it ended without an answer.
-    async fn attempt(&self, delivery: &Delivery, mut transcript: Option<&mut Transcript>) -> Result<Outcome, Outcome> {
+    async fn attempt(
+        &self,
+        delivery: &DeliveryAttempt,
+        mut transcript: Option<&mut Transcript>,
+    ) -> Result<ProviderOutcome, ProviderOutcome> {
         let reference = self.references.as_ref().and_then(|references| {
             let reference = references.reference(&delivery.customer_id, delivery.send_id)?;
-            Some(variables::Reference { callback: references.callback(&self.name, &reference), text: reference })
+            Some(variables::Reference { callback: references.callback_url(&self.name, &reference), text: reference })
         });
         let message = variables::of(delivery, &self.account, reference)?;
         let written = self.account.request(&message).map_err(for_good)?;
         let plain = transcript.is_some().then(|| written.body.clone());
         let mut request = self.request(written).map_err(for_good)?;
-        if let (Some(field), Rendered::Email(email)) = (&self.account.recipe.file_field, &delivery.message)
+        if let (Some(field), RenderedMessage::Email(email)) = (&self.account.recipe.file_field, &delivery.message)
             && !email.extras.attachments.is_empty()
         {
             extras::add_files(&mut request, field, &email.extras.attachments)
@@ -188,7 +192,9 @@ impl HttpProvider {
             Some(forbidden) => for_good(self.refuse(&forbidden.to_string())),
             None => match lost(&error) {
                 // Each message names its own host, so one that is down says nothing about the others.
-                Outcome::RetryLater { reason, .. } if self.hosts.is_some() => Outcome::Postponed { reason },
+                ProviderOutcome::RetryLater { reason, .. } if self.hosts.is_some() => {
+                    ProviderOutcome::Postponed { reason }
+                }
                 outcome => outcome,
             },
         })?;
@@ -207,10 +213,10 @@ impl HttpProvider {
         Ok(self.outcome(meaning::Answer { status: status.as_u16(), headers, body }, &message, delivery))
     }
 
-    fn outcome(&self, answer: meaning::Answer, message: &Fields, delivery: &Delivery) -> Outcome {
+    fn outcome(&self, answer: meaning::Answer, message: &Fields, delivery: &DeliveryAttempt) -> ProviderOutcome {
         answer.outcome(&self.account, message, delivery.attempted_at).unwrap_or_else(|reason| {
             self.unread.fetch_add(1, Ordering::Relaxed);
-            Outcome::Unknown { reason }
+            ProviderOutcome::Unknown { reason }
         })
     }
 
@@ -263,11 +269,11 @@ impl Provider for HttpProvider {
         self.hosts.is_some().then(|| self.refused.load(Ordering::Relaxed))
     }
 
-    fn serves(&self, platform: &str) -> bool {
+    fn serves_platform(&self, platform: &str) -> bool {
         includes_platform(&self.platforms, platform)
     }
 
-    fn unread_answers(&self) -> Option<u64> {
+    fn unreadable_responses(&self) -> Option<u64> {
         Some(self.unread.load(Ordering::Relaxed))
     }
 
@@ -275,13 +281,13 @@ impl Provider for HttpProvider {
         self.account.recipe.list.is_some()
     }
 
-    fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
+    fn deliver(&self, delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome> {
         Box::pin(async move { self.attempt(&delivery, None).await.unwrap_or_else(|ended| ended) })
     }
 }
 
-fn for_good(reason: String) -> Outcome {
-    Outcome::FailedForGood { reason }
+fn for_good(reason: String) -> ProviderOutcome {
+    ProviderOutcome::FailedPermanently { reason }
 }
 
 fn origin(endpoint: &str) -> Result<Url, AccountError> {

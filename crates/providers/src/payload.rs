@@ -5,11 +5,13 @@
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Attachment, Delivery, Extras, HeldTemplate, Note, Rendered};
+use baton_ports::channel::{
+    DeliveryAttempt, EmailAttachment, EmailExtras, HostedTemplate, RenderedMessage, ShortMessage,
+};
 use serde_json::{Value as Json, json};
 
 /// `{send_id, customer_id, channel, message}`.
-pub(crate) fn send(delivery: &Delivery) -> Json {
+pub(crate) fn send(delivery: &DeliveryAttempt) -> Json {
     json!({
         "send_id": delivery.send_id.to_string(),
         "customer_id": delivery.customer_id.as_str(),
@@ -19,9 +21,9 @@ pub(crate) fn send(delivery: &Delivery) -> Json {
 }
 
 /// The content alone.
-pub(crate) fn message(message: &Rendered) -> Json {
+pub(crate) fn message(message: &RenderedMessage) -> Json {
     match message {
-        Rendered::Email(email) => with_extras(
+        RenderedMessage::Email(email) => with_extras(
             &email.extras,
             json!({
                 "from": email.from,
@@ -33,14 +35,14 @@ pub(crate) fn message(message: &Rendered) -> Json {
                 "html": email.html,
             }),
         ),
-        Rendered::Note(Note { to, title, body, data, held }) => {
+        RenderedMessage::Note(ShortMessage { to, title, body, data, hosted_template: held }) => {
             let mut note = json!({"to": to, "title": title, "body": body, "data": fields(data)});
-            if let Some(HeldTemplate { name, language, parameters }) = held {
+            if let Some(HostedTemplate { name, language, parameters }) = held {
                 note["held"] = json!({"name": name, "language": language, "parameters": parameters});
             }
             note
         }
-        Rendered::List(change) => {
+        RenderedMessage::List(change) => {
             let members: Json = change
                 .members
                 .iter()
@@ -48,8 +50,8 @@ pub(crate) fn message(message: &Rendered) -> Json {
                 .collect();
             json!({"list": change.list, "action": change.action(), "members": members})
         }
-        Rendered::Feed(notice) => serde_json::from_str(&notice.data_json).unwrap_or_default(),
-        Rendered::Request(request) => json!({
+        RenderedMessage::Feed(notice) => serde_json::from_str(&notice.data_json).unwrap_or_default(),
+        RenderedMessage::Request(request) => json!({
             "method": request.method,
             "url": request.url,
             "body": fields(&request.body),
@@ -58,8 +60,8 @@ pub(crate) fn message(message: &Rendered) -> Json {
 }
 
 /// Emails without any keep the fields that receivers have always had.
-fn with_extras(extras: &Extras, mut email: Json) -> Json {
-    if *extras != Extras::default() {
+fn with_extras(extras: &EmailExtras, mut email: Json) -> Json {
+    if *extras != EmailExtras::default() {
         email["cc"] = json!(extras.cc);
         email["bcc"] = json!(extras.bcc);
         email["headers"] = extras.headers.iter().cloned().collect();
@@ -69,7 +71,7 @@ fn with_extras(extras: &Extras, mut email: Json) -> Json {
 }
 
 /// `{name, type, base64}`.
-pub(crate) fn attachment(file: &Attachment) -> Value {
+pub(crate) fn attachment(file: &EmailAttachment) -> Value {
     let fields = [
         ("name", file.name.clone()),
         ("type", media_type(file).to_owned()),
@@ -79,7 +81,7 @@ pub(crate) fn attachment(file: &Attachment) -> Value {
 }
 
 /// It follows from the name, because some providers drop an email in which the two disagree.
-pub(crate) fn media_type(file: &Attachment) -> &'static str {
+pub(crate) fn media_type(file: &EmailAttachment) -> &'static str {
     mime_guess::from_path(&file.name).first_raw().unwrap_or("application/octet-stream")
 }
 

@@ -15,7 +15,7 @@
 
 use std::time::Duration;
 
-use baton_ports::channel::{Delivery, Outcome, Provider, Rendered};
+use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
 use futures::future::BoxFuture;
 use lettre::address::{Address, Envelope};
 use lettre::message::Mailbox;
@@ -130,7 +130,7 @@ impl SmtpProvider {
         Ok(Self { name, from, timeout, command_timeout, connections })
     }
 
-    async fn attempt(&self, envelope: &Envelope, message: &[u8], waits_for_copies: bool) -> Outcome {
+    async fn attempt(&self, envelope: &Envelope, message: &[u8], waits_for_copies: bool) -> ProviderOutcome {
         let (mut connection, refused_copies) = match self.prepare(envelope, message, waits_for_copies).await {
             Ok(prepared) => prepared,
             Err(outcome) => return outcome,
@@ -138,16 +138,18 @@ impl SmtpProvider {
         match timeout(self.timeout, connection.message(message)).await {
             Ok(Ok(response)) => {
                 self.connections.put_back(connection);
-                Outcome::Accepted { provider_message_id: Some(taken(&response) + &refused_copies.concat()) }
+                ProviderOutcome::Accepted { provider_message_id: Some(taken(&response) + &refused_copies.concat()) }
             }
             Ok(Err(error)) => {
                 if !is_closed(&error) {
                     self.connections.put_back(connection);
                 }
                 self.answered(Said::Message, &error, envelope)
-                    .unwrap_or_else(|| Outcome::Unknown { reason: describe(&error) })
+                    .unwrap_or_else(|| ProviderOutcome::Unknown { reason: describe(&error) })
             }
-            Err(_) => Outcome::Unknown { reason: format!("no response to the message within {:?}", self.timeout) },
+            Err(_) => {
+                ProviderOutcome::Unknown { reason: format!("no response to the message within {:?}", self.timeout) }
+            }
         }
     }
 
@@ -157,7 +159,7 @@ impl SmtpProvider {
         envelope: &Envelope,
         message: &[u8],
         waits_for_copies: bool,
-    ) -> Result<(AsyncSmtpConnection, Vec<String>), Outcome> {
+    ) -> Result<(AsyncSmtpConnection, Vec<String>), ProviderOutcome> {
         loop {
             let (mut connection, reused) = self.connections.take().await?;
             match self.announce(&mut connection, envelope, message, waits_for_copies).await {
@@ -168,23 +170,23 @@ impl SmtpProvider {
                     if !is_closed(&error) {
                         self.connections.give_up(connection).await;
                     }
-                    let lost = || Outcome::RetryLater { reason: describe(&error), after: None };
+                    let lost = || ProviderOutcome::RetryLater { reason: describe(&error), after: None };
                     return Err(self.answered(said, &error, envelope).unwrap_or_else(lost));
                 }
                 Err(Refusal::Copy(error)) => {
                     self.connections.give_up(connection).await;
-                    return Err(Outcome::Postponed {
+                    return Err(ProviderOutcome::Postponed {
                         reason: format!("the relay deferred a copy: {}", describe(&error)),
                     });
                 }
                 Err(Refusal::Unsupported(reason)) => {
                     self.connections.put_back(connection);
-                    return Err(Outcome::FailedForGood { reason: reason.to_owned() });
+                    return Err(ProviderOutcome::FailedPermanently { reason: reason.to_owned() });
                 }
                 Err(Refusal::Silent) => {
                     let reason =
                         format!("the SMTP relay did not accept the envelope within {:?}", self.command_timeout);
-                    return Err(Outcome::RetryLater { reason, after: None });
+                    return Err(ProviderOutcome::RetryLater { reason, after: None });
                 }
             }
         }
@@ -220,7 +222,7 @@ impl SmtpProvider {
     }
 
     /// The outcome that the relay's own answer gives; `None` if there was no answer.
-    fn answered(&self, said: Said, error: &SmtpError, envelope: &Envelope) -> Option<Outcome> {
+    fn answered(&self, said: Said, error: &SmtpError, envelope: &Envelope) -> Option<ProviderOutcome> {
         let from = envelope.from().unwrap_or(&self.from.email);
         let sender = Sender { address: from.as_ref(), is_default: is_same(from, &self.from.email) };
         Some(refusal::outcome(said, error.status()?.into(), &text(error), sender, describe(error)))
@@ -244,16 +246,16 @@ impl Provider for SmtpProvider {
         Some(self.from.to_string())
     }
 
-    fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
+    fn deliver(&self, delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome> {
         Box::pin(async move {
-            let Rendered::Email(email) = &delivery.message else {
-                return Outcome::FailedForGood { reason: "an SMTP relay can only send email".to_owned() };
+            let RenderedMessage::Email(email) = &delivery.message else {
+                return ProviderOutcome::FailedPermanently { reason: "an SMTP relay can only send email".to_owned() };
             };
             match mail::build(email, &delivery, &self.from) {
                 Ok(message) => {
                     self.attempt(message.envelope(), &message.formatted(), delivery.attempt <= COPY_ATTEMPTS_MAX).await
                 }
-                Err(error) => Outcome::FailedForGood { reason: error.to_string() },
+                Err(error) => ProviderOutcome::FailedPermanently { reason: error.to_string() },
             }
         })
     }

@@ -7,27 +7,27 @@ use baton_model::send::Category;
 use baton_model::sensitive::SensitiveValues;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Delivery, Email, Note, Rendered, Request};
+use baton_ports::channel::{DeliveryAttempt, EmailMessage, RenderedMessage, ServiceRequest, ShortMessage};
 use jiff::Timestamp;
 
 pub(crate) mod relay;
 
 /// An attempt at a push message, started now: receivers refuse signatures of another time.
-pub(crate) fn note(send: u128, attempt: u32) -> Delivery {
+pub(crate) fn note(send: u128, attempt: u32) -> DeliveryAttempt {
     let data = Fields::from_iter([("link".to_owned(), Value::from("shop://cart"))]);
-    let note = Note {
+    let note = ShortMessage {
         to: "device-1".to_owned(),
         title: Some("Your cart".to_owned()),
         body: "waits".to_owned(),
         data,
-        held: None,
+        hosted_template: None,
     };
-    delivery(send, attempt, "push", Rendered::Note(note))
+    delivery(send, attempt, "push", RenderedMessage::Note(note))
 }
 
 /// An attempt at a mail.
-pub(crate) fn email(send: u128, attempt: u32) -> Delivery {
-    let email = Email {
+pub(crate) fn email(send: u128, attempt: u32) -> DeliveryAttempt {
+    let email = EmailMessage {
         from: Some("Žofie’s Shop <hello@shop.example>".to_owned()),
         reply_to: Some("care@shop.example".to_owned()),
         to: "ada@example.org".to_owned(),
@@ -37,19 +37,19 @@ pub(crate) fn email(send: u128, attempt: u32) -> Delivery {
         html: Some("<p>Dear Ada, žluťoučký</p>".to_owned()),
         extras: Box::default(),
     };
-    delivery(send, attempt, "email", Rendered::Email(email))
+    delivery(send, attempt, "email", RenderedMessage::Email(email))
 }
 
 /// An attempt at a call.
-pub(crate) fn request(url: &str) -> Delivery {
+pub(crate) fn request(url: &str) -> DeliveryAttempt {
     let body = Fields::from_iter([("id".to_owned(), Value::from("customer-1"))]);
-    let request = Request { method: "POST".to_owned(), url: url.to_owned(), headers: BTreeMap::new(), body };
-    delivery(1, 1, "call", Rendered::Request(request))
+    let request = ServiceRequest { method: "POST".to_owned(), url: url.to_owned(), headers: BTreeMap::new(), body };
+    delivery(1, 1, "call", RenderedMessage::Request(request))
 }
 
 #[expect(clippy::disallowed_methods, reason = "receivers compare the signature's time with their own clock")]
-fn delivery(send: u128, attempt: u32, channel: &str, message: Rendered) -> Delivery {
-    Delivery {
+fn delivery(send: u128, attempt: u32, channel: &str, message: RenderedMessage) -> DeliveryAttempt {
+    DeliveryAttempt {
         sensitive: SensitiveValues::default(),
         send_id: SendId(send),
         epoch: Epoch(7),

@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use baton_ports::channel::{Delivery, Outcome, Provider, Rendered};
+use baton_ports::channel::{DeliveryAttempt, Provider, ProviderOutcome, RenderedMessage};
 use baton_telemetry::trace::Trace;
 use futures::future::BoxFuture;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
@@ -79,7 +79,7 @@ impl WebhookProvider {
         Ok(Self { name: config.name, url, signer, client })
     }
 
-    fn headers(&self, delivery: &Delivery, body: &[u8]) -> HeaderMap {
+    fn headers(&self, delivery: &DeliveryAttempt, body: &[u8]) -> HeaderMap {
         let id = delivery.send_id.to_string();
         let timestamp = delivery.attempted_at.as_second();
         let signature = self.signer.sign(&id, timestamp, body).expect("a body of JSON is UTF-8");
@@ -104,11 +104,11 @@ impl Provider for WebhookProvider {
         true
     }
 
-    fn deliver(&self, delivery: Delivery) -> BoxFuture<'_, Outcome> {
+    fn deliver(&self, delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome> {
         Box::pin(async move {
             let (kind, data) = match &delivery.message {
-                change @ Rendered::List(_) => ("list.change", payload::message(change)),
-                message @ Rendered::Feed(notice) => (notice.kind, payload::message(message)),
+                change @ RenderedMessage::List(_) => ("list.change", payload::message(change)),
+                message @ RenderedMessage::Feed(notice) => (notice.kind, payload::message(message)),
                 _ => ("message.send", payload::send(&delivery)),
             };
             // `json!` would copy the data.
@@ -158,13 +158,13 @@ pub(crate) async fn read_bounded(mut response: Response, bytes_max: usize) -> Ve
 }
 
 /// No answer came. Only when no connection stood is it certain that nothing was taken.
-pub(crate) fn lost(error: &reqwest::Error) -> Outcome {
+pub(crate) fn lost(error: &reqwest::Error) -> ProviderOutcome {
     let causes = std::iter::successors(std::error::Error::source(error), |cause| cause.source());
     let cause = causes.last().map_or_else(|| error.to_string(), ToString::to_string);
     if error.is_connect() || error.is_builder() {
-        return Outcome::RetryLater { reason: format!("no connection: {cause}"), after: None };
+        return ProviderOutcome::RetryLater { reason: format!("no connection: {cause}"), after: None };
     }
-    Outcome::Unknown { reason: format!("no response: {cause}") }
+    ProviderOutcome::Unknown { reason: format!("no response: {cause}") }
 }
 
 #[cfg(test)]

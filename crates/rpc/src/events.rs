@@ -11,7 +11,7 @@ mod stream;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use baton_ports::events::WhenParked;
+use baton_ports::events::ParkedEventPolicy;
 use baton_wire::event::{CustomerEvent, DirectRequest};
 use baton_wire::pb::v1 as pb;
 use futures::{Stream, StreamExt};
@@ -48,7 +48,7 @@ impl EventService {
         status::grpc_response(async {
             let deadline = CallDeadline::from_metadata(metadata, CALL_TIMEOUT_MAX)?;
             check_workspace(request.workspace)?;
-            let when_parked = if request.store_if_parked { WhenParked::Store } else { WhenParked::Retry };
+            let when_parked = if request.store_if_parked { ParkedEventPolicy::Store } else { ParkedEventPolicy::Retry };
             let events = request.events.into_iter().map(|event| event.map(batch::to_ingest_event)).collect();
             let BatchResults { results, hints } = batch::ingest(&self.router, events, when_parked, deadline).await;
             event_result::record_metrics(&*self.observer, &results);

@@ -15,7 +15,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::ids::ShardId;
-use baton_ports::routing::{PeerNode, Route, Routing};
+use baton_ports::routing::{LeaderRoute, PeerNode, Routing};
 use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
@@ -57,11 +57,11 @@ impl Forwarder {
     }
 
     /// Returns `route`, unless it has no leader and the shard elects one within a short wait.
-    pub async fn wait_for_leader(&self, route: Route, shard: ShardId, deadline: CallDeadline) -> Route {
-        if !matches!(route, Route::NoLeader { .. }) {
+    pub async fn wait_for_leader(&self, route: LeaderRoute, shard: ShardId, deadline: CallDeadline) -> LeaderRoute {
+        if !matches!(route, LeaderRoute::NoLeader { .. }) {
             return route;
         }
-        let led = deadline.at_most(LEADER_WAIT_MAX).run(self.routing.shard_once_led(shard));
+        let led = deadline.at_most(LEADER_WAIT_MAX).run(self.routing.wait_for_shard_leader(shard));
         led.await.unwrap_or(route)
     }
 
@@ -100,11 +100,11 @@ impl Forwarder {
         H: Future<Output = Result<A, RpcError>>,
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        let route = if self.may_forward() { self.routing.system() } else { Route::Here };
+        let route = if self.may_forward() { self.routing.system_leader() } else { LeaderRoute::Local };
         match route {
-            Route::Here => deadline.run(Box::pin(local(request))).await?,
-            Route::Peer(node) => Ok(self.peer(node).call(deadline, request, remote).await?),
-            Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
+            LeaderRoute::Local => deadline.run(Box::pin(local(request))).await?,
+            LeaderRoute::Peer(node) => Ok(self.peer(node).call(deadline, request, remote).await?),
+            LeaderRoute::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         }
     }
 }

@@ -34,7 +34,7 @@ impl HealthPublisher {
     pub(crate) async fn run(&self, mut shutting_down: watch::Receiver<bool>) {
         loop {
             let is_shutting_down = *shutting_down.borrow_and_update();
-            let serving = !is_shutting_down && self.readiness.obstacles().is_empty();
+            let serving = !is_shutting_down && self.readiness.blockers().is_empty();
             self.publish(if serving { ServingStatus::Serving } else { ServingStatus::NotServing }).await;
             if is_shutting_down {
                 std::future::pending::<()>().await;

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 
 use crate::page;
 use crate::request::RequestError;
@@ -77,8 +77,8 @@ pub fn merge<I: Ord + Clone + Display + FromStr, T>(
     pages: impl Iterator<Item = (Vec<T>, String)>,
     cursor_of: impl Fn(&T) -> Option<ListCursor<I>>,
     limit: usize,
-) -> Result<ShardedPage<I, T>, AskError> {
-    let unreadable = || AskError::internal("another node returned a malformed page");
+) -> Result<ShardedPage<I, T>, QueryError> {
+    let unreadable = || QueryError::internal("another node returned a malformed page");
     let mut items = Vec::new();
     let mut ends = Vec::new();
     for (node_items, token) in pages {

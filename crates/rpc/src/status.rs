@@ -11,7 +11,7 @@ use std::time::Duration;
 use baton_model::access::AccessError;
 use baton_model::feed::FeedCursorError;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::{AskError, ClusterError, DefinitionsError, InboxKeyError, MembershipError};
+use baton_ports::errors::{ClusterError, DefinitionsError, InboxKeyError, MembershipError, QueryError};
 use baton_wire::cause;
 use tonic::{Code, Response, Status};
 use tonic_types::{ErrorDetails, StatusExt};
@@ -40,7 +40,7 @@ pub enum RpcError {
     /// A JSON request could not be converted to a gRPC call.
     Json(JsonRequestError),
     /// A query or command to a shard failed, such as one about a customer or a message.
-    Shard(AskError),
+    Shard(QueryError),
     /// Reading or publishing documents (journeys, segments and so on) failed.
     Definitions(DefinitionsError),
     /// A cluster operation failed.
@@ -99,7 +99,7 @@ fn classify(failure: &RpcError) -> (Code, &'static str, Detail) {
     let retry = |after: Duration| Detail::Retry { after };
     match failure {
         RpcError::Request(RequestError::InvalidField { field, message })
-        | RpcError::Shard(AskError::Invalid { field, message }) => {
+        | RpcError::Shard(QueryError::Invalid { field, message }) => {
             (Code::InvalidArgument, "INVALID_FIELD", field_detail(field, message))
         }
         RpcError::Request(RequestError::InvalidTimeout { .. }) => {
@@ -111,24 +111,30 @@ fn classify(failure: &RpcError) -> (Code, &'static str, Detail) {
             (Code::ResourceExhausted, "BOUND_REACHED", retry(RETRY_AFTER))
         }
         RpcError::Shard(
-            AskError::NotFound { what, id } | AskError::Deleted { what, id } | AskError::Misspelt { what, id, .. },
+            QueryError::NotFound { what, id }
+            | QueryError::Deleted { what, id }
+            | QueryError::Misspelt { what, id, .. },
         ) => (Code::NotFound, "NOT_FOUND", resource_detail(what, id)),
-        RpcError::Shard(AskError::Merged { into }) => {
+        RpcError::Shard(QueryError::Merged { into }) => {
             (Code::Aborted, MERGED, resource_detail("customer", into.as_str()))
         }
-        RpcError::Shard(AskError::Conversation { .. }) => (Code::Aborted, "CONVERSATION_CONFLICT", Detail::None),
-        RpcError::Shard(AskError::Merging) => (Code::Unavailable, "MERGING", retry(RETRY_AFTER / 20)),
-        RpcError::Shard(AskError::Unavailable { after, .. }) => (Code::Unavailable, "SHARD_UNAVAILABLE", retry(*after)),
-        RpcError::Shard(AskError::Exhausted { after, .. }) => (Code::ResourceExhausted, "BOUND_REACHED", retry(*after)),
-        RpcError::Shard(AskError::Unknown) => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),
-        RpcError::Shard(AskError::Internal { .. }) => (Code::Internal, "INTERNAL", Detail::None),
+        RpcError::Shard(QueryError::Conversation { .. }) => (Code::Aborted, "CONVERSATION_CONFLICT", Detail::None),
+        RpcError::Shard(QueryError::Merging) => (Code::Unavailable, "MERGING", retry(RETRY_AFTER / 20)),
+        RpcError::Shard(QueryError::Unavailable { after, .. }) => {
+            (Code::Unavailable, "SHARD_UNAVAILABLE", retry(*after))
+        }
+        RpcError::Shard(QueryError::Exhausted { after, .. }) => {
+            (Code::ResourceExhausted, "BOUND_REACHED", retry(*after))
+        }
+        RpcError::Shard(QueryError::Unknown) => (Code::Unknown, "OUTCOME_UNKNOWN", retry(RETRY_AFTER)),
+        RpcError::Shard(QueryError::Internal { .. }) => (Code::Internal, "INTERNAL", Detail::None),
         RpcError::Definitions(DefinitionsError::Invalid { .. }) => {
             (Code::InvalidArgument, "INVALID_DOCUMENTS", Detail::None)
         }
         RpcError::Definitions(DefinitionsError::NotFound { kind, id } | DefinitionsError::Deleted { kind, id, .. }) => {
             (Code::NotFound, "NOT_FOUND", resource_detail(kind, id))
         }
-        RpcError::Definitions(error @ DefinitionsError::Overtaken { .. }) => {
+        RpcError::Definitions(error @ DefinitionsError::EditConflict { .. }) => {
             (Code::FailedPrecondition, "EDITED_MEANWHILE", Detail::Precondition { description: error.to_string() })
         }
         RpcError::Definitions(DefinitionsError::Referenced { .. }) => {
@@ -145,7 +151,7 @@ fn classify(failure: &RpcError) -> (Code, &'static str, Detail) {
             (Code::Unavailable, "DEFINITIONS_UNAVAILABLE", retry(RETRY_AFTER))
         }
         RpcError::Cluster(ClusterError::Refused { reason } | ClusterError::Setting { reason, .. })
-        | RpcError::Shard(AskError::NotYet { reason }) => {
+        | RpcError::Shard(QueryError::FailedPrecondition { reason }) => {
             (Code::FailedPrecondition, "CLUSTER_STATE", Detail::Precondition { description: reason.clone() })
         }
         RpcError::Cluster(ClusterError::Unavailable { .. }) => {
@@ -159,7 +165,7 @@ fn classify(failure: &RpcError) -> (Code, &'static str, Detail) {
         RpcError::InboxKey(InboxKeyError::Unknown) => (Code::Unauthenticated, "INBOX_KEY_UNKNOWN", Detail::None),
         RpcError::InboxKey(InboxKeyError::Expired) => (Code::Unauthenticated, "INBOX_KEY_EXPIRED", Detail::None),
         RpcError::InboxKey(InboxKeyError::Revoked) => (Code::Unauthenticated, "INBOX_KEY_REVOKED", Detail::None),
-        RpcError::InboxKey(InboxKeyError::OutOfTouch) => classify_access(&AccessError::StaleKeyring),
+        RpcError::InboxKey(InboxKeyError::StaleKeyList) => classify_access(&AccessError::StaleKeyring),
         RpcError::Peer(error) => classify_peer(error),
     }
 }
@@ -223,7 +229,7 @@ fn classify_peer(error: &PeerError) -> (Code, &'static str, Detail) {
 
 fn classify_membership(error: &MembershipError) -> (Code, &'static str, Detail) {
     match error {
-        MembershipError::Founded { .. } => (Code::FailedPrecondition, "CLUSTER_STATE", Detail::None),
+        MembershipError::AlreadyInitialised { .. } => (Code::FailedPrecondition, "CLUSTER_STATE", Detail::None),
         MembershipError::WrongToken => (Code::PermissionDenied, "WRONG_TOKEN", Detail::None),
         MembershipError::ShardCount { .. } => (Code::FailedPrecondition, "SHARD_COUNT", Detail::None),
         MembershipError::Invalid { field, message } => {
@@ -237,7 +243,7 @@ fn classify_membership(error: &MembershipError) -> (Code, &'static str, Detail) 
 
 fn metadata(failure: &RpcError) -> HashMap<String, String> {
     let cause = match failure {
-        RpcError::Shard(AskError::Deleted { .. }) | RpcError::Definitions(DefinitionsError::Deleted { .. }) => {
+        RpcError::Shard(QueryError::Deleted { .. }) | RpcError::Definitions(DefinitionsError::Deleted { .. }) => {
             cause::DELETED
         }
         RpcError::Cluster(ClusterError::Setting { cause, .. }) => cause,
@@ -310,7 +316,7 @@ fn message(failure: &RpcError) -> String {
         RpcError::Request(error) => error.to_string(),
         RpcError::Json(error) => error.to_string(),
         RpcError::Feed(error) => error.to_string(),
-        RpcError::Shard(AskError::Internal { detail }) => {
+        RpcError::Shard(QueryError::Internal { detail }) => {
             let detail = baton_model::redaction::without_values(detail);
             tracing::error!(detail, "a call failed with an internal error");
             "internal error: see the node's log for details".to_owned()
@@ -332,8 +338,8 @@ impl From<RequestError> for RpcError {
     }
 }
 
-impl From<AskError> for RpcError {
-    fn from(error: AskError) -> Self {
+impl From<QueryError> for RpcError {
+    fn from(error: QueryError) -> Self {
         Self::Shard(error)
     }
 }

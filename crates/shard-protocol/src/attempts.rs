@@ -1,14 +1,14 @@
-//! The attempts that a node has begun at the sends of a shard, each until what it came to is applied.
+//! Tracks a node's delivery attempts for the sends (outbound messages) of one shard, until each outcome is applied.
 //!
-//! ```text
-//!   begin ──▶ in flight ──end──▶ ended ──tell──▶ told ──applied──▶ gone
-//!                │                 ▲                │
-//!                └─ give_up        └── not_taken ───┘
-//! ```
+//! An attempt is in flight, then ended, then reported to its customer. It is removed when the customer's decision about
+//! the outcome is applied. If the report fails, the attempt returns to the ended stage.
 //!
-//! A provider that was asked answers when it likes. By then the epoch may be over, the send may have left the outbox and come back, or
-//! its customer may have no time to listen: so attempts belong to none of these, and live as long as the process. Invariants: a
-//! send has one attempt at a time, no other one begins before the end of that is applied, and an end is told until it is.
+//! A provider can respond at any time. By then leadership may have changed, the send may have left the outbox and
+//! returned, or the customer may be busy. Attempts are therefore tracked independently of all three, for the lifetime
+//! of the process.
+//!
+//! Invariants: a send gets no new attempt until the outcome of its previous one is applied, and an outcome is reported
+//! until it is applied.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -16,121 +16,126 @@ use std::collections::btree_map::Entry;
 use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
 
-/// The attempts of one node at the sends of one shard; `E` is how one ended.
+/// One node's attempts for the sends of one shard. `E` is the outcome of an attempt.
 #[derive(Debug)]
-pub struct Attempts<E> {
-    /// Each with the queue for which it counts.
+pub struct AttemptTracker<E> {
+    /// The stage of each attempt, and the outbox queue whose limit it counts towards.
     stages: BTreeMap<SendId, (QueueId, Stage<E>)>,
 }
 
+/// The progress of one attempt.
 #[derive(Debug)]
 enum Stage<E> {
-    /// A permit is on its way, or a provider is asked.
+    /// The attempt waits for the customer's decision to permit it, or for the provider.
     InFlight,
-    /// It has ended, and the customer is to be told.
+    /// The attempt has ended, and its outcome must be reported to the customer.
     Ended(E),
-    /// The customer was told. Whether that is applied is not known yet.
-    Told(E),
+    /// The outcome was reported, but is not known to be applied yet.
+    Reported(E),
 }
 
-impl<E> Default for Attempts<E> {
+impl<E> Default for AttemptTracker<E> {
     fn default() -> Self {
         Self { stages: BTreeMap::new() }
     }
 }
 
-impl<E: Clone> Attempts<E> {
-    /// Begins an attempt that counts for that queue; `false` if there is one already.
+impl<E: Clone> AttemptTracker<E> {
+    /// Begins an attempt that counts towards `queue`. Returns `false` if the send already has one.
     #[must_use = "there may be one already"]
     pub fn begin(&mut self, send: SendId, queue: QueueId) -> bool {
         match self.stages.entry(send) {
-            Entry::Vacant(place) => {
-                place.insert((queue, Stage::InFlight));
+            Entry::Vacant(entry) => {
+                entry.insert((queue, Stage::InFlight));
                 true
             }
             Entry::Occupied(_) => false,
         }
     }
 
-    /// Nobody was asked, and nothing says that somebody was to be.
-    pub fn give_up(&mut self, send: SendId) {
-        if let Entry::Occupied(place) = self.stages.entry(send)
-            && matches!(place.get().1, Stage::InFlight)
+    /// Removes an attempt in flight that has no outcome to record. An ended attempt is kept.
+    pub fn cancel(&mut self, send: SendId) {
+        if let Entry::Occupied(entry) = self.stages.entry(send)
+            && matches!(entry.get().1, Stage::InFlight)
         {
-            place.remove();
+            entry.remove();
         }
     }
 
-    /// An attempt has ended so.
-    pub fn end(&mut self, send: SendId, how: E) {
+    /// Records the outcome of an attempt.
+    pub fn end(&mut self, send: SendId, outcome: E) {
         let queue = self.stages.remove(&send).map_or(QueueId::Unnamed, |(queue, _)| queue);
-        self.stages.insert(send, (queue, Stage::Ended(how)));
+        self.stages.insert(send, (queue, Stage::Ended(outcome)));
     }
 
-    /// How the attempt ended, if its customer is to be told. Say afterwards whether that was [`applied`](Self::applied) or
-    /// [`not_taken`](Self::not_taken).
-    pub fn tell(&mut self, send: SendId) -> Option<E> {
+    /// Returns the send's unreported outcome, if any, and marks it as reported. Follow up with [`Self::report_applied`]
+    /// or [`Self::report_failed`].
+    pub fn begin_report(&mut self, send: SendId) -> Option<E> {
         let (_, stage) = self.stages.get_mut(&send)?;
-        let Stage::Ended(how) = stage else { return None };
-        let how = how.clone();
-        *stage = Stage::Told(how.clone());
-        Some(how)
+        let Stage::Ended(outcome) = stage else { return None };
+        let outcome = outcome.clone();
+        *stage = Stage::Reported(outcome.clone());
+        Some(outcome)
     }
 
-    /// The customer's decision about the end of the attempt is applied. Gives that end.
-    pub fn applied(&mut self, send: SendId) -> Option<E> {
+    /// Removes a reported attempt once the customer's decision about it is applied, and returns its outcome.
+    pub fn report_applied(&mut self, send: SendId) -> Option<E> {
         match self.stages.entry(send) {
-            Entry::Occupied(place) if matches!(place.get().1, Stage::Told(_)) => match place.remove().1 {
-                Stage::Told(how) => Some(how),
+            Entry::Occupied(entry) if matches!(entry.get().1, Stage::Reported(_)) => match entry.remove().1 {
+                Stage::Reported(outcome) => Some(outcome),
                 Stage::InFlight | Stage::Ended(_) => None,
             },
             _ => None,
         }
     }
 
-    /// Nothing says that the customer has taken the end of the attempt: they are to be told once more, as `change` leaves it.
-    pub fn not_taken(&mut self, send: SendId, change: impl FnOnce(&mut E)) {
+    /// Marks an outcome as unreported again, because its report may not have been applied. `change` can update the
+    /// outcome first.
+    pub fn report_failed(&mut self, send: SendId, change: impl FnOnce(&mut E)) {
         if let Some((_, stage)) = self.stages.get_mut(&send)
-            && let Stage::Told(how) = stage
+            && let Stage::Reported(outcome) = stage
         {
-            let mut how = how.clone();
-            change(&mut how);
-            *stage = Stage::Ended(how);
+            let mut outcome = outcome.clone();
+            change(&mut outcome);
+            *stage = Stage::Ended(outcome);
         }
     }
 
-    /// The attempts of whose end the customer is to be told.
-    pub fn untold(&self) -> impl Iterator<Item = (SendId, &E)> {
+    /// Returns the outcomes that must be reported.
+    pub fn unreported(&self) -> impl Iterator<Item = (SendId, &E)> {
         self.stages.iter().filter_map(|(send, (_, stage))| match stage {
-            Stage::Ended(how) => Some((*send, how)),
-            Stage::InFlight | Stage::Told(_) => None,
+            Stage::Ended(outcome) => Some((*send, outcome)),
+            Stage::InFlight | Stage::Reported(_) => None,
         })
     }
 
-    /// Every attempt, with its end if it has one.
+    /// Returns every attempt, with its outcome if it has ended.
     pub fn all(&self) -> impl Iterator<Item = (SendId, Option<&E>)> {
         self.stages.iter().map(|(send, (_, stage))| match stage {
             Stage::InFlight => (*send, None),
-            Stage::Ended(how) | Stage::Told(how) => (*send, Some(how)),
+            Stage::Ended(outcome) | Stage::Reported(outcome) => (*send, Some(outcome)),
         })
     }
 
-    /// Whether the send has an attempt whose end is not applied.
-    pub fn has(&self, send: SendId) -> bool {
+    /// Returns whether the send has an attempt whose outcome is not applied.
+    pub fn contains(&self, send: SendId) -> bool {
         self.stages.contains_key(&send)
     }
 
-    /// How many count for a queue.
+    /// Returns the number of attempts that count towards `queue`.
     pub fn count(&self, queue: &QueueId) -> usize {
-        self.stages.values().filter(|(of, _)| of == queue).count()
+        self.stages.values().filter(|(attempt_queue, _)| attempt_queue == queue).count()
     }
 
-    /// How many of those are not among the [`untold`](Self::untold).
-    pub fn count_without_untold(&self, queue: &QueueId) -> usize {
-        self.stages.values().filter(|(of, stage)| !matches!(stage, Stage::Ended(_)) && of == queue).count()
+    /// Like [`Self::count`], but without the [`Self::unreported`] attempts.
+    pub fn count_except_unreported(&self, queue: &QueueId) -> usize {
+        self.stages
+            .values()
+            .filter(|(attempt_queue, stage)| !matches!(stage, Stage::Ended(_)) && attempt_queue == queue)
+            .count()
     }
 
-    /// Whether there is none.
+    /// Returns whether no attempt is tracked.
     pub fn is_empty(&self) -> bool {
         self.stages.is_empty()
     }

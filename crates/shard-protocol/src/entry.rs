@@ -1,26 +1,28 @@
-//! What a group's log holds: activations, batches of row writes, and the seal of a split.
+//! The entries of a Raft group's log: activations, batches of row writes, and the seal of a shard split. Each
+//! activation by a leader starts an *epoch*, and a replica's [`EpochGate`] refuses batches of other epochs.
 //!
-//! Shards and the system group use the same entries. A row is bytes with a format version of its own; a replica
-//! stores what it cannot read.
+//! Shards and the system group (cluster metadata) use the same entries. Rows are opaque bytes with their own format
+//! version, so a replica can store rows that it cannot decode.
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use bytes::Bytes;
 use jiff::Timestamp;
 
-use crate::gate::Gate;
+use crate::gate::EpochGate;
 
 /// One entry of a group's log.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Entry {
-    /// Opens an epoch, named by the index at which this entry is applied, or by a greater number if that one was used.
+pub enum GroupEntry {
+    /// Starts an epoch. Its number is the log index of this entry, or higher if that number was already used.
     Activate(Activate),
     /// Rows that the decisions of one epoch wrote.
-    Batch(Batch),
-    /// The commit point of a split: the shard takes nothing more. It is accepted only directly after the batch that it names.
+    Batch(RowBatch),
+    /// The commit point of a split, after which the shard refuses further writes. It is accepted only directly after
+    /// the batch that it names.
     Seal {
         /// The epoch of that batch.
         epoch: Epoch,
-        /// Its number.
+        /// The sequence number of that batch.
         seq: Seq,
     },
     /// Undoes a seal whose split a rebuild has abandoned.
@@ -30,26 +32,27 @@ pub enum Entry {
 /// A new leader's first entry: once applied, nothing of an earlier epoch can be applied any more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Activate {
-    /// The node that leads. For people who read the log; nothing is decided by it.
+    /// The node that leads. It is for diagnostics only.
     pub node: NodeId,
     /// The leader's shard time when it proposed. A shard's time never goes back.
     pub at: Timestamp,
-    /// The epoch is greater than this one: rows that are restored tell of epochs up to it. 0 for all others.
+    /// The new epoch must be greater than this. A restore sets it to the highest epoch in the restored rows; otherwise
+    /// it is 0.
     pub above: Epoch,
 }
 
 /// The writes of the decisions that one proposal collected, in the order in which they were decided.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Batch {
-    /// The activation that decided it.
+pub struct RowBatch {
+    /// The epoch in which the decisions were made.
     pub epoch: Epoch,
-    /// Its place in that activation, dense from 1.
+    /// The batch's number within the epoch, from 1 without gaps.
     pub seq: Seq,
-    /// The documents under which it was decided; within a shard this never decreases.
+    /// The version of the published documents that the decisions used. Within a shard it never decreases.
     pub definitions_version: DefinitionsVersion,
-    /// Shard time of its last decision.
+    /// The shard's time at the last decision.
     pub at: Timestamp,
-    /// Later writes of the same key win.
+    /// The rows to write. Later writes of the same key win.
     pub writes: Vec<RowWrite>,
 }
 
@@ -62,14 +65,15 @@ pub struct RowWrite {
     pub value: Option<Bytes>,
 }
 
-/// What applying an entry came to.
+/// The result of applying a log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Applied {
+pub enum ApplyOutcome {
     /// An `Activate` opened this epoch.
     Activated(Epoch),
-    /// The batch's rows are written.
-    Taken,
-    /// The batch belongs to another epoch or is out of its order. It wrote nothing, on every replica alike.
+    /// The entry took effect. For a batch, its rows are written.
+    Accepted,
+    /// The entry belongs to another epoch or is out of order, or the shard is sealed. It changed nothing, on any
+    /// replica.
     Refused,
     /// An entry of Raft itself (a blank or a membership change).
     Internal,
@@ -77,13 +81,13 @@ pub enum Applied {
 
 /// The effect of consecutive entries.
 #[derive(Debug, Clone)]
-pub struct Changes {
-    /// The index of the entry before them.
+pub struct AppliedChanges {
+    /// The log index just before the first entry.
     pub after: u64,
-    /// The index of the last one.
+    /// The log index of the last entry.
     pub index: u64,
-    /// The gate after it.
-    pub gate: Gate,
+    /// The gate after the last entry.
+    pub gate: EpochGate,
     /// The rows of the batches that the gate accepted.
     pub rows: Vec<RowWrite>,
 }

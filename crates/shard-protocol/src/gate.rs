@@ -1,79 +1,80 @@
-//! Which entries a shard takes: the rule that fences every older activation.
+//! Fences earlier leaders by deciding which log entries a shard accepts. Each leader's `Activate` entry starts a new
+//! *epoch*.
 //!
-//! Invariant: a batch is taken only if its epoch is the shard's current one, its seq is the last taken one + 1 and its
-//! documents are not older than those of the last one. The gate is a row of the shard, written with each entry, so replicas and snapshots agree about it.
+//! Invariant: a batch is accepted only if it has the current epoch, the next sequence number, and documents no older
+//! than those of the previous batch. The gate is stored with the shard's rows, so replicas and snapshots agree on it.
 
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
 use jiff::Timestamp;
 
-use crate::entry::{Activate, Applied, Batch, Entry};
+use crate::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch};
 
-/// Stands in for the last batch of a sealed shard.
+/// The value of `seq` that marks a shard as sealed by a split.
 const SEALED: Seq = Seq(u64::MAX);
 
-/// The fence of a shard, and the marks that never go back.
+/// The high-water marks against which a shard checks each log entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Gate {
-    /// The current activation; [`Epoch`] 0 before the first one.
+pub struct EpochGate {
+    /// The current epoch; 0 before the first activation.
     pub epoch: Epoch,
-    /// The last batch taken in it; 0 before the first one.
+    /// The last batch accepted in this epoch; 0 before the first.
     pub seq: Seq,
-    /// The newest documents that a taken batch was decided under.
+    /// The newest version of the published documents that an accepted batch used.
     pub definitions_version: DefinitionsVersion,
-    /// The latest shard time of any entry taken.
+    /// The latest timestamp of any accepted entry.
     pub at: Timestamp,
 }
 
-impl Default for Gate {
+impl Default for EpochGate {
     fn default() -> Self {
         Self { epoch: Epoch(0), seq: Seq(0), definitions_version: DefinitionsVersion(0), at: Timestamp::UNIX_EPOCH }
     }
 }
 
-impl Gate {
-    /// Applies the entry at `index`. The rows of a batch are written only if it is taken.
-    pub fn apply(&mut self, index: u64, entry: &Entry) -> Applied {
+impl EpochGate {
+    /// Applies the entry at log index `index`. The caller writes a batch's rows only if it is accepted.
+    pub fn apply(&mut self, index: u64, entry: &GroupEntry) -> ApplyOutcome {
         match entry {
-            Entry::Unseal if self.is_sealed() => {
+            GroupEntry::Unseal if self.is_sealed() => {
                 *self = Self { epoch: Epoch(self.epoch.0 + 1), seq: Seq(0), ..*self };
-                Applied::Taken
+                ApplyOutcome::Accepted
             }
-            _ if self.is_sealed() => Applied::Refused,
-            Entry::Activate(activate) => self.activate(index, activate),
-            Entry::Batch(batch) => self.admit(batch),
-            Entry::Seal { epoch, seq } if (*epoch, *seq) == (self.epoch, self.seq) => {
+            _ if self.is_sealed() => ApplyOutcome::Refused,
+            GroupEntry::Activate(activate) => self.activate(index, activate),
+            GroupEntry::Batch(batch) => self.admit(batch),
+            GroupEntry::Seal { epoch, seq } if (*epoch, *seq) == (self.epoch, self.seq) => {
                 self.seq = SEALED;
-                Applied::Taken
+                ApplyOutcome::Accepted
             }
-            Entry::Seal { .. } | Entry::Unseal => Applied::Refused,
+            GroupEntry::Seal { .. } | GroupEntry::Unseal => ApplyOutcome::Refused,
         }
     }
 
-    /// Whether the shard was split, so that its rows may be out of date.
+    /// Returns whether the shard was split, so that its rows may be out of date.
     pub fn is_sealed(&self) -> bool {
         self.seq == SEALED
     }
 
-    /// Opens the epoch named by `index`, the log index of the `Activate` entry. In a shard that was restored, whose log began
-    /// anew, the epochs go on above those of its rows.
-    pub fn activate(&mut self, index: u64, activate: &Activate) -> Applied {
+    /// Starts an epoch whose number is `index`, the log index of the entry. A restored shard has a new log, so its
+    /// epochs instead continue above those in its rows.
+    pub fn activate(&mut self, index: u64, activate: &Activate) -> ApplyOutcome {
         let used = self.epoch.max(activate.above);
         self.epoch = Epoch(index.max(used.0 + 1));
         self.seq = Seq(0);
         self.at = self.at.max(activate.at);
-        Applied::Activated(self.epoch)
+        ApplyOutcome::Activated(self.epoch)
     }
 
-    /// Takes or refuses a batch. A refused batch changes nothing.
-    pub fn admit(&mut self, batch: &Batch) -> Applied {
+    /// Accepts or refuses a batch. A refused batch changes nothing.
+    pub fn admit(&mut self, batch: &RowBatch) -> ApplyOutcome {
         let in_order = batch.epoch == self.epoch && batch.seq.0 == self.seq.0 + 1;
         if !in_order || batch.definitions_version < self.definitions_version {
-            return Applied::Refused;
+            return ApplyOutcome::Refused;
         }
         self.seq = batch.seq;
         self.definitions_version = batch.definitions_version;
         self.at = self.at.max(batch.at);
-        Applied::Taken
+        ApplyOutcome::Accepted
     }
 }
 

@@ -1,11 +1,11 @@
 //! The replication protocol of a shard, as pure state machines.
 //!
-//! The leader decides first and replicates the result. A [`Batch`](entry::Batch) contains the rows that its decisions
-//! wrote, never the commands that caused them. Followers only store those rows, so replicas that run different versions
-//! of Baton cannot diverge.
+//! The leader decides first and replicates the result. A [`RowBatch`](entry::RowBatch) contains the rows that its
+//! decisions wrote, never the commands that caused them. Followers only store those rows, so replicas that run
+//! different versions of Baton cannot diverge.
 //!
 //! * The [`gate`] of every replica decides which log entries take effect.
-//! * The leader's [`course`] tracks its progress from one epoch to the next.
+//! * [`leadership`] opens and ends *epochs*, the activations of a shard by a leader.
 //! * A [`chain`] orders the leader's batches within one epoch.
 //! * [`attempts`] keeps the outcomes of delivery attempts across epochs.
 //!
@@ -14,8 +14,8 @@
 
 pub mod attempts;
 pub mod chain;
-pub mod course;
+pub mod ended_chain;
 pub mod entry;
 pub mod gate;
+pub mod leadership;
 pub mod outcome;
-pub mod past;

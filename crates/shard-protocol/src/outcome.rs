@@ -1,44 +1,44 @@
-//! What a leader hears of an entry it proposed, and what it may tell those who wait for it.
+//! The outcome of a log entry that a leader proposed, and the status that it reports to the waiting callers.
 
 use baton_model::ids::Seq;
 
-use crate::entry::Applied;
+use crate::entry::ApplyOutcome;
 
-/// What became of an entry, as its proposer heard.
+/// The outcome of a proposed entry, as far as its proposer knows.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Outcome {
-    /// It is applied on this replica.
-    Applied(Applied),
-    /// It was never appended, so it will never be applied.
+pub enum ProposalOutcome {
+    /// The entry is applied on this replica, which either accepted or refused it.
+    Applied(ApplyOutcome),
+    /// The entry was never appended, so it will never be applied.
     NotAppended {
-        /// What was said.
+        /// The error message.
         reason: String,
     },
-    /// It may be applied, now or later.
+    /// The entry may be applied, now or later.
     Unknown {
-        /// What was said.
+        /// The error message.
         reason: String,
     },
 }
 
-/// What one who waits for a decision is told.
+/// Whether a decision was committed, as reported to its caller.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Told {
-    /// Everything that the answer depends on is applied, up to this batch.
+pub enum CommitStatus {
+    /// The decision and everything that it depends on are applied, up to this batch.
     Applied(Seq),
-    /// Certainly nothing of it was applied.
+    /// The decision was certainly not applied.
     Retry,
-    /// It may have been applied.
+    /// The decision may or may not have been applied.
     Unknown,
 }
 
-impl Outcome {
-    /// What those are told whose decisions stood in batch `seq`.
-    pub fn told(&self, seq: Seq) -> Told {
+impl ProposalOutcome {
+    /// Returns the status of the decisions in batch `seq`, which had this outcome.
+    pub fn commit_status(&self, seq: Seq) -> CommitStatus {
         match self {
-            Self::Applied(Applied::Taken) => Told::Applied(seq),
-            Self::Applied(_) | Self::NotAppended { .. } => Told::Retry,
-            Self::Unknown { .. } => Told::Unknown,
+            Self::Applied(ApplyOutcome::Accepted) => CommitStatus::Applied(seq),
+            Self::Applied(_) | Self::NotAppended { .. } => CommitStatus::Retry,
+            Self::Unknown { .. } => CommitStatus::Unknown,
         }
     }
 }

@@ -6,7 +6,7 @@
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_model::plural::counted;
-use baton_shard_protocol::entry::{Activate, Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{Activate, GroupEntry, RowBatch, RowWrite};
 use bytes::Bytes;
 use jiff::Timestamp;
 use serde::de::{Deserialize, Deserializer};
@@ -16,17 +16,17 @@ use serde::ser::{Serialize, Serializer};
 const VERSION: u8 = 1;
 
 /// Encodes an entry. Timestamps are truncated to milliseconds.
-pub fn encode(entry: &Entry) -> Bytes {
+pub fn encode(entry: &GroupEntry) -> Bytes {
     let stored = match entry {
-        Entry::Activate(Activate { node, at, above: Epoch(0) }) => {
+        GroupEntry::Activate(Activate { node, at, above: Epoch(0) }) => {
             StoredEntry::Activate { node: node.0, at_ms: at.as_millisecond() }
         }
-        Entry::Activate(Activate { node, at, above }) => {
+        GroupEntry::Activate(Activate { node, at, above }) => {
             StoredEntry::ActivateAbove { node: node.0, at_ms: at.as_millisecond(), above: above.0 }
         }
-        Entry::Seal { epoch, seq } => StoredEntry::Seal { epoch: epoch.0, seq: seq.0 },
-        Entry::Unseal => StoredEntry::Unseal,
-        Entry::Batch(batch) => StoredEntry::Batch {
+        GroupEntry::Seal { epoch, seq } => StoredEntry::Seal { epoch: epoch.0, seq: seq.0 },
+        GroupEntry::Unseal => StoredEntry::Unseal,
+        GroupEntry::Batch(batch) => StoredEntry::Batch {
             epoch: batch.epoch.0,
             seq: batch.seq.0,
             definitions_version: batch.definitions_version.0,
@@ -42,7 +42,7 @@ pub fn encode(entry: &Entry) -> Bytes {
 }
 
 /// Decodes an entry. Keys and values share the memory of `bytes`.
-pub fn decode(bytes: &Bytes) -> Result<Entry, DecodeEntryError> {
+pub fn decode(bytes: &Bytes) -> Result<GroupEntry, DecodeEntryError> {
     let Some((&version, body)) = bytes.split_first() else {
         return Err(DecodeEntryError::Empty);
     };
@@ -55,14 +55,14 @@ pub fn decode(bytes: &Bytes) -> Result<Entry, DecodeEntryError> {
     }
     Ok(match stored {
         StoredEntry::Activate { node, at_ms } => {
-            Entry::Activate(Activate { node: NodeId(node), at: parse_timestamp(at_ms)?, above: Epoch(0) })
+            GroupEntry::Activate(Activate { node: NodeId(node), at: parse_timestamp(at_ms)?, above: Epoch(0) })
         }
         StoredEntry::ActivateAbove { node, at_ms, above } => {
-            Entry::Activate(Activate { node: NodeId(node), at: parse_timestamp(at_ms)?, above: Epoch(above) })
+            GroupEntry::Activate(Activate { node: NodeId(node), at: parse_timestamp(at_ms)?, above: Epoch(above) })
         }
-        StoredEntry::Seal { epoch, seq } => Entry::Seal { epoch: Epoch(epoch), seq: Seq(seq) },
-        StoredEntry::Unseal => Entry::Unseal,
-        StoredEntry::Batch { epoch, seq, definitions_version, at_ms, rows } => Entry::Batch(Batch {
+        StoredEntry::Seal { epoch, seq } => GroupEntry::Seal { epoch: Epoch(epoch), seq: Seq(seq) },
+        StoredEntry::Unseal => GroupEntry::Unseal,
+        StoredEntry::Batch { epoch, seq, definitions_version, at_ms, rows } => GroupEntry::Batch(RowBatch {
             epoch: Epoch(epoch),
             seq: Seq(seq),
             definitions_version: DefinitionsVersion(definitions_version),
@@ -157,13 +157,13 @@ fn parse_timestamp(at_ms: i64) -> Result<Timestamp, DecodeEntryError> {
 }
 
 /// Returns a capacity that fits most entries, so that encoding allocates only once.
-fn estimate_encoded_length(entry: &Entry) -> usize {
+fn estimate_encoded_length(entry: &GroupEntry) -> usize {
     /// The typical size of the version, the variant and four numbers. `PER_ROW` covers the two lengths of a row.
     const HEAD: usize = 32;
     const PER_ROW: usize = 6;
     match entry {
-        Entry::Activate(_) | Entry::Seal { .. } | Entry::Unseal => HEAD,
-        Entry::Batch(batch) => batch
+        GroupEntry::Activate(_) | GroupEntry::Seal { .. } | GroupEntry::Unseal => HEAD,
+        GroupEntry::Batch(batch) => batch
             .writes
             .iter()
             .fold(HEAD, |sum, row| sum + PER_ROW + row.key.len() + row.value.as_ref().map_or(0, Bytes::len)),

@@ -8,8 +8,11 @@ use baton_journey::template::{Held, Texts};
 use baton_model::language::Language;
 use baton_model::text_id::TemplateId;
 use baton_model::value::Value as Plain;
-use baton_ports::channel::{Email, Form, HeldTemplate, Note, RenderError, RenderRequest, Rendered, Variables};
-use baton_ports::preview::{Hole, Preview};
+use baton_ports::channel::{
+    EmailMessage, HostedTemplate, MessageFormat, RenderError, RenderRequest, RenderedMessage, ShortMessage,
+    TemplateVariables,
+};
+use baton_ports::preview::{MessagePreview, PreviewProblem};
 
 use crate::html;
 use crate::names::LINK;
@@ -31,23 +34,23 @@ pub(crate) struct Page<'a> {
     pub(crate) language: Option<&'a Language>,
     /// Where the customer unsubscribes.
     pub(crate) unsubscribe: Option<&'a str>,
-    pub(crate) variables: &'a Variables,
+    pub(crate) variables: &'a TemplateVariables,
 }
 
 impl Page<'_> {
     /// The message, if nothing is missing.
-    pub(crate) fn message(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
+    pub(crate) fn message(&self, request: &RenderRequest) -> Result<RenderedMessage, RenderError> {
         let roots = self.roots();
         let subject = self.render(Part::Subject, &roots, None)?;
         let text = self.render(Part::Text, &roots, None)?;
         let to = request.to.clone();
-        let Form::Email { from } = &request.form else {
+        let MessageFormat::Email { from } = &request.form else {
             let body = text.unwrap_or_default();
             let data = self.variables.vars.clone();
             let parameters = Part::all(self.texts()).filter(|part| matches!(part, Part::Parameter(_)));
             let parameters = parameters.filter_map(|part| self.render(part, &roots, None).transpose());
             let held = self.held(parameters.collect::<Result<_, _>>()?);
-            return Ok(Rendered::Note(Note { to, title: subject, body, data, held }));
+            return Ok(RenderedMessage::Note(ShortMessage { to, title: subject, body, data, hosted_template: held }));
         };
         let subject = subject.ok_or_else(|| self.failed(Part::Subject, NO_SUBJECT.to_owned()))?;
         let html = if self.texts().mjml.is_some() { Part::Mjml } else { Part::Html };
@@ -59,7 +62,7 @@ impl Page<'_> {
             }
         }
         let (extras, tags) = options::assemble(&shared.email, &options, &to);
-        Ok(Rendered::Email(Email {
+        Ok(RenderedMessage::Email(EmailMessage {
             from: self.render(Part::From, &roots, None)?.filter(|from| !from.is_empty()).or_else(|| from.clone()),
             reply_to: self.render(Part::ReplyTo, &roots, None)?.filter(|reply_to| !reply_to.is_empty()),
             to,
@@ -72,11 +75,11 @@ impl Page<'_> {
     }
 
     /// The message, whatever is missing.
-    pub(crate) fn preview(&self, RenderRequest { form, to, .. }: &RenderRequest) -> Preview {
-        let is_mail = matches!(form, Form::Email { .. });
+    pub(crate) fn preview(&self, RenderRequest { form, to, .. }: &RenderRequest) -> MessagePreview {
+        let is_mail = matches!(form, MessageFormat::Email { .. });
         let roots = self.roots();
         let html_roots = self.html_roots(self.roots());
-        let mut preview = Preview { language: self.language.cloned(), ..Preview::default() };
+        let mut preview = MessagePreview { language: self.language.cloned(), ..MessagePreview::default() };
         let shared = &self.template.source.texts;
         let mut parameters = Vec::new();
         let mut options = BTreeMap::new();
@@ -87,20 +90,20 @@ impl Page<'_> {
             }
             let path = self.path(part);
             let mut missing = Vec::new();
-            let hole = |variable, reason| Hole { part: path.clone(), variable, reason };
+            let hole = |variable, reason| PreviewProblem { part: path.clone(), variable, reason };
             let rendered = self.render(part, if part.is_markup() { &html_roots } else { &roots }, Some(&mut missing));
             let no_value = |name: &str| match name {
                 LINK => NO_LINK.to_owned(),
                 _ => format!("has no value for customer `{}`", self.customer()),
             };
-            preview.holes.extend(missing.into_iter().map(|name| hole(name.clone(), no_value(&name))));
+            preview.problems.extend(missing.into_iter().map(|name| hole(name.clone(), no_value(&name))));
             let text = match rendered {
                 Ok(None) if is_mail && part == Part::Subject => Err(NO_SUBJECT.to_owned()),
                 Ok(text) => Ok(text.filter(|text| !part.is_mailbox() || !text.is_empty())),
                 Err(error) => Err(reason(error)),
             };
             let text = text.unwrap_or_else(|reason| {
-                preview.holes.push(hole(String::new(), reason));
+                preview.problems.push(hole(String::new(), reason));
                 None
             });
             match part {
@@ -116,13 +119,13 @@ impl Page<'_> {
         let (extras, tags) = options::assemble(&shared.email, &options, to);
         let text = preview.text.map(|text| tags.in_text(text));
         let html = preview.html.map(|html| tags.in_html(html));
-        Preview { text, html, held: self.held(parameters).filter(|_| !is_mail), extras, ..preview }
+        MessagePreview { text, html, hosted_template: self.held(parameters).filter(|_| !is_mail), extras, ..preview }
     }
 
     /// The template that a provider holds, if this one names one.
-    fn held(&self, parameters: Vec<String>) -> Option<HeldTemplate> {
+    fn held(&self, parameters: Vec<String>) -> Option<HostedTemplate> {
         let Held { name, language, .. } = self.texts().held.as_ref()?;
-        Some(HeldTemplate { name: name.clone(), language: language.clone(), parameters })
+        Some(HostedTemplate { name: name.clone(), language: language.clone(), parameters })
     }
 
     fn texts(&self) -> &Texts {

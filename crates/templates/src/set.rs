@@ -7,8 +7,8 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::language::Language;
 use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
-use baton_ports::channel::{RenderError, RenderRequest, Rendered, Variables};
-use baton_ports::preview::Preview;
+use baton_ports::channel::{RenderError, RenderRequest, RenderedMessage, TemplateVariables};
+use baton_ports::preview::MessagePreview;
 
 use crate::mjml::{self, Shape};
 use crate::names::Declared;
@@ -108,12 +108,12 @@ impl TemplateSet {
     }
 
     /// Renders the message that `request` asks for.
-    pub fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
+    pub fn render(&self, request: &RenderRequest) -> Result<RenderedMessage, RenderError> {
         self.page(request)?.message(request)
     }
 
     /// The message that `request` asks for, with everything that is missing.
-    pub fn preview(&self, request: &RenderRequest) -> Result<Preview, RenderError> {
+    pub fn preview(&self, request: &RenderRequest) -> Result<MessagePreview, RenderError> {
         Ok(self.page(request)?.preview(request))
     }
 
@@ -201,8 +201,8 @@ fn unknown_template(template: &TemplateId, version: DefinitionsVersion) -> Rende
 }
 
 /// What a template sees, without anything that would pass for an author's markup.
-pub(crate) fn roots(variables: &Variables) -> Roots {
-    let Variables { customer, event, context, vars, message } = variables;
+pub(crate) fn roots(variables: &TemplateVariables) -> Roots {
+    let TemplateVariables { customer, event, context, vars, message } = variables;
     let roots = [("customer", customer), ("event", event), ("context", context), ("vars", vars), ("message", message)];
     let mut values: BTreeMap<_, _> =
         roots.into_iter().map(|(name, fields)| (name, Value::map(fields, &html::cleaned))).collect();

@@ -14,7 +14,7 @@ use baton_model::erasure::Tombstone;
 use baton_model::ids::{ClusterId, Epoch, ShardId};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::Clock;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
@@ -121,12 +121,12 @@ impl LocalCustomers {
     }
 
     /// A shard that must have a replica here.
-    pub fn served(&self, shard: ShardId) -> Result<Arc<ServedShard>, AskError> {
-        self.shards.get(shard).ok_or_else(|| AskError::unavailable(shard, "it is not on this node"))
+    pub fn served(&self, shard: ShardId) -> Result<Arc<ServedShard>, QueryError> {
+        self.shards.get(shard).ok_or_else(|| QueryError::unavailable(shard, "it is not on this node"))
     }
 
     /// The same for the shard that holds an id.
-    pub fn shard_with(&self, customer: &CustomerId) -> Result<Arc<ServedShard>, AskError> {
+    pub fn shard_with(&self, customer: &CustomerId) -> Result<Arc<ServedShard>, QueryError> {
         self.served(self.shard_of(customer))
     }
 
@@ -141,7 +141,7 @@ impl LocalCustomers {
     pub async fn walk_led<T: Send + 'static>(
         &self,
         walk: impl Fn(&dyn Records) -> Result<T, ReadRowError> + Send + Sync + 'static,
-    ) -> Result<Vec<T>, AskError> {
+    ) -> Result<Vec<T>, QueryError> {
         let walk = Arc::new(walk);
         let mut walks = Vec::new();
         for served in self.led() {
@@ -156,7 +156,7 @@ impl LocalCustomers {
         &self,
         customer: &CustomerId,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<T, AskError> {
+    ) -> Result<T, QueryError> {
         let id = customer.clone();
         self.shard_with(customer)?.read(move |records| unless_alias(records, &id, read)).await?
     }
@@ -167,14 +167,14 @@ impl LocalCustomers {
         level: ReadLevel,
         customer: &CustomerId,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<Aged<T>, AskError> {
+    ) -> Result<Aged<T>, QueryError> {
         if level == ReadLevel::Linearizable {
             return Ok(Aged { answer: self.read(customer, read).await?, staleness: None });
         }
         let served = self.shard_with(customer)?;
         let as_of = served.replica.fresh_as_of().await;
         if served.group.gate().is_sealed() {
-            return Err(AskError::unavailable(served.shard, "it has just been split"));
+            return Err(QueryError::unavailable(served.shard, "it has just been split"));
         }
         let id = customer.clone();
         let answer = served.read_applied(move |records| unless_alias(records, &id, read)).await??;
@@ -183,12 +183,12 @@ impl LocalCustomers {
     }
 
     /// The customer as the committed rows say.
-    pub async fn customer(&self, customer: &CustomerId) -> Result<Customer, AskError> {
+    pub async fn customer(&self, customer: &CustomerId) -> Result<Customer, QueryError> {
         self.customer_at(ReadLevel::Linearizable, customer).await.map(|found| found.answer)
     }
 
     /// The customer as the rows say that are asked for.
-    pub async fn customer_at(&self, level: ReadLevel, customer: &CustomerId) -> Result<Aged<Customer>, AskError> {
+    pub async fn customer_at(&self, level: ReadLevel, customer: &CustomerId) -> Result<Aged<Customer>, QueryError> {
         let id = customer.clone();
         let found = self.read_at(level, customer, move |records| load_customer(records, &id)).await?;
         let Aged { answer, staleness } = found;
@@ -197,14 +197,14 @@ impl LocalCustomers {
     }
 
     /// Has a customer carry a command out.
-    pub async fn command(&self, customer: CustomerId, command: CustomerCommand) -> Result<CommandResponse, AskError> {
+    pub async fn command(&self, customer: CustomerId, command: CustomerCommand) -> Result<CommandResponse, QueryError> {
         let shard = self.shard_of(&customer);
         if self.readiness.disk_is_low() {
-            return Err(AskError::unavailable(shard, "the disk is almost full"));
+            return Err(QueryError::unavailable(shard, "the disk is almost full"));
         }
         let answer = self.served(shard)?.handle.command(customer, command).await;
         match answer.map_err(|error| not_carried_out(shard, error))? {
-            (CommandResponse::Moved(into), _) => Err(AskError::Merged { into }),
+            (CommandResponse::Moved(into), _) => Err(QueryError::Merged { into }),
             (answer, _) => Ok(answer),
         }
     }
@@ -215,7 +215,7 @@ impl LocalCustomers {
         customer: CustomerId,
         alias_of: Option<CustomerId>,
         tombstone: Tombstone,
-    ) -> Result<(), AskError> {
+    ) -> Result<(), QueryError> {
         let shard = self.shard_of(&customer);
         self.served(shard)?
             .handle
@@ -225,12 +225,12 @@ impl LocalCustomers {
     }
 
     /// Has a command carried out that answers nothing else.
-    pub async fn done(&self, customer: CustomerId, command: CustomerCommand) -> Result<(), AskError> {
+    pub async fn done(&self, customer: CustomerId, command: CustomerCommand) -> Result<(), QueryError> {
         match self.command(customer, command).await? {
             CommandResponse::Done | CommandResponse::Unknown => Ok(()),
             // Only what is asked about a message.
-            CommandResponse::Refused(message) => Err(AskError::Invalid { field: "message_id", message }),
-            other => Err(AskError::Internal { detail: format!("unexpected response to the command: {other:?}") }),
+            CommandResponse::Refused(message) => Err(QueryError::Invalid { field: "message_id", message }),
+            other => Err(QueryError::Internal { detail: format!("unexpected response to the command: {other:?}") }),
         }
     }
 }
@@ -240,7 +240,7 @@ impl ServedShard {
     pub async fn read<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<T, AskError> {
+    ) -> Result<T, QueryError> {
         self.confirm_leadership().await?;
         self.read_applied(read).await
     }
@@ -249,60 +249,60 @@ impl ServedShard {
     pub async fn read_applied<T: Send + 'static>(
         &self,
         read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<T, AskError> {
+    ) -> Result<T, QueryError> {
         let found = read_rows(Arc::clone(&self.replica), read).await;
-        found.map_err(|error| AskError::unavailable(self.shard, error))?.map_err(AskError::internal)
+        found.map_err(|error| QueryError::unavailable(self.shard, error))?.map_err(QueryError::internal)
     }
 
     /// Reads many committed rows, at a low priority. When the caller goes away, it reads no further.
     pub async fn walk<T: Send + 'static>(
         &self,
         walk: impl FnOnce(&dyn Records) -> Result<T, ReadRowError> + Send + 'static,
-    ) -> Result<T, AskError> {
+    ) -> Result<T, QueryError> {
         self.confirm_leadership().await?;
         let found = self.group.scan(|records| Ok(walk(records))).await;
-        found.map_err(|error| AskError::unavailable(self.shard, error))?.map_err(AskError::internal)
+        found.map_err(|error| QueryError::unavailable(self.shard, error))?.map_err(QueryError::internal)
     }
 
-    async fn confirm_leadership(&self) -> Result<(), AskError> {
-        self.replica.confirm_leadership().await.map(drop).map_err(|error| AskError::unavailable(self.shard, error))
+    async fn confirm_leadership(&self) -> Result<(), QueryError> {
+        self.replica.confirm_leadership().await.map(drop).map_err(|error| QueryError::unavailable(self.shard, error))
     }
 }
 
 /// The error for a customer who does not exist.
-pub fn no_customer(customer: &CustomerId) -> AskError {
-    AskError::NotFound { what: "customer", id: customer.to_string() }
+pub fn no_customer(customer: &CustomerId) -> QueryError {
+    QueryError::NotFound { what: "customer", id: customer.to_string() }
 }
 
 fn unless_alias<T>(
     records: &dyn Records,
     id: &CustomerId,
     read: impl FnOnce(&dyn Records) -> Result<T, ReadRowError>,
-) -> Result<Result<T, AskError>, ReadRowError> {
+) -> Result<Result<T, QueryError>, ReadRowError> {
     Ok(match merged_into(records, id)? {
         None => Ok(read(records)?),
-        Some((into, true)) => Err(AskError::Merged { into }),
-        Some((_, false)) => Err(AskError::Merging),
+        Some((into, true)) => Err(QueryError::Merged { into }),
+        Some((_, false)) => Err(QueryError::Merging),
     })
 }
 
-fn exhausted(bound: &'static str) -> AskError {
-    AskError::Exhausted { bound, after: RETRY_WITHOUT_LEADER }
+fn exhausted(bound: &'static str) -> QueryError {
+    QueryError::Exhausted { bound, after: RETRY_WITHOUT_LEADER }
 }
 
-fn not_carried_out(shard: ShardId, error: CommandError) -> AskError {
+fn not_carried_out(shard: ShardId, error: CommandError) -> QueryError {
     match error {
         CommandError::Retry(RetryReason::CustomerBusy) => exhausted("customer_queue"),
         CommandError::Retry(RetryReason::ShardBusy) => exhausted("shard_queue"),
         CommandError::Retry(RetryReason::CustomerParked) => {
-            AskError::unavailable(shard, "the customer is parked: publish a fix, or resume the customer")
+            QueryError::unavailable(shard, "the customer is parked: publish a fix, or resume the customer")
         }
-        CommandError::Retry(RetryReason::Predecessor) => AskError::NotYet {
+        CommandError::Retry(RetryReason::Predecessor) => QueryError::FailedPrecondition {
             reason: "the shard is catching up after a restore or a rebuild: try again when the catch-up has finished"
                 .to_owned(),
         },
-        CommandError::Retry(reason) => AskError::unavailable(shard, reason.as_str()),
-        CommandError::Unknown => AskError::Unknown,
-        CommandError::Failed(detail) => AskError::Internal { detail },
+        CommandError::Retry(reason) => QueryError::unavailable(shard, reason.as_str()),
+        CommandError::Unknown => QueryError::Unknown,
+        CommandError::Failed(detail) => QueryError::Internal { detail },
     }
 }

@@ -19,10 +19,10 @@ use baton_control::suppression::SuppressionList;
 use baton_control::system::SystemGroup;
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
-use baton_placement::operation::Step;
-use baton_placement::pacing::{Pacing, WarmStandby};
+use baton_placement::operation::MembershipStep;
+use baton_placement::pacing::{StandbyProgress, TransferPacer};
 use baton_placement::plan;
-use baton_placement::successor::{Candidates, Follower};
+use baton_placement::successor::{FollowerProgress, SuccessorCandidates};
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::membership_step::request_step;
 use futures::future::join_all;
@@ -72,7 +72,7 @@ impl ShardLeadership {
     pub async fn return_to_preferred(self, peers: PeerChannels) {
         let mut known = Arc::default();
         let mut successors = BTreeMap::new();
-        let mut pacing = Pacing::default();
+        let mut pacing = TransferPacer::default();
         let began = Instant::now();
         loop {
             sleep(LOOK_EVERY).await;
@@ -91,7 +91,7 @@ impl ShardLeadership {
                 if pacing.may_transfer(served.shard, preferred_leader, standby, began.elapsed())
                     && transfer(&served, ATTEMPTS_END_SOON, successor).await
                 {
-                    pacing.transferred(standby, began.elapsed());
+                    pacing.record_transfer(standby, began.elapsed());
                 }
             }
         }
@@ -108,7 +108,7 @@ impl ShardLeadership {
     }
 
     /// How warm the preferred successors are, for each shard that has one. All are asked at once: a slow one keeps no other waiting.
-    async fn standbys(&self, topology: &Topology, peers: &PeerChannels) -> BTreeMap<ShardId, WarmStandby> {
+    async fn standbys(&self, topology: &Topology, peers: &PeerChannels) -> BTreeMap<ShardId, StandbyProgress> {
         let asked = self.shards.all().into_iter().map(async |served| {
             let successor = self.preferred_successor(&served.group)?;
             Some((served.shard, standby(&served, successor, topology, peers).await))
@@ -201,7 +201,7 @@ impl ShardLeadership {
         self.clocks.borrow().may_lead() && self.system.topology().may_lead(self.system.node())
     }
 
-    fn preferred_successor(&self, group: &GroupHandle) -> Option<Follower> {
+    fn preferred_successor(&self, group: &GroupHandle) -> Option<FollowerProgress> {
         self.candidates(group)?.preferred_successor()
     }
 
@@ -211,7 +211,7 @@ impl ShardLeadership {
     }
 
     /// Who could lead a group that this node leads; `None` if it does not.
-    fn candidates(&self, group: &GroupHandle) -> Option<Candidates> {
+    fn candidates(&self, group: &GroupHandle) -> Option<SuccessorCandidates> {
         if !leads(group) {
             return None;
         }
@@ -221,7 +221,7 @@ impl ShardLeadership {
         let clocks = self.clocks.borrow();
         let topology = self.system.topology();
         let others = members.all.iter().filter(|(replica, _)| **replica != leader);
-        let followers = others.map(|(replica, member)| Follower {
+        let followers = others.map(|(replica, member)| FollowerProgress {
             replica: *replica,
             node: member.node,
             matched: matched.get(replica).copied().flatten(),
@@ -231,25 +231,30 @@ impl ShardLeadership {
         });
         let last_index = group.status().last_log_index;
         let preferred = group.succession();
-        Some(Candidates { leader, last_index, preferred, followers: followers.collect() })
+        Some(SuccessorCandidates { leader, last_index, preferred, followers: followers.collect() })
     }
 }
 
 /// How warm the successor of a shard is. One that does not answer has too much to do to lead. A leader without memory for its active
 /// customers does not ask: it reads them again and again, and no successor does worse.
-async fn standby(served: &ServedShard, successor: Follower, topology: &Topology, peers: &PeerChannels) -> WarmStandby {
+async fn standby(
+    served: &ServedShard,
+    successor: FollowerProgress,
+    topology: &Topology,
+    peers: &PeerChannels,
+) -> StandbyProgress {
     let status = served.handle.status();
     let active = status.active_customers as u64;
     if status.memory_pressure {
-        return WarmStandby { active, cached: 0, unread: None };
+        return StandbyProgress { active, cached: 0, unread: None };
     }
     let there = async {
         let node = topology.nodes.get(&successor.node)?;
-        request_step(peers, &node.peer_address, served.shard, Step::Look, ANSWER_MAX).await.ok()
+        request_step(peers, &node.peer_address, served.shard, MembershipStep::Inspect, ANSWER_MAX).await.ok()
     };
     let there = there.await.map(|there| (there.standby_customers, there.customers_to_read));
     let (cached, unread) = there.unwrap_or((0, u64::MAX));
-    WarmStandby { active, cached, unread: Some(unread) }
+    StandbyProgress { active, cached, unread: Some(unread) }
 }
 
 /// The first replica of a shard.

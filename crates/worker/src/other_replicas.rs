@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use baton_control::system::SystemGroup;
 use baton_model::ids::{Epoch, ShardId};
-use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
+use baton_ports::attempts::{OtherReplicas, RemoteAttempts};
 use baton_rpc::peer::attempts::fetch_unrecorded_attempts;
 use baton_rpc::peer::channels::PeerChannels;
 use futures::FutureExt;
@@ -34,7 +34,7 @@ impl Neighbours {
     fn addresses(&self, shard: ShardId) -> Vec<String> {
         let topology = self.system.topology();
         let moving =
-            topology.operations.values().filter(|operation| operation.shard == shard && !operation.state.is_over());
+            topology.operations.values().filter(|operation| operation.shard == shard && !operation.state.is_finished());
         let moving = moving.filter_map(|operation| operation.from.map(|from| from.node));
         let placed = topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
         let nodes: BTreeSet<_> = placed.map(|placed| placed.node).chain(moving).collect();
@@ -50,7 +50,7 @@ pub struct Others {
 }
 
 impl OtherReplicas for Others {
-    fn held_attempts(&self, epoch: Epoch) -> BoxFuture<'static, HeldElsewhere> {
+    fn unsettled_attempts(&self, epoch: Epoch) -> BoxFuture<'static, RemoteAttempts> {
         let peers = self.neighbours.peers.clone();
         let shard = self.shard;
         let addresses = self.neighbours.addresses(shard);
@@ -59,7 +59,7 @@ impl OtherReplicas for Others {
                 async |address: &String| fetch_unrecorded_attempts(&peers, address, (shard, epoch), ANSWER_MAX).await;
             let answers = join_all(addresses.iter().map(ask)).await;
             let is_all = answers.iter().all(Option::is_some);
-            HeldElsewhere { attempts: answers.into_iter().flatten().flatten().collect(), is_all }
+            RemoteAttempts { attempts: answers.into_iter().flatten().flatten().collect(), is_complete: is_all }
         }
         .boxed()
     }

@@ -7,7 +7,7 @@ use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::system::SystemGroup;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route, Routing};
+use baton_ports::routing::{LeaderRoute, PeerNode, RETRY_WITHOUT_LEADER, Routing};
 use baton_storage::records::NodeRecord;
 use futures::future::{BoxFuture, pending};
 use tokio::sync::watch;
@@ -34,13 +34,13 @@ impl Routing for Routes {
         self.system.topology().shards.keys().copied().collect()
     }
 
-    fn shard(&self, shard: ShardId) -> Route {
+    fn shard_leader(&self, shard: ShardId) -> LeaderRoute {
         if self.system.is_removed() {
             return removed();
         }
         let route =
             self.shards.get(shard).map(|served| self.leader(&served.group, || format!("shard {shard} has no leader")));
-        if let Some(route @ (Route::Here | Route::Peer(_))) = route {
+        if let Some(route @ (LeaderRoute::Local | LeaderRoute::Peer(_))) = route {
             return route;
         }
         let topology = self.system.topology();
@@ -66,13 +66,13 @@ impl Routing for Routes {
         }
     }
 
-    fn shard_once_led(&self, shard: ShardId) -> BoxFuture<'_, Route> {
+    fn wait_for_shard_leader(&self, shard: ShardId) -> BoxFuture<'_, LeaderRoute> {
         Box::pin(async move {
             // Of a shard that is elsewhere this node hears nothing.
             let mut leadership = self.shards.get(shard).map(|served| served.group.leadership());
             loop {
-                let route = self.shard(shard);
-                if !matches!(route, Route::NoLeader { .. }) {
+                let route = self.shard_leader(shard);
+                if !matches!(route, LeaderRoute::NoLeader { .. }) {
                     return route;
                 }
                 let changed = match &mut leadership {
@@ -86,7 +86,7 @@ impl Routing for Routes {
         })
     }
 
-    fn holders(&self, shard: ShardId) -> Vec<PeerNode> {
+    fn replica_nodes(&self, shard: ShardId) -> Vec<PeerNode> {
         let topology = self.system.topology();
         if self.shards.get(shard).is_some() && topology.replica_on(shard, self.here.node).is_some() {
             return vec![self.here.clone()];
@@ -96,14 +96,14 @@ impl Routing for Routes {
         nodes.filter_map(|placed| topology.nodes.get(&placed.node)).map(peer_node).collect()
     }
 
-    fn system(&self) -> Route {
+    fn system_leader(&self) -> LeaderRoute {
         if self.system.is_removed() {
             return removed();
         }
         self.leader(self.system.group(), || "the system group has no leader".to_owned())
     }
 
-    fn here(&self) -> PeerNode {
+    fn local_node(&self) -> PeerNode {
         self.here.clone()
     }
 
@@ -120,9 +120,9 @@ impl Routes {
         Self { here, system, shards, clocks }
     }
 
-    fn leader(&self, group: &GroupHandle, reason: impl FnOnce() -> String) -> Route {
+    fn leader(&self, group: &GroupHandle, reason: impl FnOnce() -> String) -> LeaderRoute {
         match &*group.leadership().borrow() {
-            GroupLeadership::Leading { .. } => Route::Here,
+            GroupLeadership::Leading { .. } => LeaderRoute::Local,
             GroupLeadership::Following { leader: Some(hint) } => match &hint.member {
                 Some(member) => self.peer(member.node),
                 None => no_leader(reason()),
@@ -132,10 +132,13 @@ impl Routes {
         }
     }
 
-    fn peer(&self, node: NodeId) -> Route {
+    fn peer(&self, node: NodeId) -> LeaderRoute {
         let topology = self.system.topology();
         let record = topology.nodes.get(&node);
-        record.map_or_else(|| no_leader(format!("node {node} is not known yet")), |node| Route::Peer(peer_node(node)))
+        record.map_or_else(
+            || no_leader(format!("node {node} is not known yet")),
+            |node| LeaderRoute::Peer(peer_node(node)),
+        )
     }
 }
 
@@ -144,10 +147,10 @@ fn peer_node(node: &NodeRecord) -> PeerNode {
 }
 
 /// Where others are, and what they lead, is not told any more to a node that was removed.
-fn removed() -> Route {
+fn removed() -> LeaderRoute {
     no_leader("this node was removed from the cluster: connect to another node".to_owned())
 }
 
-fn no_leader(reason: String) -> Route {
-    Route::NoLeader { reason, after: RETRY_WITHOUT_LEADER }
+fn no_leader(reason: String) -> LeaderRoute {
+    LeaderRoute::NoLeader { reason, after: RETRY_WITHOUT_LEADER }
 }

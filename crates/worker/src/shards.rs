@@ -22,7 +22,7 @@ use baton_control::system::reconcile::raft_member;
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_placement::observed::RaftGroup;
-use baton_ports::replica::Replica;
+use baton_ports::replica::ReplicaPort;
 use baton_storage::records::ShardRecord;
 use baton_storage::records::splits::SplitRecord;
 use baton_telemetry::Metrics;
@@ -69,7 +69,7 @@ pub struct ShardReplica {
     /// Which shard.
     pub shard: ShardId,
     /// This node's replica of it.
-    pub replica: Arc<dyn Replica>,
+    pub replica: Arc<dyn ReplicaPort>,
     /// Counts what its actors do.
     pub observer: Arc<ShardObserver>,
 }
@@ -83,7 +83,7 @@ pub struct ServedShard {
     /// Its Raft group.
     pub group: GroupHandle,
     /// The same group, as the actors use it.
-    pub replica: Arc<dyn Replica>,
+    pub replica: Arc<dyn ReplicaPort>,
     /// Held from reading to writing the state or the old rows of its change feed.
     pub feed_lock: tokio::sync::Mutex<()>,
 }
@@ -285,7 +285,7 @@ impl Shards {
     }
 
     fn serve(&self, shard: ShardId, group: GroupHandle) {
-        let replica: Arc<dyn Replica> = Arc::new(group.clone());
+        let replica: Arc<dyn ReplicaPort> = Arc::new(group.clone());
         let metrics = Arc::clone(&self.metrics);
         let waiting = Arc::clone(&self.waiting);
         let observer = ShardObserver {

@@ -12,7 +12,7 @@ use baton_consensus::group::leadership::GroupLeadership;
 use baton_consensus::state_machine::rows::AppliedState;
 use baton_placement::split::SplitState;
 use baton_ports::record_store::Records;
-use baton_shard_protocol::entry::{Applied, Entry};
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry};
 use baton_storage::records::split_copy::{CopyProgress, ReplicaSnapshot, SplitCopier, seal};
 use baton_storage::records::splits::SplitRecord;
 use futures::future::try_join;
@@ -154,7 +154,7 @@ impl<'a> LocalSplit<'a> {
         // A backlog of the log is not throttled, so the scan waits for it.
         let copier = SplitCopier { scan_bytes: if is_current { copier.scan_bytes } else { 0 }, ..copier.clone() };
         let target = child.clone();
-        let step = move |parent: &dyn Records| -> Result<Option<Entry>> {
+        let step = move |parent: &dyn Records| -> Result<Option<GroupEntry>> {
             target.read_blocking(|child| Ok(copier.step(snapshot(parent)?, log, snapshot(child)?)?))?
         };
         let Some(entry) = spawn_blocking(move || parent.read_blocking(step)).await??? else { return Ok(true) };
@@ -162,7 +162,7 @@ impl<'a> LocalSplit<'a> {
         if applied.is_err() {
             sleep(POLL_EVERY).await;
         }
-        Ok(is_current && matches!(applied, Ok(Applied::Taken)))
+        Ok(is_current && matches!(applied, Ok(ApplyOutcome::Accepted)))
     }
 
     fn may_seal(&self) -> bool {
@@ -184,8 +184,8 @@ impl<'a> LocalSplit<'a> {
             self.catch_up(PAUSE_MAX).await?;
             Ok(match seal(&self.progress().await?) {
                 // Without a time limit: the shard must stay paused while the outcome is unknown.
-                Some(entry @ Entry::Seal { epoch, .. }) if epoch == drained_in => {
-                    matches!(group.propose(&entry).await, Ok(Applied::Taken))
+                Some(entry @ GroupEntry::Seal { epoch, .. }) if epoch == drained_in => {
+                    matches!(group.propose(&entry).await, Ok(ApplyOutcome::Accepted))
                 }
                 _ => false,
             })

@@ -13,10 +13,10 @@ use baton_journey::library::Library;
 use baton_model::ids::Epoch;
 use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
-use baton_ports::replica::{Leadership, read_rows};
-use baton_shard_protocol::course::{Course, Next, Round};
-use baton_shard_protocol::entry::{Activate, Entry};
-use baton_shard_protocol::outcome::Outcome;
+use baton_ports::replica::{ReplicaLeadership, read_rows};
+use baton_shard_protocol::entry::{Activate, GroupEntry};
+use baton_shard_protocol::leadership::{ActivationStep, LeadershipState, PhaseGeneration};
+use baton_shard_protocol::outcome::ProposalOutcome;
 use baton_storage::records::{self, AddressIndexProgress, AdoptionProgress, ReadRowError};
 
 use crate::shard::ShardActor;
@@ -45,13 +45,13 @@ const DROP_CUSTOMERS_EVERY: Duration = Duration::from_millis(1);
 /// The shard's leadership state, and the back-off of its next activation.
 pub(super) struct Activation {
     /// Contains the context of the epoch while one is open.
-    pub(super) leadership: Course<Rc<ShardContext>>,
+    pub(super) leadership: LeadershipState<Rc<ShardContext>>,
     retry_after: Duration,
 }
 
 impl Default for Activation {
     fn default() -> Self {
-        Self { leadership: Course::default(), retry_after: RETRY_AFTER_MIN }
+        Self { leadership: LeadershipState::default(), retry_after: RETRY_AFTER_MIN }
     }
 }
 
@@ -102,16 +102,16 @@ impl Handler<FollowLeadership> for ShardActor {
     }
 }
 
-impl StreamHandler<Leadership> for ShardActor {
-    fn handle(&mut self, leadership: Leadership, ctx: &mut Context<Self>) {
+impl StreamHandler<ReplicaLeadership> for ShardActor {
+    fn handle(&mut self, leadership: ReplicaLeadership, ctx: &mut Context<Self>) {
         match leadership {
-            Leadership::Leading { term } => {
+            ReplicaLeadership::Leading { term } => {
                 tracing::info!(shard = %self.shard, term, "this node leads the shard");
                 self.leave_epoch("a new term began", ctx);
                 self.activation.retry_after = RETRY_AFTER_MIN;
                 self.activate(ctx);
             }
-            Leadership::Following { leader } => {
+            ReplicaLeadership::Following { leader } => {
                 tracing::info!(shard = %self.shard, ?leader, "this node does not lead the shard");
                 self.leave_epoch("leadership was lost", ctx);
                 self.activation.leadership.follow();
@@ -183,9 +183,9 @@ impl ShardActor {
     }
 
     fn activate_again_later(&mut self, ctx: &mut Context<Self>) {
-        let generation = self.activation.leadership.round();
+        let generation = self.activation.leadership.generation();
         ctx.run_later(self.next_retry_wait(), move |actor, ctx| {
-            if actor.activation.leadership.again(generation) {
+            if actor.activation.leadership.is_still_activating(generation) {
                 actor.activate(ctx);
             }
         });
@@ -199,18 +199,18 @@ impl ShardActor {
     fn activate(&mut self, ctx: &mut Context<Self>) {
         let generation = self.activation.leadership.activate();
         let activate = Activate { node: self.ports.node, at: self.ports.clock.now(), above: Epoch(0) };
-        let applied = self.ports.replica.propose(Entry::Activate(activate)).into_actor(self);
+        let applied = self.ports.replica.propose(GroupEntry::Activate(activate)).into_actor(self);
         ctx.spawn(
             applied
                 .map(move |result, actor, ctx| actor.on_activate_outcome(generation, &proposal_outcome(result), ctx)),
         );
     }
 
-    fn on_activate_outcome(&mut self, generation: Round, outcome: &Outcome, ctx: &mut Context<Self>) {
-        match self.activation.leadership.activated(generation, outcome) {
-            Next::Nothing => {}
-            Next::Open(epoch) => self.open_when_documents_are_current(generation, epoch, ctx),
-            Next::Wait => {
+    fn on_activate_outcome(&mut self, generation: PhaseGeneration, outcome: &ProposalOutcome, ctx: &mut Context<Self>) {
+        match self.activation.leadership.on_activate_outcome(generation, outcome) {
+            ActivationStep::Nothing => {}
+            ActivationStep::Open(epoch) => self.open_when_documents_are_current(generation, epoch, ctx),
+            ActivationStep::Wait => {
                 tracing::debug!(shard = %self.shard, ?outcome, "the shard could not be activated yet");
                 self.activate_again_later(ctx);
             }
@@ -219,14 +219,14 @@ impl ShardActor {
 
     /// Opens the epoch once this node has documents at least as new as those of the shard's last batch. They are
     /// replicated separately, by the system group.
-    fn open_when_documents_are_current(&mut self, generation: Round, epoch: Epoch, ctx: &mut Context<Self>) {
+    fn open_when_documents_are_current(&mut self, generation: PhaseGeneration, epoch: Epoch, ctx: &mut Context<Self>) {
         let gate = self.ports.replica.gate();
         let library = self.ports.library.read().map(|library| Arc::clone(&library)).ok();
         let library =
             library.filter(|newest| self.activation.leadership.may_open(generation, &gate, newest.current().version));
         let Some(library) = library else {
             ctx.run_later(self.next_retry_wait(), move |actor, ctx| {
-                if actor.activation.leadership.again(generation) {
+                if actor.activation.leadership.is_still_activating(generation) {
                     actor.open_when_documents_are_current(generation, epoch, ctx);
                 }
             });
@@ -239,7 +239,7 @@ impl ShardActor {
         }
         let read = read_rows(Arc::clone(&self.ports.replica), |rows| ShardMetadata::read(rows)).into_actor(self);
         ctx.spawn(read.map(move |metadata, actor, ctx| {
-            if !actor.activation.leadership.again(generation) {
+            if !actor.activation.leadership.is_still_activating(generation) {
                 return;
             }
             match metadata

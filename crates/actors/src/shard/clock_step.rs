@@ -87,7 +87,7 @@ impl ShardActor {
     /// Reports the outcomes of delivery attempts, once none is in flight or awaits a retry. Returns whether it reported
     /// any.
     fn apply_outcomes(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) -> bool {
-        let ended: BTreeSet<SendId> = self.deliveries.attempts.borrow().untold().map(|(send, _)| send).collect();
+        let ended: BTreeSet<SendId> = self.deliveries.attempts.borrow().unreported().map(|(send, _)| send).collect();
         if ended.is_empty() || !self.deliveries.outbox.sends().all(|send| ended.contains(&send)) {
             return false;
         }

@@ -178,7 +178,7 @@ impl ShardContext {
 
     /// Cancels an early attempt that got no permit, and frees its provider slot.
     pub(crate) fn cancel_early_attempt(&self, send: SendId) {
-        self.attempts.borrow_mut().give_up(send);
+        self.attempts.borrow_mut().cancel(send);
         self.admissions.forget(send);
     }
 

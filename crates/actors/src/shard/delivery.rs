@@ -96,7 +96,7 @@ impl ShardActor {
             match rows {
                 Ok(Ok(rows)) => {
                     let DeliveryState { outbox, attempts, .. } = &mut actor.deliveries;
-                    outbox.finish_reading(rows, read_context.machine_now(), |send| attempts.borrow().has(send));
+                    outbox.finish_reading(rows, read_context.machine_now(), |send| attempts.borrow().contains(send));
                 }
                 Ok(Err(error)) => actor.abort_epoch(&format!("the outbox could not be read: {error}"), ctx),
                 Err(error) => actor.abort_epoch(&format!("the outbox could not be read: {error}"), ctx),
@@ -150,7 +150,7 @@ impl ShardActor {
         // While the test clock is stepped, outcomes are reported late, so finished attempts must not count towards the
         // limit.
         let in_flight =
-            if self.clock_step.is_some() { attempts.count_without_untold(queue) } else { attempts.count(queue) };
+            if self.clock_step.is_some() { attempts.count_except_unreported(queue) } else { attempts.count(queue) };
         if self.may_attempt() { self.config.attempts_in_flight_max.saturating_sub(in_flight) } else { 0 }
     }
 

@@ -14,7 +14,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::queue::QueueId;
 use baton_model::text_id::CustomerId;
-use baton_ports::events::{Position, RetryReason};
+use baton_ports::events::{DecisionPosition, RetryReason};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::Fact;
 use baton_storage::records;
@@ -229,7 +229,7 @@ impl CommandsInFlight {
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum CommandOutcome {
     /// The decision is applied, as is everything that it depends on.
-    Applied(CommandResponse, Position),
+    Applied(CommandResponse, DecisionPosition),
     /// The command was certainly not applied.
     Retry(RetryReason),
     /// The decision may or may not have been applied. If it was, this is its response.
@@ -241,7 +241,7 @@ pub(crate) enum CommandOutcome {
 impl CommandOutcome {
     /// Returns the outcome of an applied decision. A response with which the customer postpones the command becomes
     /// `Retry`.
-    pub(crate) fn from_applied(answer: CommandResponse, position: Position) -> Self {
+    pub(crate) fn from_applied(answer: CommandResponse, position: DecisionPosition) -> Self {
         match answer {
             CommandResponse::Parked => Self::Retry(RetryReason::CustomerParked),
             CommandResponse::Later => Self::Retry(RetryReason::CustomerBusy),

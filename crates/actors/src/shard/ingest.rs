@@ -17,7 +17,7 @@ use baton_model::format::DataFormat;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
-use baton_ports::events::{Acceptance, EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{EventAcceptance, EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_telemetry::trace::Trace;
 use tokio::sync::oneshot;
@@ -48,14 +48,14 @@ const SMALL_CALL_EVENTS_MAX: usize = 4;
 #[rtype(result = "()")]
 pub(crate) struct IngestCall {
     pub(crate) events: Vec<IngestEvent>,
-    pub(crate) parked: WhenParked,
+    pub(crate) parked: ParkedEventPolicy,
     pub(crate) trace: Trace,
-    pub(crate) done: oneshot::Sender<Vec<EventAnswer>>,
+    pub(crate) done: oneshot::Sender<Vec<EventOutcome>>,
 }
 
 impl IngestCall {
     /// Responds with the same result for every event, unless the caller has gone.
-    fn refuse(self, result: EventAnswer) {
+    fn refuse(self, result: EventOutcome) {
         let _ = self.done.send(vec![result; self.events.len()]);
     }
 }
@@ -109,17 +109,17 @@ impl CallQueue {
 
 /// A started call, which collects the results of its events.
 struct RunningCall {
-    results: Vec<Option<EventAnswer>>,
+    results: Vec<Option<EventOutcome>>,
     remaining: usize,
-    done: Option<oneshot::Sender<Vec<EventAnswer>>>,
+    done: Option<oneshot::Sender<Vec<EventOutcome>>>,
     /// Customers with an event that must be sent again. Their later events in this call get `retry`, to keep the order.
     blocked: BTreeSet<CustomerId>,
     _overtaking: Option<Rc<()>>,
 }
 
 impl RunningCall {
-    fn set_result(&mut self, index: usize, customer: &CustomerId, result: EventAnswer) {
-        if matches!(result, EventAnswer::Retry { .. } | EventAnswer::Unknown) {
+    fn set_result(&mut self, index: usize, customer: &CustomerId, result: EventOutcome) {
+        if matches!(result, EventOutcome::Retry { .. } | EventOutcome::Unknown) {
             self.blocked.insert(customer.clone());
         }
         self.results[index] = Some(result);
@@ -127,7 +127,7 @@ impl RunningCall {
         if self.remaining == 0
             && let Some(done) = self.done.take()
         {
-            let results = self.results.drain(..).map(|result| result.unwrap_or(EventAnswer::Unknown)).collect();
+            let results = self.results.drain(..).map(|result| result.unwrap_or(EventOutcome::Unknown)).collect();
             // The caller may have given up. Its events are ingested regardless.
             let _ = done.send(results);
         }
@@ -135,14 +135,14 @@ impl RunningCall {
 }
 
 /// Returns a `retry` result with the wait that suits `reason`.
-pub(crate) fn retry(reason: RetryReason) -> EventAnswer {
+pub(crate) fn retry(reason: RetryReason) -> EventOutcome {
     let after = match reason {
         RetryReason::NoLeader | RetryReason::DiskFull | RetryReason::ClockStepping => RETRY_WITHOUT_LEADER,
         RetryReason::CustomerBusy | RetryReason::Predecessor => RETRY_AFTER_BUSY,
         RetryReason::NoDocuments | RetryReason::ShardBusy => RETRY_AFTER_SHARD_BUSY,
         RetryReason::CustomerParked => RETRY_AFTER_PARKED,
     };
-    EventAnswer::Retry { reason, after }
+    EventOutcome::Retry { reason, after }
 }
 
 impl Handler<IngestCall> for ShardActor {
@@ -170,10 +170,10 @@ impl Handler<IngestCall> for ShardActor {
 
 impl ShardActor {
     /// Returns the result of an event while the shard accepts no commands on this node.
-    fn no_leader(&self) -> EventAnswer {
+    fn no_leader(&self) -> EventOutcome {
         let is_changing = self.transfers.is_in_progress() || self.activation.leadership.is_activating();
         let after = if is_changing { RETRY_DURING_TRANSFER } else { RETRY_WITHOUT_LEADER };
-        EventAnswer::Retry { reason: RetryReason::NoLeader, after }
+        EventOutcome::Retry { reason: RetryReason::NoLeader, after }
     }
 
     /// Starts queued calls in order, up to the limit on commands in flight, and rejects those that have waited too
@@ -214,7 +214,7 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let IngestCall { events, parked, trace, done } = call;
-        let stores = parked == WhenParked::Store && context.format() >= DataFormat::PARKED_EVENTS;
+        let stores = parked == ParkedEventPolicy::Store && context.format() >= DataFormat::PARKED_EVENTS;
         let is_catching_up = self.is_catching_up();
         let remaining = events.len();
         let call = RunningCall {
@@ -265,12 +265,14 @@ fn store_if_parked(context: &Rc<ShardContext>, customer: &CustomerId, event: &Ev
 }
 
 /// Converts the outcome of an event's command into the result for the client.
-fn event_result(outcome: CommandOutcome) -> EventAnswer {
+fn event_result(outcome: CommandOutcome) -> EventOutcome {
     match outcome {
         CommandOutcome::Applied(CommandResponse::Ingest(result), position) => match result {
-            IngestVerdict::Accepted => EventAnswer::Accepted(position.into()),
-            IngestVerdict::Warned(warning) => EventAnswer::Accepted(Acceptance { position, warnings: vec![warning] }),
-            IngestVerdict::Duplicate => EventAnswer::Duplicate,
+            IngestVerdict::Accepted => EventOutcome::Accepted(position.into()),
+            IngestVerdict::Warned(warning) => {
+                EventOutcome::Accepted(EventAcceptance { position, warnings: vec![warning] })
+            }
+            IngestVerdict::Duplicate => EventOutcome::Duplicate,
             IngestVerdict::Rejected(rejection) => rejected(rejection),
         },
         CommandOutcome::Applied(CommandResponse::Erased(tombstone), _) => {
@@ -278,18 +280,18 @@ fn event_result(outcome: CommandOutcome) -> EventAnswer {
         }
         CommandOutcome::Applied(other, _) => internal(format!("unexpected response to an event: {other:?}")),
         CommandOutcome::Retry(reason) => retry(reason),
-        CommandOutcome::Unknown(_) => EventAnswer::Unknown,
+        CommandOutcome::Unknown(_) => EventOutcome::Unknown,
         CommandOutcome::Failed(detail) => internal(detail),
     }
 }
 
-fn rejected(rejection: EventRejection) -> EventAnswer {
+fn rejected(rejection: EventRejection) -> EventOutcome {
     let EventRejection { reason, field, detail } = rejection;
-    EventAnswer::Rejected { reason: Reason::new(reason, detail), field: Some(field).filter(|field| !field.is_empty()) }
+    EventOutcome::Rejected { reason: Reason::new(reason, detail), field: Some(field).filter(|field| !field.is_empty()) }
 }
 
-fn internal(detail: String) -> EventAnswer {
-    EventAnswer::Rejected { reason: Reason::new(ReasonCode::Internal, detail), field: None }
+fn internal(detail: String) -> EventOutcome {
+    EventOutcome::Rejected { reason: Reason::new(ReasonCode::Internal, detail), field: None }
 }
 
 #[cfg(test)]
@@ -302,7 +304,8 @@ mod tests {
         let mut queue = CallQueue::default();
         let (given_up, _) = oneshot::channel();
         let (done, _waits) = oneshot::channel();
-        let call = |done| IngestCall { events: Vec::new(), parked: WhenParked::Retry, trace: Trace::default(), done };
+        let call =
+            |done| IngestCall { events: Vec::new(), parked: ParkedEventPolicy::Retry, trace: Trace::default(), done };
         queue.push(at(1), call(given_up));
         queue.push(at(2), call(done));
         assert_eq!(queue.oldest_arrival(), Some(at(2)), "how long the first waited says nothing about the second");

@@ -13,7 +13,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture};
 use baton_model::format::DataFormat;
 use baton_ports::record_store::Records;
-use baton_ports::replica::{ReadFailed, read_rows, walk_rows};
+use baton_ports::replica::{ReplicaReadError, read_rows, scan_rows};
 use baton_shard_protocol::entry::RowWrite;
 use baton_stats::{Calendar, Fact, JournalEntry};
 use baton_storage::records::{self, GaugeCoverage, GaugeRecount, JournalBounds, JournalFold, ReadRowError};
@@ -104,7 +104,7 @@ impl ShardActor {
     fn recount(&mut self, context: &Rc<ShardContext>, ctx: &mut Context<Self>) {
         let context = Rc::clone(context);
         let library = Arc::clone(&self.ports.library);
-        let scan = walk_rows(Arc::clone(&self.ports.replica), move |rows| {
+        let scan = scan_rows(Arc::clone(&self.ports.replica), move |rows| {
             // Read the documents inside the scan, so that they are at least as new as its rows.
             let library = Arc::clone(&library.read().unwrap_or_else(std::sync::PoisonError::into_inner));
             records::recount(rows, |customer| customer.gauges(&library))
@@ -200,7 +200,7 @@ impl Handler<ForgetExamples> for ShardActor {
         let Some(context) = self.deciding_context() else { return };
         // A fold changes the same rows, so none may run meanwhile.
         let Some(next_fold_at) = self.journal.next_fold_at.take() else { return };
-        let scan = walk_rows(Arc::clone(&self.ports.replica), records::remove_erased_examples);
+        let scan = scan_rows(Arc::clone(&self.ports.replica), records::remove_erased_examples);
         ctx.spawn(scan.into_actor(self).map(move |scanned, actor, ctx| match flatten_read(scanned) {
             _ if !actor.is_current_epoch(&context) => {}
             Ok((rows, is_all)) if !rows.is_empty() && !actor.transfers.is_in_progress() => {
@@ -236,6 +236,6 @@ fn fold_and_prune(
     Ok((fold, is_pruned))
 }
 
-fn flatten_read<T>(read: Result<Result<T, ReadRowError>, ReadFailed>) -> Result<T, String> {
+fn flatten_read<T>(read: Result<Result<T, ReadRowError>, ReplicaReadError>) -> Result<T, String> {
     read.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
 }

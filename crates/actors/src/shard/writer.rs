@@ -15,10 +15,10 @@ use baton_model::ids::{Epoch, Seq};
 use baton_ports::clock::MachineTime;
 use baton_ports::events::RetryReason;
 use baton_ports::replica::ProposeError;
-use baton_shard_protocol::chain::{Arrivals, Bounds, Chain, Next, Settled, Stamp};
-use baton_shard_protocol::entry::{Applied, Batch, Entry, RowWrite};
-use baton_shard_protocol::outcome::{Outcome, Told};
-use baton_shard_protocol::past::Past;
+use baton_shard_protocol::chain::{BatchChain, BatchLimits, BatchStamp, ChainAction, DecisionArrivals, SettledBatch};
+use baton_shard_protocol::ended_chain::EndedChain;
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowBatch, RowWrite};
+use baton_shard_protocol::outcome::{CommitStatus, ProposalOutcome};
 use baton_stats::Fact;
 use baton_storage::records::feed::customers::{self as feed, CustomerFeedEntry};
 
@@ -50,10 +50,10 @@ pub(crate) struct FlushDecisions;
 #[derive(Default)]
 pub(crate) struct ShardWriter {
     /// The chain of the current epoch; `None` if no epoch is open.
-    chain: Option<Chain<BatchItem>>,
+    chain: Option<BatchChain<BatchItem>>,
     counts: ShardCounts,
     /// The chains of ended epochs, until the outcomes of all their batches are known.
-    ended_chains: BTreeMap<Epoch, Past<BatchItem>>,
+    ended_chains: BTreeMap<Epoch, EndedChain<BatchItem>>,
     /// When the lingering batch is checked again.
     lingers_until: Option<MachineTime>,
 }
@@ -100,7 +100,7 @@ impl BatchItem {
 impl ShardWriter {
     /// Begins the chain of an epoch.
     pub(super) fn open(&mut self, epoch: Epoch, config: &ActorsConfig, counts: ShardCounts) {
-        let limits = Bounds {
+        let limits = BatchLimits {
             in_flight_max: config.proposals_in_flight_max,
             decisions_max: config.batch_decisions_max,
             bytes_max: config.batch_bytes_max,
@@ -108,27 +108,27 @@ impl ShardWriter {
             linger: LINGER,
             linger_unawaited: LINGER_UNAWAITED,
         };
-        self.chain = Some(Chain::new(epoch, limits));
+        self.chain = Some(BatchChain::new(epoch, limits));
         self.counts = counts;
     }
 
     /// Returns the last batch applied in this epoch.
     pub(crate) fn applied(&self) -> Seq {
-        self.chain.as_ref().map_or(Seq(0), Chain::taken)
+        self.chain.as_ref().map_or(Seq(0), BatchChain::last_applied)
     }
 
     /// Returns whether no decision is queued and no batch is in flight.
     pub(crate) fn is_idle(&self) -> bool {
-        self.chain.as_ref().is_none_or(Chain::is_quiet)
+        self.chain.as_ref().is_none_or(BatchChain::is_idle)
     }
 
     /// Returns the chain's next action, given the current time and documents.
-    fn next_action(&mut self, context: &ShardContext, arrivals: Arrivals) -> Next<BatchItem> {
-        let Some(chain) = &mut self.chain else { return Next::Nothing };
+    fn next_action(&mut self, context: &ShardContext, arrivals: DecisionArrivals) -> ChainAction<BatchItem> {
+        let Some(chain) = &mut self.chain else { return ChainAction::Nothing };
         let definitions_version = context.version();
         let at = context.now();
         let since = context.machine_now().0;
-        chain.next(Stamp { definitions_version, at, since }, arrivals)
+        chain.next_action(BatchStamp { definitions_version, at, machine_now: since }, arrivals)
     }
 }
 
@@ -161,10 +161,10 @@ impl ShardActor {
         while self.is_current_epoch(context) {
             self.collect_decisions(context, ctx);
             match self.writer.next_action(context, self.arrivals()) {
-                Next::Nothing => return,
-                Next::Linger(time) => return self.propose_later(context, time, ctx),
-                Next::Propose(batch) => self.propose(context, batch, ctx),
-                Next::TakeEffect(items) => self.take_effect(context, self.writer.applied(), items, ctx),
+                ChainAction::Nothing => return,
+                ChainAction::Linger(time) => return self.propose_later(context, time, ctx),
+                ChainAction::Propose(batch) => self.propose(context, batch, ctx),
+                ChainAction::TakeEffect(items) => self.take_effect(context, self.writer.applied(), items, ctx),
             }
         }
     }
@@ -194,13 +194,13 @@ impl ShardActor {
     }
 
     /// Returns whether more decisions can be expected while a batch lingers.
-    fn arrivals(&self) -> Arrivals {
+    fn arrivals(&self) -> DecisionArrivals {
         if self.clock_step.is_some() || self.transfers.is_in_progress() {
-            Arrivals::Blocked
+            DecisionArrivals::Blocked
         } else if self.in_flight.undecided() > 0 {
-            Arrivals::Expected
+            DecisionArrivals::Expected
         } else {
-            Arrivals::Unknown
+            DecisionArrivals::Unknown
         }
     }
 
@@ -218,7 +218,7 @@ impl ShardActor {
         });
     }
 
-    fn propose(&mut self, context: &Rc<ShardContext>, mut batch: Batch, ctx: &mut Context<Self>) {
+    fn propose(&mut self, context: &Rc<ShardContext>, mut batch: RowBatch, ctx: &mut Context<Self>) {
         let seq = batch.seq;
         let items = self.writer.chain.iter_mut().flat_map(|chain| chain.items_mut(seq));
         batch.writes.extend(self.journal.next_entry(items.flat_map(BatchItem::take_facts)));
@@ -242,7 +242,7 @@ impl ShardActor {
         if decisions > 0 {
             self.ports.observer.proposed(decisions);
         }
-        let applied = self.ports.replica.propose(Entry::Batch(batch)).into_actor(self);
+        let applied = self.ports.replica.propose(GroupEntry::Batch(batch)).into_actor(self);
         let batch_context = Rc::clone(context);
         ctx.spawn(
             applied.map(move |result, actor, ctx| {
@@ -253,23 +253,29 @@ impl ShardActor {
 
     /// Records the outcome of batch `seq`, and lets applied batches take effect in order. A failed batch ends the
     /// epoch.
-    fn on_batch_outcome(&mut self, context: &Rc<ShardContext>, seq: Seq, outcome: Outcome, ctx: &mut Context<Self>) {
+    fn on_batch_outcome(
+        &mut self,
+        context: &Rc<ShardContext>,
+        seq: Seq,
+        outcome: ProposalOutcome,
+        ctx: &mut Context<Self>,
+    ) {
         if !self.is_current_epoch(context) {
             self.on_late_batch_outcome(context, seq, &outcome, ctx);
             return;
         }
         if let Some(chain) = &mut self.writer.chain {
-            chain.heard(seq, outcome);
+            chain.record_outcome(seq, outcome);
         }
         while self.is_current_epoch(context) {
-            match self.writer.chain.as_mut().and_then(Chain::settle) {
+            match self.writer.chain.as_mut().and_then(BatchChain::settle) {
                 None => return,
-                Some(Settled::Taken(seq, items)) => {
+                Some(SettledBatch::Accepted(seq, items)) => {
                     self.take_effect(context, seq, items, ctx);
                     self.fold_journal(context, ctx);
                     self.make_progress(context, ctx);
                 }
-                Some(Settled::Broken(seq, outcome)) => {
+                Some(SettledBatch::Broken(seq, outcome)) => {
                     self.abort_epoch(&format!("batch {seq} was not accepted: {outcome:?}"), ctx);
                 }
             }
@@ -286,7 +292,7 @@ impl ShardActor {
         self.writer.lingers_until = None;
         let Some(chain) = self.writer.chain.take() else { return };
         let (resolved, ended) = chain.end();
-        if !ended.is_over() {
+        if !ended.is_resolved() {
             self.writer.ended_chains.insert(context.epoch, ended);
         }
         self.respond_after_epoch(context, resolved, ctx);
@@ -296,12 +302,12 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         seq: Seq,
-        outcome: &Outcome,
+        outcome: &ProposalOutcome,
         ctx: &mut Context<Self>,
     ) {
         let Some(ended) = self.writer.ended_chains.get_mut(&context.epoch) else { return };
-        let resolved = ended.heard(seq, outcome);
-        if ended.is_over() {
+        let resolved = ended.resolve(seq, outcome);
+        if ended.is_resolved() {
             self.writer.ended_chains.remove(&context.epoch);
         }
         self.respond_after_epoch(context, resolved, ctx);
@@ -312,18 +318,18 @@ impl ShardActor {
     fn respond_after_epoch(
         &mut self,
         context: &Rc<ShardContext>,
-        resolved: Vec<(BatchItem, Told)>,
+        resolved: Vec<(BatchItem, CommitStatus)>,
         ctx: &mut Context<Self>,
     ) {
         for (item, resolved) in resolved {
             let outcome_for = |answer: CommandResponse| match resolved {
-                Told::Applied(seq) => CommandOutcome::from_applied(answer, self.position(context, seq)),
-                Told::Retry => CommandOutcome::Retry(RetryReason::NoLeader),
-                Told::Unknown => CommandOutcome::Unknown(answer),
+                CommitStatus::Applied(seq) => CommandOutcome::from_applied(answer, self.position(context, seq)),
+                CommitStatus::Retry => CommandOutcome::Retry(RetryReason::NoLeader),
+                CommitStatus::Unknown => CommandOutcome::Unknown(answer),
             };
             match item {
                 BatchItem::Decision(PendingDecision { command, customer, answer, permits, mut commit, .. }) => {
-                    if !matches!(resolved, Told::Applied(_)) {
+                    if !matches!(resolved, CommitStatus::Applied(_)) {
                         commit.fail("leadership_lost");
                     }
                     let command_outcome = outcome_for(answer);
@@ -397,14 +403,14 @@ impl ShardActor {
 }
 
 /// Classifies the result of a proposal as applied, certainly not appended, or unknown.
-pub(super) fn proposal_outcome(result: Result<Applied, ProposeError>) -> Outcome {
+pub(super) fn proposal_outcome(result: Result<ApplyOutcome, ProposeError>) -> ProposalOutcome {
     match result {
-        Ok(applied) => Outcome::Applied(applied),
+        Ok(applied) => ProposalOutcome::Applied(applied),
         Err(error @ (ProposeError::NotLeading { .. } | ProposeError::Busy)) => {
-            Outcome::NotAppended { reason: error.to_string() }
+            ProposalOutcome::NotAppended { reason: error.to_string() }
         }
         Err(error @ (ProposeError::Unknown { .. } | ProposeError::Stopped { .. })) => {
-            Outcome::Unknown { reason: error.to_string() }
+            ProposalOutcome::Unknown { reason: error.to_string() }
         }
     }
 }

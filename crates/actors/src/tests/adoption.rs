@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::replica::Leadership;
+use baton_ports::replica::ReplicaLeadership;
 use baton_storage::records;
 
 use super::fixture::{DOCUMENTS, Fixture, named_event};
@@ -66,7 +66,7 @@ fn the_next_leader_continues_the_adoption() {
     fixture.publish(&format!("{DOCUMENTS}{SEGMENT_OF_ALL}"), DefinitionsVersion(2));
     fixture.until("some have looked", || segment_size(&fixture) > 0);
     let epoch = fixture.shard.status().epoch;
-    fixture.replica.set_leadership(Leadership::Leading { term: epoch.0 + 1 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: epoch.0 + 1 });
     fixture.until_epoch_after(epoch);
     until_adopted(&fixture, 2);
     assert_eq!(segment_size(&fixture), CUSTOMERS as u64);

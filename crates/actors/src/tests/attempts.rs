@@ -12,10 +12,10 @@ use baton_journey::step::StepKind;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::profile::SendingPause;
 use baton_model::text_id::{CustomerId, JourneyId, Owner};
-use baton_ports::attempts::{HeldAttempt, HeldElsewhere};
-use baton_ports::channel::Outcome;
-use baton_ports::events::EventAnswer;
-use baton_ports::replica::Leadership;
+use baton_ports::attempts::{RemoteAttempts, UnsettledAttempt};
+use baton_ports::channel::ProviderOutcome;
+use baton_ports::events::EventOutcome;
+use baton_ports::replica::ReplicaLeadership;
 
 use super::fixture::{DOCUMENTS, Fixture, compile, config, sleep_briefly};
 use super::replica::BatchFault;
@@ -55,7 +55,7 @@ fn send_states(fixture: &Fixture, customer: &str) -> Vec<&'static str> {
 
 fn change_epoch(fixture: &Fixture) {
     let old = fixture.shard.status().epoch;
-    fixture.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: old.0 + 1 });
     fixture.until_epoch_after(old);
 }
 
@@ -75,7 +75,7 @@ fn an_attempt_outlives_its_epoch() {
 fn an_attempt_that_ends_without_a_leader_is_settled_by_the_next_epoch() {
     let fixture = Fixture::with(fast_retries(), DOCUMENTS);
     start_blocked_attempt(&fixture);
-    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
     fixture.until("nobody decides", || !fixture.shard.status().leading);
     fixture.courier.responding(true);
     sleep_briefly();
@@ -167,7 +167,7 @@ fn a_permit_applied_after_its_epoch_does_not_count_as_an_attempt() {
         fixture.until("the message is released with its permit", || fixture.replica.proposals() > proposals);
         let old = fixture.shard.status().epoch;
         fixture.replica.inject_faults([fault]);
-        fixture.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
+        fixture.replica.set_leadership(ReplicaLeadership::Leading { term: old.0 + 1 });
         sleep_briefly();
         fixture.replica.resume_applying();
         fixture.wait(call).unwrap();
@@ -184,7 +184,7 @@ fn a_delivery_pause_blocks_new_attempts_and_lets_running_ones_finish() {
     let pause = fixture.wait(fixture.shard.pause_delivery(Duration::from_millis(20))).unwrap();
     assert!(!pause.all_settled, "a provider takes its time");
     assert!(
-        matches!(fixture.ingest(&[("bob", "m1")])[..], [EventAnswer::Accepted(_)]),
+        matches!(fixture.ingest(&[("bob", "m1")])[..], [EventOutcome::Accepted(_)]),
         "events are taken all the same"
     );
     let shard = fixture.shard.clone();
@@ -206,7 +206,7 @@ fn a_delivery_pause_blocks_new_attempts_and_lets_running_ones_finish() {
 #[test]
 fn an_attempt_that_fails_after_its_epoch_is_retried() {
     let fixture = Fixture::with(fast_retries(), DOCUMENTS);
-    fixture.courier.next_outcomes([Outcome::RetryLater { reason: "busy".to_owned(), after: None }]);
+    fixture.courier.next_outcomes([ProviderOutcome::RetryLater { reason: "busy".to_owned(), after: None }]);
     start_blocked_attempt(&fixture);
     change_epoch(&fixture);
     fixture.courier.responding(true);
@@ -218,12 +218,12 @@ fn an_attempt_that_fails_after_its_epoch_is_retried() {
 
 /// Returns a follower whose previous leader was delivering a message to ana, and that leader's unsettled attempts. The
 /// other replicas report the attempt as in flight twice, and then as finished.
-fn with_remote_attempt() -> (Fixture, Vec<HeldAttempt>) {
+fn with_remote_attempt() -> (Fixture, Vec<UnsettledAttempt>) {
     let fixture = Fixture::with(fast_retries(), DOCUMENTS);
     let old_leader = Fixture::with(fast_retries(), DOCUMENTS);
     start_blocked_attempt(&old_leader);
     for each in [&fixture, &old_leader] {
-        each.replica.set_leadership(Leadership::Following { leader: None });
+        each.replica.set_leadership(ReplicaLeadership::Following { leader: None });
         each.until("somebody else leads", || !each.shard.status().leading);
     }
     for batch in old_leader.replica.batches() {
@@ -240,7 +240,7 @@ fn with_remote_attempt() -> (Fixture, Vec<HeldAttempt>) {
             .all(|unsettled| unsettled.end.is_some())
     });
     let ended = old_leader.wait(old_leader.shard.unsettled_attempts(epoch)).unwrap();
-    let elsewhere = |attempts| HeldElsewhere { attempts, is_all: true };
+    let elsewhere = |attempts| RemoteAttempts { attempts, is_complete: true };
     fixture.other_replicas.respond_with([elsewhere(unsettled.clone()), elsewhere(unsettled.clone()), elsewhere(ended)]);
     (fixture, unsettled)
 }
@@ -248,8 +248,8 @@ fn with_remote_attempt() -> (Fixture, Vec<HeldAttempt>) {
 #[test]
 fn a_remote_attempt_is_awaited_and_not_repeated() {
     let (fixture, unsettled) = with_remote_attempt();
-    assert!(matches!(unsettled[..], [HeldAttempt { end: None, .. }]), "{unsettled:?}");
-    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    assert!(matches!(unsettled[..], [UnsettledAttempt { end: None, .. }]), "{unsettled:?}");
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("it hears of the end", || fixture.other_replicas.query_count() >= 4);
     fixture.until_settled();
     assert!(fixture.courier.log().is_empty());
@@ -261,9 +261,9 @@ fn a_remote_attempt_is_awaited_and_not_repeated() {
 #[test]
 fn a_lost_remote_attempt_is_repeated() {
     let (fixture, unsettled) = with_remote_attempt();
-    let gone = HeldElsewhere { attempts: Vec::new(), is_all: true };
-    fixture.other_replicas.respond_with([HeldElsewhere { attempts: unsettled, is_all: true }, gone]);
-    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    let gone = RemoteAttempts { attempts: Vec::new(), is_complete: true };
+    fixture.other_replicas.respond_with([RemoteAttempts { attempts: unsettled, is_complete: true }, gone]);
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     let attempts = fixture.until_attempts(1);
     assert_eq!(attempts[0].attempt, 2, "the first may have gone out");
     fixture.until_settled();
@@ -272,11 +272,11 @@ fn a_lost_remote_attempt_is_repeated() {
 #[test]
 fn delivery_waits_for_the_other_replicas_to_respond() {
     let (fixture, _) = with_remote_attempt();
-    let silent = HeldElsewhere::default();
-    let nothing = HeldElsewhere { attempts: Vec::new(), is_all: true };
+    let silent = RemoteAttempts::default();
+    let nothing = RemoteAttempts { attempts: Vec::new(), is_complete: true };
     fixture.other_replicas.respond_with([silent.clone(), silent, nothing]);
     let queries = fixture.other_replicas.query_count();
-    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("somebody is asked again", || fixture.other_replicas.query_count() > queries + 1);
     assert!(fixture.courier.log().is_empty());
     fixture.until_attempts(1);

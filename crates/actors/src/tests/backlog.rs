@@ -8,7 +8,7 @@ use std::ops::Range;
 use baton_customer::HistoryInput;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::events::{EventAnswer, RetryReason, WhenParked};
+use baton_ports::events::{EventOutcome, ParkedEventPolicy, RetryReason};
 use baton_storage::records;
 use jiff::Timestamp;
 
@@ -17,13 +17,13 @@ use super::parking::{damaged_fixture, damaged_fixture_with, park, resume, trigge
 use crate::shard::retry;
 
 /// Sends `Seen` events with `numbers` as their ids, to be stored if the customer is parked.
-fn ingest_or_store(fixture: &Fixture, customer: &str, numbers: Range<usize>) -> Vec<EventAnswer> {
+fn ingest_or_store(fixture: &Fixture, customer: &str, numbers: Range<usize>) -> Vec<EventOutcome> {
     let events = numbers.map(|number| named_event(customer, &number.to_string(), "Seen")).collect();
-    fixture.wait(fixture.shard.ingest(events, WhenParked::Store))
+    fixture.wait(fixture.shard.ingest(events, ParkedEventPolicy::Store))
 }
 
-fn are_accepted(answers: &[EventAnswer]) -> bool {
-    answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_)))
+fn are_accepted(answers: &[EventOutcome]) -> bool {
+    answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_)))
 }
 
 /// Returns the id and time of each numbered event in the customer's history, oldest first.
@@ -50,7 +50,10 @@ fn stored_events_survive_a_leader_change_and_are_decided_once_in_order() {
     fixture.change_leader();
     assert!(are_accepted(&ingest_or_store(&fixture, "ana", 40..100)));
     assert_eq!((decided_events(&fixture, "ana").len(), decided_events(&fixture, "bob").len()), (0, 1));
-    assert!(matches!(trigger_panic(&fixture, "ana", "r4"), EventAnswer::Retry { .. }), "who can wait overtakes nobody");
+    assert!(
+        matches!(trigger_panic(&fixture, "ana", "r4"), EventOutcome::Retry { .. }),
+        "who can wait overtakes nobody"
+    );
 
     resume(&fixture, "ana").unwrap();
     assert!(are_accepted(&ingest_or_store(&fixture, "ana", 100..120)));

@@ -7,9 +7,9 @@
 use std::time::Duration;
 
 use baton_model::ids::SendId;
-use baton_ports::channel::Outcome;
-use baton_ports::events::{EventAnswer, RetryReason};
-use baton_ports::replica::Leadership;
+use baton_ports::channel::ProviderOutcome;
+use baton_ports::events::{EventOutcome, RetryReason};
+use baton_ports::replica::ReplicaLeadership;
 use baton_storage::records;
 use jiff::Timestamp;
 
@@ -56,7 +56,7 @@ fn events_are_refused_while_the_clock_is_stepped() {
     assert!(!fixture.wait(advance(&fixture, "2024-03-01T00:00:00Z")).unwrap(), "one walk at a time");
     fixture.courier.responding(true);
     assert!(fixture.wait(step).unwrap());
-    assert!(matches!(fixture.ingest(&[("cid", "m1")])[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.ingest(&[("cid", "m1")])[..], [EventOutcome::Accepted(_)]));
 }
 
 #[test]
@@ -78,7 +78,7 @@ fn simultaneous_timers_above_the_memory_limit_all_fire() {
 
 #[test]
 fn two_runs_leave_the_same_rows_whatever_the_attempts_did() {
-    let run = |outcomes: Vec<Outcome>| {
+    let run = |outcomes: Vec<ProviderOutcome>| {
         let fixture = Fixture::new();
         sign_up_many(&fixture, 10);
         fixture.until_settled();
@@ -92,7 +92,7 @@ fn two_runs_leave_the_same_rows_whatever_the_attempts_did() {
         (sends, instants.last().copied(), decided, fixture.courier.log().len())
     };
     let without_retries = run(Vec::new());
-    let busy = || Outcome::RetryLater { reason: "busy".to_owned(), after: Some(Duration::from_millis(5)) };
+    let busy = || ProviderOutcome::RetryLater { reason: "busy".to_owned(), after: Some(Duration::from_millis(5)) };
     let with_retries = run(vec![busy(), busy(), busy()]);
     assert_eq!((&without_retries.0, &without_retries.1), (&with_retries.0, &with_retries.1));
     assert_eq!((without_retries.3, with_retries.3), (20, 23));
@@ -116,7 +116,7 @@ fn a_step_fails_when_its_epoch_ends_and_can_be_retried() {
     fixture.ingest(&[("bob", "m1")]);
     fixture.until_attempts(3);
     let step = advance(&fixture, "2024-01-12T00:00:00Z");
-    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
     assert!(!fixture.wait(step).unwrap());
 }
 
@@ -126,7 +126,8 @@ fn an_at_most_once_message_waits_for_a_throttled_provider() {
     let fixture = Fixture::with(config(), &once);
     fixture.ingest(&[("ana", "m1")]);
     fixture.until_settled();
-    let throttled = || Outcome::NotAsked { reason: "the provider's rate is used up".to_owned(), after: None };
+    let throttled =
+        || ProviderOutcome::NotAttempted { reason: "the provider's rate is used up".to_owned(), after: None };
     fixture.courier.next_outcomes([throttled(), throttled()]);
     assert!(fixture.wait(advance(&fixture, "2024-01-10T00:00:00Z")).unwrap());
     let ana = fixture.stored_customer("ana").unwrap();
@@ -138,7 +139,7 @@ fn an_at_most_once_message_waits_for_a_throttled_provider() {
 fn a_throttled_attempt_from_before_a_step_is_retried_during_it() {
     let once = DOCUMENTS.replace("type: webhook", "type: webhook\nat_most_once: true");
     let fixture = Fixture::with(config(), &once);
-    fixture.courier.next_outcomes([Outcome::NotAsked { reason: "busy".to_owned(), after: None }]);
+    fixture.courier.next_outcomes([ProviderOutcome::NotAttempted { reason: "busy".to_owned(), after: None }]);
     fixture.courier.responding(false);
     fixture.ingest(&[("ana", "m1")]);
     fixture.until_attempts(1);

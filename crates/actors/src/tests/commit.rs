@@ -5,7 +5,7 @@
 //! `Fixture` runs one shard with a fake replica, clock and provider (`courier`). `ingest` sends `Signed Up` events,
 //! given as (customer, event id), whose journey sends one message immediately and another after a day.
 
-use baton_ports::events::{EventAnswer, RetryReason};
+use baton_ports::events::{EventOutcome, RetryReason};
 
 use super::fixture::{DOCUMENTS, Fixture, config, sleep_briefly};
 use super::replica::BatchFault;
@@ -21,7 +21,7 @@ fn responses_and_attempts_wait_until_the_batch_is_applied() {
     sleep_briefly();
     assert!(!call.is_finished() && fixture.courier.log().is_empty() && fixture.stored_customer("ana").is_none());
     fixture.replica.resume_applying();
-    assert!(matches!(fixture.wait(call).unwrap()[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.wait(call).unwrap()[..], [EventOutcome::Accepted(_)]));
     assert_eq!(fixture.until_attempts(1)[0].epoch, fixture.shard.status().epoch);
 }
 
@@ -57,8 +57,8 @@ fn a_duplicate_waits_for_the_batch_of_its_original() {
     sleep_briefly();
     assert!(!again.is_finished());
     fixture.replica.resume_applying();
-    assert!(matches!(fixture.wait(original).unwrap()[..], [EventAnswer::Accepted(_)]));
-    assert_eq!(fixture.wait(again).unwrap(), [EventAnswer::Duplicate]);
+    assert!(matches!(fixture.wait(original).unwrap()[..], [EventOutcome::Accepted(_)]));
+    assert_eq!(fixture.wait(again).unwrap(), [EventOutcome::Duplicate]);
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn a_refused_batch_and_later_ones_get_retry_and_the_next_epoch_accepts_them() {
     assert!(
         answers
             .iter()
-            .all(|answer| matches!(answer, EventAnswer::Accepted(accepted) if accepted.position.epoch > first)),
+            .all(|answer| matches!(answer, EventOutcome::Accepted(accepted) if accepted.position.epoch > first)),
         "{answers:?}"
     );
 }
@@ -92,10 +92,10 @@ fn resending_an_event_resolves_an_unknown_outcome() {
         let fixture = Fixture::new();
         fixture.replica.inject_faults([fault]);
         let old = fixture.shard.status().epoch;
-        assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventAnswer::Unknown]);
+        assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Unknown]);
         fixture.until_epoch_after(old);
         let again = fixture.ingest(&[("ana", "m1")]);
-        assert_eq!(again == [EventAnswer::Duplicate], again_is_duplicate, "{fault:?}: {again:?}");
+        assert_eq!(again == [EventOutcome::Duplicate], again_is_duplicate, "{fault:?}: {again:?}");
         let sends = fixture.until_attempts(1);
         assert!(sends.iter().all(|delivery| delivery.send_id == sends[0].send_id));
     }

@@ -6,7 +6,7 @@
 
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
-use baton_ports::events::EventAnswer;
+use baton_ports::events::EventOutcome;
 
 use super::fixture::{Fixture, named_event};
 use super::parking::damaged_fixture;
@@ -17,11 +17,11 @@ fn a_decision_that_panics_becomes_a_dead_letter() {
     let fixture = damaged_fixture();
     let trigger_panic = || fixture.ingest_all(vec![named_event("ana", "risk", "Risk Taken")]);
     let answers = trigger_panic();
-    let EventAnswer::Rejected { reason, .. } = &answers[0] else { panic!("{answers:?}") };
+    let EventOutcome::Rejected { reason, .. } = &answers[0] else { panic!("{answers:?}") };
     assert_eq!(reason.code, ReasonCode::Internal);
     assert!(reason.detail.contains("dead letter"), "{}", reason.detail);
-    assert!(matches!(fixture.ingest(&[("bob", "m1")])[..], [EventAnswer::Accepted(_)]));
-    assert_eq!(trigger_panic(), [EventAnswer::Duplicate]);
+    assert!(matches!(fixture.ingest(&[("bob", "m1")])[..], [EventOutcome::Accepted(_)]));
+    assert_eq!(trigger_panic(), [EventOutcome::Duplicate]);
 }
 
 #[test]
@@ -39,6 +39,6 @@ fn new_rules_that_read_a_long_history_reject_no_event() {
     };
     fixture.publish(&(0..60).map(segment).collect::<Vec<_>>().join("---\n"), DefinitionsVersion(2));
     let answers = fixture.ingest(&[("ana", "first"), ("bob", "m1"), ("ana", "second")]);
-    assert!(answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))), "{answers:?}");
+    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
     assert_eq!(fixture.observer.refused(ShardLimit::DecisionBudget), 0);
 }

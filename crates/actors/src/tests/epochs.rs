@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::ids::DefinitionsVersion;
-use baton_ports::channel::{Outcome, RenderError};
-use baton_ports::events::{EventAnswer, RetryReason};
-use baton_ports::replica::Leadership;
+use baton_ports::channel::{ProviderOutcome, RenderError};
+use baton_ports::events::{EventOutcome, RetryReason};
+use baton_ports::replica::ReplicaLeadership;
 use tokio::sync::oneshot;
 
 use super::fixture::{DOCUMENTS, Fixture, config, sleep_briefly};
@@ -25,7 +25,7 @@ const NEXT_DAY: &str = "2024-01-09T09:00:01Z";
 #[track_caller]
 fn change_epoch(fixture: &Fixture) {
     let old = fixture.shard.status().epoch;
-    fixture.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: old.0 + 1 });
     fixture.until_epoch_after(old);
 }
 
@@ -69,11 +69,11 @@ fn a_late_batch_result_of_an_older_epoch_is_harmless() {
     fixture.until("the outcome is proposed", || fixture.replica.proposals() > proposals);
     let old = fixture.shard.status().epoch;
     // The new term begins before the result of the old epoch's batch arrives.
-    fixture.replica.set_leadership(Leadership::Leading { term: 2 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 2 });
     sleep_briefly();
     fixture.replica.resume_applying();
     fixture.until_epoch_after(old);
-    assert!(matches!(fixture.ingest(&[("bob", "m2")])[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.ingest(&[("bob", "m2")])[..], [EventOutcome::Accepted(_)]));
     let attempts = fixture.until_attempts(2);
     assert_ne!(attempts[0].send_id, attempts[1].send_id, "the first was settled");
     assert_eq!(attempts[1].epoch, fixture.shard.status().epoch);
@@ -87,11 +87,11 @@ fn without_leadership_every_call_is_answered() {
     fixture.until("a batch is proposed", || fixture.replica.proposals() == 2);
     let queued = fixture.spawn_ingest(&[("bob", "m2"), ("cid", "m3")]);
     sleep_briefly();
-    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
     assert_eq!(fixture.wait(queued).unwrap(), vec![retry(RetryReason::NoLeader); 2]);
     assert_eq!(fixture.ingest(&[("dan", "m4")]), [retry(RetryReason::NoLeader)]);
     fixture.replica.resume_applying();
-    assert!(matches!(fixture.wait(in_flight).unwrap()[..], [EventAnswer::Accepted(_)]), "it was applied all the same");
+    assert!(matches!(fixture.wait(in_flight).unwrap()[..], [EventOutcome::Accepted(_)]), "it was applied all the same");
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn a_command_that_waits_in_its_customers_mailbox_is_answered_when_the_epoch_ends
         let events: Vec<(&str, &str)> =
             customer.iter().map(|customer| (customer.as_str(), customer.as_str())).collect();
         let call = fixture.spawn_ingest(&events);
-        fixture.replica.set_leadership(Leadership::Leading { term: round + 2 });
+        fixture.replica.set_leadership(ReplicaLeadership::Leading { term: round + 2 });
         assert_eq!(fixture.wait(call).unwrap().len(), 20);
         fixture.until("the next epoch", || fixture.shard.status().leading);
     }
@@ -118,14 +118,15 @@ fn a_proposal_timeout_ends_the_epoch() {
     fixture.until("the epoch ends", || !fixture.shard.status().leading);
     assert!(!call.is_finished(), "it may yet be applied");
     fixture.replica.resume_applying();
-    assert!(matches!(fixture.wait(call).unwrap()[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.wait(call).unwrap()[..], [EventOutcome::Accepted(_)]));
     fixture.until("the next epoch", || fixture.shard.status().leading);
 }
 
 #[test]
 fn throttled_tries_do_not_count_towards_the_attempt_limit() {
     let fixture = Fixture::with(ActorsConfig { attempts_max: 3, ..config() }, DOCUMENTS);
-    let throttled = || Outcome::NotAsked { reason: "the provider's rate is used up".to_owned(), after: None };
+    let throttled =
+        || ProviderOutcome::NotAttempted { reason: "the provider's rate is used up".to_owned(), after: None };
     fixture.courier.next_outcomes(std::iter::repeat_with(throttled).take(5));
     fixture.ingest(&[("ana", "m1")]);
     let attempts = fixture.until_attempts(6);
@@ -148,8 +149,8 @@ fn a_send_waits_while_its_version_cannot_be_loaded() {
 #[test]
 fn a_send_is_retried_until_the_provider_accepts_it() {
     let fixture = Fixture::new();
-    let busy = || Outcome::RetryLater { reason: "busy".to_owned(), after: None };
-    fixture.courier.next_outcomes([busy(), Outcome::Unknown { reason: "cut off".to_owned() }]);
+    let busy = || ProviderOutcome::RetryLater { reason: "busy".to_owned(), after: None };
+    fixture.courier.next_outcomes([busy(), ProviderOutcome::Unknown { reason: "cut off".to_owned() }]);
     fixture.ingest(&[("ana", "m1")]);
     let attempts = fixture.until_attempts(3);
     assert!(attempts.iter().all(|attempt| attempt.send_id == attempts[0].send_id));
@@ -172,19 +173,19 @@ fn events_get_a_short_retry_wait_during_a_leadership_transfer() {
         shard.transfer_leadership(pause, transferring).await
     });
     fixture.wait(has_begun).unwrap();
-    let soon = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_DURING_TRANSFER };
+    let soon = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_DURING_TRANSFER };
     assert_eq!(fixture.ingest(&[("ana", "m1")]), [soon]);
     end.send(()).unwrap();
     assert_eq!(fixture.wait(transfer).unwrap(), Some(Ok(())));
     fixture.until("the shard decides again", || {
-        matches!(fixture.ingest(&[("ana", "m1")])[..], [EventAnswer::Accepted(_)])
+        matches!(fixture.ingest(&[("ana", "m1")])[..], [EventOutcome::Accepted(_)])
     });
 }
 
 #[test]
 fn nothing_is_tried_again_while_leadership_is_transferred() {
     let fixture = Fixture::new();
-    fixture.courier.next_outcomes([Outcome::RetryLater { reason: "busy".to_owned(), after: None }]);
+    fixture.courier.next_outcomes([ProviderOutcome::RetryLater { reason: "busy".to_owned(), after: None }]);
     let proposals = fixture.replica.proposals();
     fixture.ingest(&[("ana", "m1")]);
     fixture.until("the outcome is noted", || fixture.replica.proposals() >= proposals + 2);
@@ -209,6 +210,6 @@ fn losing_leadership_frees_the_memory_of_active_customers() {
     fixture.until_settled();
     let all_is_free = || MemoryShare::for_standby(Arc::clone(&fixture.memory)).report_usage(MEMORY) == 0;
     fixture.until("they take some", || !all_is_free());
-    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
     fixture.until("they take none", all_is_free);
 }

@@ -18,11 +18,11 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_ports::erasure::ErasureIds;
-use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
-use baton_ports::replica::Leadership;
-use baton_shard_protocol::entry::{Batch, RowWrite};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
+use baton_ports::replica::ReplicaLeadership;
+use baton_shard_protocol::entry::{RowBatch, RowWrite};
 use baton_storage::records::{self, erasures};
 use futures::future::join;
 
@@ -102,24 +102,24 @@ fn erase_during(fixture: &Fixture, meanwhile: impl Future<Output = ()>) -> Resul
 /// Ingests events, and checks that all are accepted.
 #[track_caller]
 fn accept(fixture: &Fixture, events: Vec<IngestEvent>) {
-    let answers = fixture.wait(fixture.shard.ingest(events, WhenParked::Store));
-    assert!(answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))), "{answers:?}");
+    let answers = fixture.wait(fixture.shard.ingest(events, ParkedEventPolicy::Store));
+    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
 }
 
 fn become_follower(fixture: &Fixture) {
-    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
     fixture.until("another node leads", || !fixture.shard.status().leading);
     // The status is published before the warm standby opens. This response comes after both.
     assert!(!fixture.wait(fixture.shard.adopt(DefinitionsVersion(1))));
 }
 
 fn become_leader(fixture: &Fixture) {
-    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("the shard decides", || fixture.shard.status().leading);
 }
 
 /// Applies the batches of another leader.
-fn apply(fixture: &Fixture, batches: &[Batch]) {
+fn apply(fixture: &Fixture, batches: &[RowBatch]) {
     for batch in batches {
         fixture.replica.write(&batch.writes);
     }
@@ -152,15 +152,15 @@ fn written_kinds(fixture: &Fixture, earlier_batches: usize, customer: &str) -> B
 fn until_erased(fixture: &Fixture) {
     fixture.until("no row names the customer", || stored_kinds(fixture, FINN).is_empty());
     fixture.until("an event is rejected as erased", || match fixture.ingest(&[(FINN, "late")]).remove(0) {
-        EventAnswer::Rejected { reason, .. } if reason.code == ReasonCode::Erased => true,
-        EventAnswer::Retry { .. } => false,
+        EventOutcome::Rejected { reason, .. } if reason.code == ReasonCode::Erased => true,
+        EventOutcome::Retry { .. } => false,
         other => panic!("the event of an erased customer got {other:?}"),
     });
 }
 
 /// Returns batches that create a customer with a timer, a pending message, index rows, and a history that takes two
 /// batches to delete.
-fn long_history(documents: &str) -> Vec<Batch> {
+fn long_history(documents: &str) -> Vec<RowBatch> {
     let fixture = Fixture::with(config(), documents);
     fixture.until("the documents are adopted", || !fixture.shard.status().adopting);
     let mut first = sign_up(FINN, "m1");
@@ -198,7 +198,7 @@ fn the_next_leader_completes_an_erasure_whichever_batch_was_the_last() {
             .replica
             .inject_faults(std::iter::repeat_n(BatchFault::Healthy, before).chain([BatchFault::AppliedUnconfirmed]));
         let make_everything_due = async {
-            let answers = fixture.shard.ingest(vec![sign_up(FINN, "m3")], WhenParked::Store).await;
+            let answers = fixture.shard.ingest(vec![sign_up(FINN, "m3")], ParkedEventPolicy::Store).await;
             assert_eq!(answers, [retry(RetryReason::CustomerBusy)]);
             fixture.clock.step_to(NEXT_DAY);
             drop(pause);
@@ -300,7 +300,7 @@ fn an_outcome_that_arrives_after_the_erasure_writes_no_row() {
     fixture.courier.responding(false);
     fixture
         .courier
-        .next_outcomes(["p1", "p2"].map(|id| Outcome::Accepted { provider_message_id: Some(id.to_owned()) }));
+        .next_outcomes(["p1", "p2"].map(|id| ProviderOutcome::Accepted { provider_message_id: Some(id.to_owned()) }));
     fixture.ingest(&[(FINN, "m1"), ("bob", "m1")]);
     fixture.until_attempts(2);
     erase(&fixture);
@@ -376,7 +376,7 @@ fn with_finn_and_bob() -> Fixture {
 }
 
 /// Returns the batches with which another node would erase the customer after taking over.
-fn erasure_by_successor(fixture: &Fixture) -> Vec<Batch> {
+fn erasure_by_successor(fixture: &Fixture) -> Vec<RowBatch> {
     let successor = Fixture::new();
     become_follower(&successor);
     apply(&successor, &fixture.replica.batches());

@@ -23,15 +23,17 @@ use baton_model::send::Category;
 use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::{ChannelId, CustomerId, EventName, MessageId, TopicId};
 use baton_model::value::{EncodedFields, Fields};
-use baton_ports::attempts::{HeldElsewhere, OtherReplicas};
+use baton_ports::attempts::{OtherReplicas, RemoteAttempts};
 use baton_ports::budgets::{BudgetError, Budgets};
-use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Renderer};
+use baton_ports::channel::{
+    DeliveryAttempt, MessageRenderer, ProviderOutcome, RenderError, RenderRequest, RenderedMessage, ShortMessage,
+};
 use baton_ports::clock::{Clock, MachineTime};
-use baton_ports::courier::{Admission, Attempted, Courier, Obstacle, Screening};
+use baton_ports::courier::{AdmissionBlocker, AttemptReport, Courier, ProviderAdmission, ScreeningInput};
 use baton_ports::erasure::ErasureIds;
-use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_ports::preferences::UnsubscribeLinks;
-use baton_ports::replica::Leadership;
+use baton_ports::replica::ReplicaLeadership;
 use baton_storage::records;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -170,20 +172,20 @@ impl Fixture {
     }
 
     /// Sends a `Signed Up` event for each (customer, event id) pair, in one call that runs in the background.
-    pub(super) fn spawn_ingest(&self, events: &[(&str, &str)]) -> JoinHandle<Vec<EventAnswer>> {
+    pub(super) fn spawn_ingest(&self, events: &[(&str, &str)]) -> JoinHandle<Vec<EventOutcome>> {
         let shard = self.shard.clone();
         let events = events.iter().map(|(customer, id)| sign_up(customer, id)).collect();
-        self.runtime.spawn(async move { shard.ingest(events, WhenParked::Retry).await })
+        self.runtime.spawn(async move { shard.ingest(events, ParkedEventPolicy::Retry).await })
     }
 
     /// Like [`Self::spawn_ingest`], but waits for the results.
-    pub(super) fn ingest(&self, events: &[(&str, &str)]) -> Vec<EventAnswer> {
+    pub(super) fn ingest(&self, events: &[(&str, &str)]) -> Vec<EventOutcome> {
         self.wait(self.spawn_ingest(events)).unwrap()
     }
 
     /// Sends arbitrary events in one call, and waits for the results.
-    pub(super) fn ingest_all(&self, events: Vec<IngestEvent>) -> Vec<EventAnswer> {
-        self.wait(self.shard.ingest(events, WhenParked::Retry))
+    pub(super) fn ingest_all(&self, events: Vec<IngestEvent>) -> Vec<EventOutcome> {
+        self.wait(self.shard.ingest(events, ParkedEventPolicy::Retry))
     }
 
     /// Blocks on a future, and panics after the timeout.
@@ -216,7 +218,7 @@ impl Fixture {
 
     /// Waits for at least `count` delivery attempts, and returns all attempts so far.
     #[track_caller]
-    pub(super) fn until_attempts(&self, count: usize) -> Vec<Delivery> {
+    pub(super) fn until_attempts(&self, count: usize) -> Vec<DeliveryAttempt> {
         self.until("attempts", || self.courier.log().len() >= count);
         self.courier.log()
     }
@@ -255,7 +257,7 @@ impl Fixture {
     /// Simulates a new leader by reactivating the shard in a new term, with the same rows.
     pub(super) fn change_leader(&self) {
         let old = self.shard.status().epoch;
-        self.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
+        self.replica.set_leadership(ReplicaLeadership::Leading { term: old.0 + 1 });
         self.until_epoch_after(old);
     }
 
@@ -339,20 +341,20 @@ impl Clock for StepClock {
 
 /// A provider that records each delivery attempt, and responds with scripted outcomes. By default it accepts.
 pub(super) struct FakeCourier {
-    log: Mutex<Vec<Delivery>>,
-    next_outcomes: Mutex<VecDeque<Outcome>>,
+    log: Mutex<Vec<DeliveryAttempt>>,
+    next_outcomes: Mutex<VecDeque<ProviderOutcome>>,
     responding: watch::Sender<bool>,
     /// The provider's free slots.
     pub(super) slots: Arc<Semaphore>,
 }
 
 impl FakeCourier {
-    pub(super) fn log(&self) -> Vec<Delivery> {
+    pub(super) fn log(&self) -> Vec<DeliveryAttempt> {
         self.log.lock().unwrap().clone()
     }
 
     /// Queues the outcomes of the next attempts.
-    pub(super) fn next_outcomes(&self, outcomes: impl IntoIterator<Item = Outcome>) {
+    pub(super) fn next_outcomes(&self, outcomes: impl IntoIterator<Item = ProviderOutcome>) {
         self.next_outcomes.lock().unwrap().extend(outcomes);
     }
 
@@ -369,11 +371,11 @@ struct CourierAdapter(Arc<FakeCourier>);
 struct FakeAdmission(Arc<FakeCourier>, Arc<OwnedSemaphorePermit>);
 
 impl Courier for CourierAdapter {
-    fn try_admit(&self, _: &DeliveryRoute) -> Option<Box<dyn Admission>> {
+    fn try_admit(&self, _: &DeliveryRoute) -> Option<Box<dyn ProviderAdmission>> {
         Some(Box::new(FakeAdmission(self.0.clone(), self.0.slots.clone().try_acquire_owned().ok()?.into())))
     }
 
-    fn admit(&self, _: DeliveryRoute, _: usize, _: Duration) -> BoxFuture<'static, Vec<Box<dyn Admission>>> {
+    fn admit(&self, _: DeliveryRoute, _: usize, _: Duration) -> BoxFuture<'static, Vec<Box<dyn ProviderAdmission>>> {
         let courier = self.0.clone();
         async move {
             vec![Box::new(FakeAdmission(courier.clone(), courier.slots.clone().acquire_owned().await.unwrap().into()))
@@ -382,8 +384,8 @@ impl Courier for CourierAdapter {
         .boxed()
     }
 
-    fn obstacle(&self, _: &DeliveryRoute) -> Obstacle {
-        Obstacle { provider: Some("post".to_owned()), reason: "busy".to_owned() }
+    fn blocker(&self, _: &DeliveryRoute) -> AdmissionBlocker {
+        AdmissionBlocker { provider: Some("post".to_owned()), reason: "busy".to_owned() }
     }
 
     fn reports_by_id(&self, _: &str) -> bool {
@@ -391,25 +393,29 @@ impl Courier for CourierAdapter {
     }
 }
 
-impl Admission for FakeAdmission {
+impl ProviderAdmission for FakeAdmission {
     fn pace(&mut self) -> BoxFuture<'_, ()> {
         async {}.boxed()
     }
 
-    fn attempt(&mut self, delivery: Delivery, _: Screening) -> BoxFuture<'_, Result<Attempted, Reason>> {
+    fn attempt(
+        &mut self,
+        delivery: DeliveryAttempt,
+        _: ScreeningInput,
+    ) -> BoxFuture<'_, Result<AttemptReport, Reason>> {
         self.0.log.lock().unwrap().push(delivery);
         let outcome = self.0.next_outcomes.lock().unwrap().pop_front();
         let mut responding = self.0.responding.subscribe();
         let attempt = async move {
             responding.wait_for(|responding| *responding).await.unwrap();
-            let outcome = outcome.unwrap_or(Outcome::Accepted { provider_message_id: None });
-            let provider = (!matches!(outcome, Outcome::NotAsked { .. })).then(|| "post".to_owned());
-            Ok(Attempted { provider, outcome })
+            let outcome = outcome.unwrap_or(ProviderOutcome::Accepted { provider_message_id: None });
+            let provider = (!matches!(outcome, ProviderOutcome::NotAttempted { .. })).then(|| "post".to_owned());
+            Ok(AttemptReport { provider, outcome })
         };
         attempt.boxed()
     }
 
-    fn successor(&self, _: &DeliveryRoute) -> Option<Box<dyn Admission>> {
+    fn admit_next(&self, _: &DeliveryRoute) -> Option<Box<dyn ProviderAdmission>> {
         Some(Box::new(Self(self.0.clone(), self.1.clone())))
     }
 }
@@ -417,13 +423,13 @@ impl Admission for FakeAdmission {
 /// The shard's other replicas, which report scripted lists of their unfinished delivery attempts.
 #[derive(Default)]
 pub(super) struct FakeOtherReplicas {
-    responses: Mutex<VecDeque<HeldElsewhere>>,
+    responses: Mutex<VecDeque<RemoteAttempts>>,
     query_count: AtomicUsize,
 }
 
 impl FakeOtherReplicas {
     /// Sets the responses to the next queries. The last one repeats.
-    pub(super) fn respond_with(&self, responses: impl IntoIterator<Item = HeldElsewhere>) {
+    pub(super) fn respond_with(&self, responses: impl IntoIterator<Item = RemoteAttempts>) {
         *self.responses.lock().unwrap() = responses.into_iter().collect();
     }
 
@@ -433,11 +439,11 @@ impl FakeOtherReplicas {
 }
 
 impl OtherReplicas for FakeOtherReplicas {
-    fn held_attempts(&self, _: Epoch) -> BoxFuture<'static, HeldElsewhere> {
+    fn unsettled_attempts(&self, _: Epoch) -> BoxFuture<'static, RemoteAttempts> {
         self.query_count.fetch_add(1, Ordering::SeqCst);
         let mut responses = self.responses.lock().unwrap();
         let response = if responses.len() > 1 { responses.pop_front() } else { responses.front().cloned() };
-        futures::future::ready(response.unwrap_or(HeldElsewhere { attempts: Vec::new(), is_all: true })).boxed()
+        futures::future::ready(response.unwrap_or(RemoteAttempts { attempts: Vec::new(), is_complete: true })).boxed()
     }
 }
 
@@ -448,18 +454,24 @@ pub(super) struct FakeServices {
     pub(super) errors: Mutex<Vec<RenderError>>,
 }
 
-impl Renderer for FakeServices {
-    fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
+impl MessageRenderer for FakeServices {
+    fn render(&self, request: &RenderRequest) -> Result<RenderedMessage, RenderError> {
         if let Some(error) = self.errors.lock().unwrap().pop() {
             return Err(error);
         }
         let to = request.to.clone();
-        Ok(Rendered::Note(Note { to, title: None, body: "Hello".to_owned(), data: Fields::new(), held: None }))
+        Ok(RenderedMessage::Note(ShortMessage {
+            to,
+            title: None,
+            body: "Hello".to_owned(),
+            data: Fields::new(),
+            hosted_template: None,
+        }))
     }
 }
 
-impl baton_ports::items::Items for FakeServices {
-    fn of<'a>(
+impl baton_ports::items::ItemResolver for FakeServices {
+    fn resolve<'a>(
         &'a self,
         _: DefinitionsVersion,
         _: &'a baton_model::text_id::TemplateId,
@@ -471,7 +483,7 @@ impl baton_ports::items::Items for FakeServices {
 
     fn attach<'a>(
         &'a self,
-        _: &'a mut Rendered,
+        _: &'a mut RenderedMessage,
         _: Category,
     ) -> BoxFuture<'a, Result<(), baton_ports::items::ItemsError>> {
         Box::pin(async { Ok(()) })
@@ -489,7 +501,7 @@ impl UnsubscribeLinks for FakeServices {
 }
 
 impl Budgets for FakeServices {
-    fn take<'a>(&'a self, _: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>> {
+    fn reserve<'a>(&'a self, _: &'a BudgetCharge) -> BoxFuture<'a, Result<(), BudgetError>> {
         unreachable!("no journey of these tests has a budget")
     }
 

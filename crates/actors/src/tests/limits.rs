@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use baton_customer::Customer;
 use baton_model::text_id::CustomerId;
-use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
-use baton_ports::replica::Leadership;
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
+use baton_ports::replica::ReplicaLeadership;
 use futures::FutureExt;
 use tokio::task::JoinHandle;
 
@@ -24,17 +24,17 @@ fn a_full_customer_queue_affects_only_that_customer() {
     let mut events: Vec<(&str, &str)> = ids.iter().map(|id| ("hot", id.as_str())).collect();
     events.push(("calm", "m1"));
     let answers = fixture.ingest(&events);
-    let accepted = answers.iter().take_while(|answer| matches!(answer, EventAnswer::Accepted(_))).count();
+    let accepted = answers.iter().take_while(|answer| matches!(answer, EventOutcome::Accepted(_))).count();
     assert!((4..=5).contains(&accepted), "{answers:?}");
     assert_eq!(answers[accepted], retry(RetryReason::CustomerBusy));
     assert!(answers[accepted + 1..20].iter().all(|answer| *answer == retry(RetryReason::Predecessor)));
-    assert!(matches!(answers[20], EventAnswer::Accepted(_)));
+    assert!(matches!(answers[20], EventOutcome::Accepted(_)));
     assert_eq!(fixture.observer.refused(ShardLimit::CustomerQueue), 1);
     // All remaining events are accepted when they are sent again in order.
     let mut sent = accepted;
     while sent < 20 {
         let again = fixture.ingest(&events[sent..20]);
-        sent += again.iter().filter(|answer| matches!(answer, EventAnswer::Accepted(_))).count();
+        sent += again.iter().filter(|answer| matches!(answer, EventOutcome::Accepted(_))).count();
     }
 }
 
@@ -44,7 +44,7 @@ fn a_new_customer_accepts_many_events_in_the_first_call() {
     let ids: Vec<String> = (0..40).map(|number| format!("m{number}")).collect();
     let events: Vec<(&str, &str)> = ids.iter().map(|id| ("ana", id.as_str())).collect();
     let answers = fixture.ingest(&events);
-    assert!(answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))), "{answers:?}");
+    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn a_timer_of_a_busy_customer_fires_later_and_blocks_no_others() {
     fixture.until_attempts(1);
     fixture.until_settled();
     let old = fixture.shard.status().epoch;
-    fixture.replica.set_leadership(Leadership::Leading { term: old.0 + 1 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: old.0 + 1 });
     fixture.until_epoch_after(old);
     fixture.clock.step_to("2024-01-09T08:58:00Z");
     // After two housekeeping ticks, ana's timer has been read into memory.
@@ -67,7 +67,7 @@ fn a_timer_of_a_busy_customer_fires_later_and_blocks_no_others() {
     fixture.until("ana is full", || fixture.observer.refused(ShardLimit::CustomerQueue) == 1);
     fixture.clock.step_to("2024-01-09T09:00:00.001Z");
     fixture.until("her wake is refused", || fixture.observer.refused(ShardLimit::CustomerQueue) >= 2);
-    assert!(matches!(fixture.ingest(&[("bob", "m2")])[..], [EventAnswer::Accepted(_)]), "the shard goes on");
+    assert!(matches!(fixture.ingest(&[("bob", "m2")])[..], [EventOutcome::Accepted(_)]), "the shard goes on");
     fixture.replica.resume_reads();
     fixture.wait(waiting).unwrap();
     fixture.until("the timer fires", || {
@@ -86,15 +86,15 @@ fn a_full_shard_refuses_the_call() {
     fixture.until("they are proposed", || fixture.replica.proposals() >= 2);
     assert_eq!(fixture.ingest(&[("cid", "m1")]), [retry(RetryReason::ShardBusy)]);
     fixture.replica.resume_applying();
-    assert!(fixture.wait(accepted).unwrap().iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))));
+    assert!(fixture.wait(accepted).unwrap().iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))));
 }
 
 /// Returns a shard that allows one command in flight, and a call that occupies it until the replica resumes applying.
-fn busy_shard(call_wait_max: Duration) -> (Fixture, JoinHandle<Vec<EventAnswer>>) {
+fn busy_shard(call_wait_max: Duration) -> (Fixture, JoinHandle<Vec<EventOutcome>>) {
     busy_shard_with(&ActorsConfig { call_wait_max, overtaking_calls_max: 0, ..config() })
 }
 
-fn busy_shard_with(config: &ActorsConfig) -> (Fixture, JoinHandle<Vec<EventAnswer>>) {
+fn busy_shard_with(config: &ActorsConfig) -> (Fixture, JoinHandle<Vec<EventOutcome>>) {
     let fixture = Fixture::with(ActorsConfig { commands_in_flight_max: 1, ..config.clone() }, DOCUMENTS);
     fixture.replica.pause_applying();
     let accepted = fixture.spawn_ingest(&[("ana", "m1")]);
@@ -107,7 +107,7 @@ fn queued_calls_start_in_order() {
     let (fixture, accepted) = busy_shard(Duration::from_mins(1));
     let mut waiting = [["bob", "cid"], ["dan", "bob"]].map(|customers| {
         let events = customers.iter().map(|customer| sign_up(customer, "m1")).collect();
-        Box::pin(fixture.shard.ingest(events, WhenParked::Retry))
+        Box::pin(fixture.shard.ingest(events, ParkedEventPolicy::Retry))
     });
     assert!(waiting.iter_mut().all(|call| call.now_or_never().is_none()), "they are in flight in this order");
     // Two housekeeping ticks.
@@ -118,11 +118,11 @@ fn queued_calls_start_in_order() {
     answers.extend(waiting.into_iter().flat_map(|call| fixture.wait(call)));
     let [first, second, third, fourth, repeat] = &answers[..] else { panic!("{answers:?}") };
     let accepted = [first, second, third, fourth].map(|answer| match answer {
-        EventAnswer::Accepted(accepted) => accepted.position.seq,
+        EventOutcome::Accepted(accepted) => accepted.position.seq,
         other => panic!("{other:?}"),
     });
     assert!(accepted.is_sorted(), "{accepted:?}");
-    assert_eq!(*repeat, EventAnswer::Duplicate);
+    assert_eq!(*repeat, EventOutcome::Duplicate);
 }
 
 #[test]
@@ -131,7 +131,9 @@ fn small_calls_overtake_a_large_one_unless_they_share_a_customer() {
         busy_shard_with(&ActorsConfig { call_wait_max: Duration::from_mins(1), overtaking_calls_max: 1, ..config() });
     let mut calls = [&["a", "b", "c", "d", "e"][..], &["e"], &["f"], &["g"]].map(|customers| {
         Box::pin(
-            fixture.shard.ingest(customers.iter().map(|customer| sign_up(customer, "m1")).collect(), WhenParked::Retry),
+            fixture
+                .shard
+                .ingest(customers.iter().map(|customer| sign_up(customer, "m1")).collect(), ParkedEventPolicy::Retry),
         )
     });
     assert!(calls.iter_mut().all(|call| call.now_or_never().is_none()), "they are in flight in this order");
@@ -139,11 +141,11 @@ fn small_calls_overtake_a_large_one_unless_they_share_a_customer() {
     assert_eq!(fixture.shard.status().active_customers, 2);
     fixture.replica.resume_applying();
     let [large, same_customer, passed, _] = calls.map(|call| fixture.wait(call).remove(0));
-    let (EventAnswer::Accepted(large), EventAnswer::Accepted(passed)) = (large, passed) else {
+    let (EventOutcome::Accepted(large), EventOutcome::Accepted(passed)) = (large, passed) else {
         panic!("both are taken")
     };
     assert!(passed.position.seq < large.position.seq);
-    assert_eq!(same_customer, EventAnswer::Duplicate);
+    assert_eq!(same_customer, EventOutcome::Duplicate);
 }
 
 #[test]
@@ -152,28 +154,28 @@ fn a_call_that_is_queued_for_too_long_is_rejected() {
     assert_eq!(fixture.ingest(&[("bob", "m1")]), [retry(RetryReason::ShardBusy)]);
     assert_eq!(fixture.observer.refused(ShardLimit::ShardQueue), 1);
     fixture.replica.resume_applying();
-    assert!(matches!(fixture.wait(accepted).unwrap()[..], [EventAnswer::Accepted(_)]));
-    assert!(matches!(fixture.ingest(&[("bob", "m1")])[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.wait(accepted).unwrap()[..], [EventOutcome::Accepted(_)]));
+    assert!(matches!(fixture.ingest(&[("bob", "m1")])[..], [EventOutcome::Accepted(_)]));
 }
 
 #[test]
 fn queued_calls_get_retry_when_leadership_is_lost() {
     let (fixture, _in_flight) = busy_shard(Duration::from_mins(1));
-    let mut waiting = Box::pin(fixture.shard.ingest(vec![sign_up("bob", "m1")], WhenParked::Retry));
+    let mut waiting = Box::pin(fixture.shard.ingest(vec![sign_up("bob", "m1")], ParkedEventPolicy::Retry));
     assert_eq!((&mut waiting).now_or_never(), None);
-    fixture.replica.set_leadership(Leadership::Following { leader: None });
+    fixture.replica.set_leadership(ReplicaLeadership::Following { leader: None });
     let answers = fixture.wait(waiting);
-    assert!(matches!(answers[..], [EventAnswer::Retry { reason: RetryReason::NoLeader, .. }]), "{answers:?}");
+    assert!(matches!(answers[..], [EventOutcome::Retry { reason: RetryReason::NoLeader, .. }]), "{answers:?}");
 }
 
 #[test]
 fn an_abandoned_call_is_not_started() {
     let fixture = Fixture::new();
     fixture.arbiters.next().spawn_fn(|| std::thread::sleep(Duration::from_millis(100)));
-    let given_up = fixture.shard.ingest(vec![sign_up("ana", "m1")], WhenParked::Retry).now_or_never();
+    let given_up = fixture.shard.ingest(vec![sign_up("ana", "m1")], ParkedEventPolicy::Retry).now_or_never();
     assert!(given_up.is_none());
     assert!(
-        matches!(fixture.ingest(&[("ana", "m1")])[..], [EventAnswer::Accepted(_)]),
+        matches!(fixture.ingest(&[("ana", "m1")])[..], [EventOutcome::Accepted(_)]),
         "the first call was not decided"
     );
 }
@@ -189,7 +191,7 @@ fn only_idle_customers_are_evicted_and_they_reload_unchanged() {
     fixture.replica.resume_applying();
     fixture.wait(call).unwrap();
     fixture.until("it is evicted", || fixture.shard.status().active_customers == 0);
-    assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventAnswer::Duplicate]);
+    assert_eq!(fixture.ingest(&[("ana", "m1")]), [EventOutcome::Duplicate]);
     assert_eq!(fixture.courier.log().len(), 1);
 }
 
@@ -211,11 +213,11 @@ fn a_rule_sees_the_whole_history_of_a_customer_in_memory() {
     }
     assert_eq!(fixture.observer.read_count(), 1, "she has stayed");
     for known in [0, 50] {
-        assert_eq!(fixture.ingest_all(vec![paid(known)]), [EventAnswer::Duplicate]);
+        assert_eq!(fixture.ingest_all(vec![paid(known)]), [EventOutcome::Duplicate]);
         assert_eq!(fixture.observer.read_count(), 2, "older events are read once, and stay then");
     }
     let left = fixture.ingest_all(vec![named_event("ana", "last", "Left"), paid(1)]);
-    assert!(matches!(left[..], [EventAnswer::Accepted(_), EventAnswer::Duplicate]), "{left:?}");
+    assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate]), "{left:?}");
     fixture.until_attempts(1);
     assert_eq!(fixture.observer.read_count(), 2);
 }
@@ -230,10 +232,10 @@ fn a_rule_sees_the_whole_history_of_a_reloaded_customer() {
         fixture.ingest_all((first..first + 20).map(paid).collect());
         is_evicted();
     }
-    assert_eq!(fixture.ingest_all(vec![paid(0)]), [EventAnswer::Duplicate]);
+    assert_eq!(fixture.ingest_all(vec![paid(0)]), [EventOutcome::Duplicate]);
     is_evicted();
     let left = fixture.ingest_all(vec![named_event("ana", "last", "Left"), paid(1)]);
-    assert!(matches!(left[..], [EventAnswer::Accepted(_), EventAnswer::Duplicate]), "{left:?}");
+    assert!(matches!(left[..], [EventOutcome::Accepted(_), EventOutcome::Duplicate]), "{left:?}");
     fixture.until_attempts(1);
 }
 
@@ -248,7 +250,7 @@ fn a_customer_who_cannot_be_read_is_refused_until_they_can_be() {
     fixture.replica.set_unreadable(true);
     assert_eq!(fixture.ingest(&[("ana", "m1")]), [retry(RetryReason::CustomerBusy)]);
     fixture.replica.set_unreadable(false);
-    assert!(matches!(fixture.ingest(&[("ana", "m1")])[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.ingest(&[("ana", "m1")])[..], [EventOutcome::Accepted(_)]));
 }
 
 #[test]
@@ -261,5 +263,5 @@ fn customers_are_evicted_under_memory_pressure_and_reload_unchanged() {
     fixture.until("it is said that they are too many", || fixture.shard.status().memory_pressure);
     fixture.until_settled();
     fixture.until("most are evicted", || (1..10).contains(&fixture.shard.status().active_customers));
-    assert!(fixture.ingest(&events).iter().all(|answer| *answer == EventAnswer::Duplicate));
+    assert!(fixture.ingest(&events).iter().all(|answer| *answer == EventOutcome::Duplicate));
 }

@@ -11,7 +11,7 @@ use baton_journey::step::StepKind;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{CustomerId, JourneyId, Owner};
-use baton_ports::events::{EventAnswer, RetryReason};
+use baton_ports::events::{EventOutcome, RetryReason};
 use baton_storage::records;
 use jiff::Timestamp;
 
@@ -71,7 +71,7 @@ fn publish_damaged(fixture: &Fixture, documents: &str, version: DefinitionsVersi
 }
 
 /// Sends the event that starts the `risky` journey, and returns its result.
-pub(super) fn trigger_panic(fixture: &Fixture, customer: &str, id: &str) -> EventAnswer {
+pub(super) fn trigger_panic(fixture: &Fixture, customer: &str, id: &str) -> EventOutcome {
     fixture.ingest_all(vec![named_event(customer, id, "Risk Taken")]).remove(0)
 }
 
@@ -79,7 +79,7 @@ pub(super) fn trigger_panic(fixture: &Fixture, customer: &str, id: &str) -> Even
 #[track_caller]
 pub(super) fn park(fixture: &Fixture, customer: &str) {
     for id in ["r1", "r2", "r3"] {
-        let EventAnswer::Rejected { reason, .. } = trigger_panic(fixture, customer, id) else {
+        let EventOutcome::Rejected { reason, .. } = trigger_panic(fixture, customer, id) else {
             panic!("{id} was decided")
         };
         assert_eq!(reason.code, ReasonCode::Internal);
@@ -106,13 +106,13 @@ fn the_third_panic_parks_only_that_customer() {
     assert_parked(&fixture, "ana");
     assert_eq!(
         trigger_panic(&fixture, "ana", "r1"),
-        EventAnswer::Duplicate,
+        EventOutcome::Duplicate,
         "what was set aside is a repeat all the same"
     );
-    assert!(matches!(trigger_panic(&fixture, "bob", "r1"), EventAnswer::Rejected { .. }), "one panic parks nobody");
+    assert!(matches!(trigger_panic(&fixture, "bob", "r1"), EventOutcome::Rejected { .. }), "one panic parks nobody");
     assert!(matches!(
         fixture.ingest(&[("bob", "m1"), ("cid", "m1")])[..],
-        [EventAnswer::Accepted(_), EventAnswer::Accepted(_)]
+        [EventOutcome::Accepted(_), EventOutcome::Accepted(_)]
     ));
     assert_eq!(fixture.input_count("ana"), 3, "a parked customer writes nothing");
 }
@@ -130,7 +130,7 @@ fn panics_spread_over_more_than_a_minute_do_not_park() {
     let fixture = damaged_fixture();
     for (id, at) in [("r1", "09:00:00"), ("r2", "09:00:50"), ("r3", "09:01:01"), ("r4", "09:02:30")] {
         fixture.clock.step_to(&format!("2024-01-08T{at}Z"));
-        assert!(matches!(trigger_panic(&fixture, "ana", id), EventAnswer::Rejected { .. }), "{id}");
+        assert!(matches!(trigger_panic(&fixture, "ana", id), EventOutcome::Rejected { .. }), "{id}");
     }
 }
 
@@ -154,7 +154,7 @@ fn timers_of_a_parked_customer_stay_armed_and_nothing_spins() {
     assert_eq!(resume(&fixture, "ana"), Ok(CommandResponse::Done));
     fixture.until_attempts(2);
     fixture.until_settled();
-    assert!(matches!(fixture.ingest(&[("ana", "m2")])[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.ingest(&[("ana", "m2")])[..], [EventOutcome::Accepted(_)]));
 }
 
 #[test]
@@ -168,7 +168,7 @@ fn a_publish_unparks_the_customer_and_fires_overdue_timers() {
     sleep_briefly();
     fixture.publish(DOCUMENTS, DefinitionsVersion(3));
     fixture.until_attempts(2);
-    assert!(matches!(trigger_panic(&fixture, "ana", "r4"), EventAnswer::Accepted(_)));
+    assert!(matches!(trigger_panic(&fixture, "ana", "r4"), EventOutcome::Accepted(_)));
 }
 
 #[test]
@@ -216,5 +216,5 @@ fn a_timer_whose_firing_panics_is_gone_and_its_enrolment_is_parked() {
     fixture.until("every due timer's row is gone", || {
         records::timers_between(&fixture.replica.rows(), Timestamp::MIN, due, 10).unwrap().is_empty()
     });
-    assert!(matches!(fixture.ingest(&[("ana", "m1")])[..], [EventAnswer::Accepted(_)]));
+    assert!(matches!(fixture.ingest(&[("ana", "m1")])[..], [EventOutcome::Accepted(_)]));
 }

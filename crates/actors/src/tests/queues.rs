@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use baton_model::format::DataFormat;
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 
 use super::fixture::{Fixture, config, named_event, sleep_briefly};
 use crate::ActorsConfig;
@@ -93,7 +93,8 @@ fn the_next_leader_finds_every_queue_among_the_rows_of_a_campaign() {
 #[test]
 fn receipts_are_read_from_disk_while_a_throttled_campaign_fills_its_memory() {
     let fixture = small_queues();
-    let throttled = || Outcome::RetryLater { reason: "slow down".to_owned(), after: Some(Duration::from_hours(1)) };
+    let throttled =
+        || ProviderOutcome::RetryLater { reason: "slow down".to_owned(), after: Some(Duration::from_hours(1)) };
     fixture.courier.next_outcomes((0..QUEUED_MAX).map(|_| throttled()));
     ingest_for_customers(&fixture, "News", CAMPAIGN);
     check_attempts(&fixture, [QUEUED_MAX, 0, 0]);

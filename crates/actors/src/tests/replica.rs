@@ -8,9 +8,9 @@ use std::time::Instant;
 
 use baton_model::ids::{Epoch, NodeId};
 use baton_ports::record_store::{KeyRange, RecordError, Records, Row, Rows};
-use baton_ports::replica::{ApplyListener, Leadership, ProposeError, ReadFailed, ReadJob, Replica};
-use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
-use baton_shard_protocol::gate::Gate;
+use baton_ports::replica::{ApplyListener, ProposeError, ReadJob, ReplicaLeadership, ReplicaPort, ReplicaReadError};
+use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, RowWrite};
+use baton_shard_protocol::gate::EpochGate;
 use bytes::Bytes;
 use futures::channel::{mpsc, oneshot};
 use futures::future::BoxFuture;
@@ -41,28 +41,30 @@ pub(super) struct FakeReplica {
 
 #[derive(Default)]
 struct State {
-    gate: Gate,
+    gate: EpochGate,
     index: u64,
     rows: BTreeMap<Bytes, Bytes>,
-    batches: Vec<Batch>,
+    batches: Vec<RowBatch>,
     faults: VecDeque<BatchFault>,
-    buffered: Option<VecDeque<(Entry, ResultSender)>>,
+    buffered: Option<VecDeque<(GroupEntry, ResultSender)>>,
     proposals: usize,
     unreadable: bool,
     buffered_reads: Option<Vec<(ReadJob, oneshot::Sender<()>)>>,
-    leadership: Vec<mpsc::Sender<Leadership>>,
+    leadership: Vec<mpsc::Sender<ReplicaLeadership>>,
     is_in_succession: bool,
     listener: Option<Arc<dyn ApplyListener>>,
 }
 
-type ResultSender = oneshot::Sender<Result<Applied, ProposeError>>;
+type ResultSender = oneshot::Sender<Result<ApplyOutcome, ProposeError>>;
 
 impl State {
-    fn apply(&mut self, entry: Entry) -> Result<Applied, ProposeError> {
+    fn apply(&mut self, entry: GroupEntry) -> Result<ApplyOutcome, ProposeError> {
         self.index += 1;
         match entry {
-            Entry::Activate(_) | Entry::Seal { .. } | Entry::Unseal => Ok(self.gate.apply(self.index, &entry)),
-            Entry::Batch(batch) => match self.faults.pop_front().unwrap_or(BatchFault::Healthy) {
+            GroupEntry::Activate(_) | GroupEntry::Seal { .. } | GroupEntry::Unseal => {
+                Ok(self.gate.apply(self.index, &entry))
+            }
+            GroupEntry::Batch(batch) => match self.faults.pop_front().unwrap_or(BatchFault::Healthy) {
                 BatchFault::Healthy => Ok(self.admit(batch)),
                 BatchFault::NotAppended => Err(ProposeError::NotLeading { leader: None }),
                 BatchFault::AppliedUnconfirmed => {
@@ -74,9 +76,9 @@ impl State {
         }
     }
 
-    fn admit(&mut self, batch: Batch) -> Applied {
+    fn admit(&mut self, batch: RowBatch) -> ApplyOutcome {
         let applied = self.gate.admit(&batch);
-        if applied == Applied::Taken {
+        if applied == ApplyOutcome::Accepted {
             self.write(&batch.writes);
             self.batches.push(batch);
         }
@@ -132,7 +134,7 @@ impl FakeReplica {
     }
 
     /// Notifies the shard of a leadership change.
-    pub(super) fn set_leadership(&self, leadership: Leadership) {
+    pub(super) fn set_leadership(&self, leadership: ReplicaLeadership) {
         self.state().leadership.retain_mut(|sender| sender.try_send(leadership).is_ok());
     }
 
@@ -144,14 +146,14 @@ impl FakeReplica {
     /// Makes this replica a follower that is next in line to lead.
     pub(super) fn become_standby(&self) {
         self.join_succession();
-        self.set_leadership(Leadership::Following { leader: None });
+        self.set_leadership(ReplicaLeadership::Following { leader: None });
     }
 
     /// Applies another leader's activation, without notifying the shard.
     pub(super) fn activate_other_leader(&self) {
         let state = &mut *self.state();
         let activate = Activate { node: NodeId(2), at: state.gate.at, above: Epoch(0) };
-        state.apply(Entry::Activate(activate)).unwrap();
+        state.apply(GroupEntry::Activate(activate)).unwrap();
     }
 
     /// Applies rows as if another leader had written them.
@@ -184,7 +186,7 @@ impl FakeReplica {
     }
 
     /// Returns the batches that the gate accepted.
-    pub(super) fn batches(&self) -> Vec<Batch> {
+    pub(super) fn batches(&self) -> Vec<RowBatch> {
         self.state().batches.clone()
     }
 
@@ -194,8 +196,8 @@ impl FakeReplica {
     }
 }
 
-impl Replica for FakeReplica {
-    fn propose(&self, entry: Entry) -> BoxFuture<'static, Result<Applied, ProposeError>> {
+impl ReplicaPort for FakeReplica {
+    fn propose(&self, entry: GroupEntry) -> BoxFuture<'static, Result<ApplyOutcome, ProposeError>> {
         let state = &mut *self.state();
         state.proposals += 1;
         if state.buffered.is_none() {
@@ -206,9 +208,9 @@ impl Replica for FakeReplica {
         result.map(|result| result.unwrap_or_else(|_| Err(outcome_unknown()))).boxed()
     }
 
-    fn leadership(&self) -> BoxStream<'static, Leadership> {
+    fn leadership(&self) -> BoxStream<'static, ReplicaLeadership> {
         let (mut sender, changes) = mpsc::channel(CHANGES_MAX);
-        sender.try_send(Leadership::Leading { term: 1 }).unwrap();
+        sender.try_send(ReplicaLeadership::Leading { term: 1 }).unwrap();
         self.state().leadership.push(sender);
         changes.boxed()
     }
@@ -221,31 +223,31 @@ impl Replica for FakeReplica {
         futures::future::ready(Some(Instant::now())).boxed()
     }
 
-    fn read(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
+    fn read(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>> {
         if self.state().unreadable {
-            let failed = ReadFailed { reason: "the disk is gone".to_owned() };
+            let failed = ReplicaReadError { reason: "the disk is gone".to_owned() };
             return futures::future::ready(Err(failed)).boxed();
         }
         if let Some(buffered) = &mut self.state().buffered_reads {
             let (sender, result) = oneshot::channel();
             buffered.push((job, sender));
             return result
-                .map(|result| result.map_err(|_| ReadFailed { reason: "it was given up".to_owned() }))
+                .map(|result| result.map_err(|_| ReplicaReadError { reason: "it was given up".to_owned() }))
                 .boxed();
         }
         job(&self.rows());
         futures::future::ready(Ok(())).boxed()
     }
 
-    fn read_ahead(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
+    fn read_ahead(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>> {
         self.read(job)
     }
 
-    fn walk(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
+    fn scan(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>> {
         self.read(job)
     }
 
-    fn gate(&self) -> Gate {
+    fn gate(&self) -> EpochGate {
         self.state().gate
     }
 

@@ -7,8 +7,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::events::EventAnswer;
-use baton_ports::replica::Leadership;
+use baton_ports::events::EventOutcome;
+use baton_ports::replica::ReplicaLeadership;
 
 use super::fixture::{DOCUMENTS, Fixture, config};
 use crate::ActorsConfig;
@@ -36,13 +36,13 @@ fn the_next_leader_uses_up_to_date_cached_customers_without_reads() {
     fixture.until("two of them are cached", || fixture.observer.standby_count() == 2);
     assert_eq!(fixture.shard.status().customers_to_read, 0);
 
-    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("the shard decides", || fixture.shard.status().leading);
     let read = fixture.observer.read_count();
     let answers = fixture.ingest(&[("ana", "m4"), ("eve", "m2")]);
-    assert!(answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))), "{answers:?}");
+    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
     assert_eq!(fixture.observer.read_count(), read);
-    assert_eq!(fixture.ingest(&[("ana", "m3"), ("eve", "m1")]), [EventAnswer::Duplicate, EventAnswer::Duplicate]);
+    assert_eq!(fixture.ingest(&[("ana", "m3"), ("eve", "m1")]), [EventOutcome::Duplicate, EventOutcome::Duplicate]);
     let read = fixture.observer.read_count();
     fixture.ingest(&[("ben", "m2")]);
     assert_eq!(fixture.observer.read_count(), read + 1, "nothing came for him meanwhile");
@@ -137,13 +137,13 @@ fn a_transfer_leaves_all_active_customers_cached() {
     fixture.until("both are cached", || fixture.observer.standby_count() == 2);
 
     fixture.replica.resume_reads();
-    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("the shard decides", || fixture.shard.status().leading);
     let read = fixture.observer.read_count();
     let answers = fixture.ingest(&[("ana", "m3"), ("ben", "m2")]);
-    assert!(answers.iter().all(|answer| matches!(answer, EventAnswer::Accepted(_))), "{answers:?}");
+    assert!(answers.iter().all(|answer| matches!(answer, EventOutcome::Accepted(_))), "{answers:?}");
     assert_eq!(fixture.observer.read_count(), read);
-    assert_eq!(fixture.ingest(&[("ana", "m2"), ("ben", "m1")]), [EventAnswer::Duplicate, EventAnswer::Duplicate]);
+    assert_eq!(fixture.ingest(&[("ana", "m2"), ("ben", "m1")]), [EventOutcome::Duplicate, EventOutcome::Duplicate]);
 }
 
 #[test]
@@ -153,7 +153,7 @@ fn idle_customers_are_cached_even_if_the_transfer_completes_late() {
     fixture.ingest(&[("ana", "m1"), ("ben", "m1")]);
     fixture.until_settled();
     fixture.transfer_leadership(async {}).unwrap();
-    let is_accepted = || matches!(fixture.ingest(&[("ben", "m2")])[..], [EventAnswer::Accepted(_)]);
+    let is_accepted = || matches!(fixture.ingest(&[("ben", "m2")])[..], [EventOutcome::Accepted(_)]);
     fixture.until("the shard decides again", is_accepted);
     fixture.until_settled();
     fixture.replica.become_standby();
@@ -187,12 +187,12 @@ fn only_customers_with_a_command_after_a_failed_transfer_are_reloaded() {
     fixture.until_settled();
     fixture.transfer_leadership(async {}).unwrap();
     fixture.until("the shard decides again", || {
-        matches!(fixture.ingest(&[("ana", "m2")])[..], [EventAnswer::Accepted(_)])
+        matches!(fixture.ingest(&[("ana", "m2")])[..], [EventOutcome::Accepted(_)])
     });
     fixture.replica.become_standby();
     fixture.until("ben is cached", || fixture.shard.status().standby_customers == 1);
     let read = fixture.observer.read_count();
-    fixture.replica.set_leadership(Leadership::Leading { term: 9 });
+    fixture.replica.set_leadership(ReplicaLeadership::Leading { term: 9 });
     fixture.until("the shard leads", || fixture.shard.status().leading);
     fixture.ingest(&[("ana", "m3"), ("ben", "m2")]);
     assert_eq!(fixture.observer.read_count(), read + 1, "only ana is read");

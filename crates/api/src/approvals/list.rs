@@ -3,7 +3,7 @@
 use baton_customer::Customer;
 use baton_model::ids::{EnrolmentId, ShardId};
 use baton_model::text_id::{CustomerId, JourneyId};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CALL_TIMEOUT_MAX;
 use baton_rpc::request::{check_workspace, parse_optional_id};
@@ -68,7 +68,7 @@ impl ApprovalService {
         filter: &Filter,
         after: Option<ListCursor<EnrolmentId>>,
         limit: usize,
-    ) -> Result<ShardedPage<EnrolmentId, pb::Approval>, AskError> {
+    ) -> Result<ShardedPage<EnrolmentId, pb::Approval>, QueryError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut found = Vec::new();
         for served in self.customers.led().into_iter().filter(|served| served.shard >= first_shard) {

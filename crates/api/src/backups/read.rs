@@ -9,7 +9,7 @@ use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Rows;
 use baton_ports::replica::read_rows;
 use baton_rpc::status::RpcError;
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::gate::EpochGate;
 use baton_storage::records::suppression_list::backed_up_group_rows;
 use baton_storage::records::{keyring_rows, offset_rows, shard_rows, system_group_rows};
 use baton_wire::instant;
@@ -83,7 +83,7 @@ impl BackupService {
     }
 }
 
-fn as_of_to_pb(gate: &Gate) -> pb::AsOf {
-    let Gate { epoch, seq, definitions_version, at } = gate;
+fn as_of_to_pb(gate: &EpochGate) -> pb::AsOf {
+    let EpochGate { epoch, seq, definitions_version, at } = gate;
     pb::AsOf { epoch: epoch.0, seq: seq.0, definitions_version: definitions_version.0, at: Some(instant::to_pb(*at)) }
 }

@@ -19,8 +19,8 @@ use baton_model::time::saturating_add;
 use baton_ports::errors::ClusterError;
 use baton_ports::record_store::Records;
 use baton_ports::replica::read_rows;
-use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, RowWrite};
+use baton_shard_protocol::gate::EpochGate;
 use baton_storage::chunk::RowChunk;
 use baton_storage::records::archive::event_name_rows;
 use baton_storage::records::resharding::PieceShare;
@@ -260,13 +260,13 @@ impl BackupService {
         &self,
         shard: ShardId,
         backup: &str,
-        as_of: Gate,
+        as_of: EpochGate,
         writes: impl FnOnce(&dyn Records) -> Result<Vec<RowWrite>, ReadRowError> + Send + 'static,
     ) -> Result<(), ClusterError> {
         let replica = self.replica(shard)?;
         let activate = Activate { node: self.system.node(), at: self.clock.now(), above: as_of.epoch };
-        let epoch = match replica.propose(Entry::Activate(activate)).await.map_err(ClusterError::unavailable)? {
-            Applied::Activated(epoch) => epoch,
+        let epoch = match replica.propose(GroupEntry::Activate(activate)).await.map_err(ClusterError::unavailable)? {
+            ApplyOutcome::Activated(epoch) => epoch,
             other => return Err(ClusterError::unavailable(format!("the shard could not be activated: {other:?}"))),
         };
         let read =
@@ -292,8 +292,9 @@ impl BackupService {
         // A piece of another shard may have come first.
         let definitions_version = as_of.definitions_version.max(replica.gate().definitions_version);
         let at = as_of.at;
-        match replica.propose(Entry::Batch(Batch { epoch, seq: Seq(1), definitions_version, at, writes })).await {
-            Ok(Applied::Taken) => Ok(()),
+        match replica.propose(GroupEntry::Batch(RowBatch { epoch, seq: Seq(1), definitions_version, at, writes })).await
+        {
+            Ok(ApplyOutcome::Accepted) => Ok(()),
             Ok(_) => Err(ClusterError::unavailable("another writer activated the shard during the restore")),
             Err(error) => Err(ClusterError::unavailable(error)),
         }

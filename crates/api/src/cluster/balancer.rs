@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::requests::BalancerRequest;
-use baton_placement::balancer::{Balancer, Pause};
+use baton_placement::balancer::{BalancerPause, BalancerSettings};
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
@@ -75,9 +75,10 @@ pub(super) fn throttle(request: &pb::SetThrottlesRequest) -> Result<BalancerRequ
     })
 }
 
-pub(super) fn to_pb(balancer: Balancer) -> pb::Balancer {
-    let Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
-    let pause = |Pause { by, reason, until }| pb::BalancerPause { by, reason, until: Some(instant::to_pb(until)) };
+pub(super) fn to_pb(balancer: BalancerSettings) -> pb::Balancer {
+    let BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
+    let pause =
+        |BalancerPause { by, reason, until }| pb::BalancerPause { by, reason, until: Some(instant::to_pb(until)) };
     let snapshot_mib_per_second = snapshot_mib_per_second.unwrap_or(0);
     pb::Balancer { paused: paused.map(pause), patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second }
 }

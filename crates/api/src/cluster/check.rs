@@ -12,7 +12,7 @@ use baton_model::ids::ShardId;
 use baton_model::send::SendState;
 use baton_model::text_id::CustomerId;
 use baton_model::time::saturating_add;
-use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::SCAN_TIMEOUT_MAX;
 use baton_rpc::method;
@@ -53,7 +53,7 @@ impl ClusterService {
     }
 
     /// Walks over a shard, tells the log what is wrong, and counts the enrolments that nothing will wake.
-    async fn check_shard(&self, served: &ServedShard) -> Result<pb::CheckResponse, AskError> {
+    async fn check_shard(&self, served: &ServedShard) -> Result<pb::CheckResponse, QueryError> {
         let world = self.customers.world();
         let shard = served.shard;
         let mut walk = served.walk(move |records| Walk::over(shard, records, &world)).await?;

@@ -21,7 +21,7 @@ const CUSTOMER: &str = "customer";
 
 /// The node that is meant, unless it is this one.
 pub(super) fn elsewhere(forwarder: &Forwarder, node: u64) -> Result<Option<PeerNode>, RequestError> {
-    if !forwarder.may_forward() || node == 0 || forwarder.routing.here().node == NodeId(node) {
+    if !forwarder.may_forward() || node == 0 || forwarder.routing.local_node().node == NodeId(node) {
         return Ok(None);
     }
     let mut peers = forwarder.routing.peers().into_iter();

@@ -7,7 +7,7 @@ use baton_control::system::audit::AuditedCall;
 use baton_control::system::update::TopologyUpdate;
 use baton_control::system::update::requests::DrainOutcome;
 use baton_model::ids::{NodeId, ShardId};
-use baton_placement::operation::{Operation, OperationId, Seat, Sending};
+use baton_placement::operation::{MoveOperation, OperationId, ReplicaLocation, SnapshotProgress};
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{RequestError, invalid_field};
@@ -42,7 +42,7 @@ impl ClusterService {
         operations.sort_by_key(|operation| operation.id);
         for operation in &mut operations {
             let id = OperationId(operation.id);
-            if topology.splits.get(&id).is_none_or(|split| !split.state.is_over()) {
+            if topology.splits.get(&id).is_none_or(|split| !split.state.is_finished()) {
                 let (waits_for, transfer) = self.waits.get(id);
                 operation.waits_for = waits_for;
                 operation.transfer = transfer.map(transfer_to_pb);
@@ -133,27 +133,27 @@ pub(super) fn lead_to_pb((shard, node): (ShardId, NodeId)) -> pb::Lead {
     pb::Lead { shard: shard.0, node: node.0, reason: String::new() }
 }
 
-pub(super) fn begun(operations: Vec<Operation>) -> pb::Operations {
+pub(super) fn begun(operations: Vec<MoveOperation>) -> pb::Operations {
     let operations = operations.into_iter().map(operation_to_pb);
     pb::Operations { operations: operations.collect() }
 }
 
 fn transfer_to_pb(transfer: TransferStatus) -> pb::Transfer {
-    let TransferStatus { progress: Sending { sent, total }, bytes_per_second } = transfer;
+    let TransferStatus { progress: SnapshotProgress { sent, total }, bytes_per_second } = transfer;
     pb::Transfer { sent_bytes: sent, total_bytes: total, bytes_per_second }
 }
 
 /// What is written of an operation.
-pub(super) fn operation_to_pb(operation: Operation) -> pb::Operation {
-    let Operation { id, shard, from, to, leads: _, state, cancelled, target_lost: _, by, begun_at, changed_at } =
+pub(super) fn operation_to_pb(operation: MoveOperation) -> pb::Operation {
+    let MoveOperation { id, shard, from, to, leads: _, state, cancelled, target_lost: _, by, begun_at, changed_at } =
         operation;
     pb::Operation {
         id: id.0,
         shard: shard.0,
-        from: from.map_or(0, |Seat { node, .. }| node.0),
+        from: from.map_or(0, |ReplicaLocation { node, .. }| node.0),
         to: to.node.0,
         state: state.as_str().to_owned(),
-        cancelling: cancelled && !state.is_over(),
+        cancelling: cancelled && !state.is_finished(),
         waits_for: String::new(),
         by,
         begun_at: Some(instant::to_pb(begun_at)),

@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 
 use baton_model::ids::NodeId;
-use baton_placement::layout::Layout;
-use baton_placement::plan::{Move, Plan, plan};
+use baton_placement::layout::ClusterLayout;
+use baton_placement::plan::{PlacementPlan, ReplicaMove, plan};
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
 use baton_wire::pb::admin::v1 as pb;
@@ -18,15 +18,15 @@ const SHOWN_MAX: usize = 16;
 
 /// The latest plans of this controller, with their versions.
 #[derive(Default)]
-pub struct ShownPlans(Mutex<VecDeque<(u64, Plan)>>);
+pub struct ShownPlans(Mutex<VecDeque<(u64, PlacementPlan)>>);
 
 impl ShownPlans {
-    pub(super) fn get(&self, version: u64) -> Option<Plan> {
+    pub(super) fn get(&self, version: u64) -> Option<PlacementPlan> {
         let plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         plans.iter().find(|(known, _)| *known == version).map(|(_, plan)| plan.clone())
     }
 
-    fn add(&self, version: u64, plan: Plan) {
+    fn add(&self, version: u64, plan: PlacementPlan) {
         let mut plans = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         plans.retain(|(known, _)| *known != version);
         plans.push_front((version, plan));
@@ -47,7 +47,7 @@ impl ClusterService {
         }
         let before = topology.observed_layout(self.system.observed(&topology)).without(&lost.into_iter().collect());
         let plan = plan(&before);
-        let moves = plan.moves.iter().map(|&Move { shard, from, to }| pb::Move {
+        let moves = plan.moves.iter().map(|&ReplicaMove { shard, from, to }| pb::Move {
             shard: shard.0,
             from: from.map_or(0, |from| from.0),
             to: to.0,
@@ -74,11 +74,11 @@ impl ClusterService {
     }
 }
 
-fn nodes(layouts: [&Layout; 2]) -> Vec<pb::NodePlan> {
-    let replicas = layouts.map(Layout::replicas);
-    let leads = layouts.map(Layout::led);
-    let bytes = layouts.map(Layout::bytes);
-    let load = layouts.map(Layout::load);
+fn nodes(layouts: [&ClusterLayout; 2]) -> Vec<pb::NodePlan> {
+    let replicas = layouts.map(ClusterLayout::replica_counts);
+    let leads = layouts.map(ClusterLayout::leader_counts);
+    let bytes = layouts.map(ClusterLayout::bytes_by_node);
+    let load = layouts.map(ClusterLayout::load_by_node);
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
     let of = |node: &NodeId| pb::NodePlan {
         node: node.0,

@@ -8,7 +8,7 @@ use baton_control::system::topology::Topology;
 use baton_delivery::provider_health::FailingProvider;
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::ids::{NodeId, ShardId};
-use baton_placement::balancer::Balancer;
+use baton_placement::balancer::BalancerSettings;
 use baton_placement::observed::{ObservedState, RaftGroup};
 use baton_ports::gatekeeper::Gatekeeper;
 use baton_ports::readiness::Readiness;
@@ -62,7 +62,7 @@ impl ClusterService {
         let observed = self.system.observed(&topology);
         let shards = topology.shards.keys().map(|shard| self.shard_view(*shard, &topology, &observed)).collect();
         let balancer = &topology.balancer;
-        let balancer = Balancer { paused: balancer.paused_at(self.system.now()).cloned(), ..balancer.clone() };
+        let balancer = BalancerSettings { paused: balancer.paused_at(self.system.now()).cloned(), ..balancer.clone() };
         let switches = self.system.kill_switches(self.clock.now());
         pb::Cluster {
             id: self.customers.cluster.to_string(),
@@ -75,14 +75,14 @@ impl ClusterService {
             scrub: scrub::to_pb(&topology.scrubs, self.clock.now()),
             format: topology.format().map_or(0, |format| format.0),
             controller: self.system.leader().map_or(0, |node| node.0),
-            closed: self.guard.is_closed(),
+            closed: self.guard.is_secured(),
             archive: self.vitals.archive_age().map(|age| archive_to_pb(topology.archive.clone(), age)),
             restore_source: source_to_pb(topology.restore_source.clone()),
         }
     }
 
     fn this_node(&self) -> pb::Node {
-        let obstacles: Vec<_> = self.readiness.obstacles().into_iter().map(|obstacle| obstacle.detail).collect();
+        let obstacles: Vec<_> = self.readiness.blockers().into_iter().map(|obstacle| obstacle.detail).collect();
         let (disk_free_bytes, disk_size_bytes) =
             self.vitals.disk.borrow().map_or((0, 0), |disk| (disk.free_bytes, disk.size_bytes));
         let Throughput { events, messages, within } = *self.vitals.throughput.borrow();
@@ -91,7 +91,7 @@ impl ClusterService {
         };
         pb::Node {
             id: self.system.node().0,
-            address: self.forwarder.routing.here().grpc_address,
+            address: self.forwarder.routing.local_node().grpc_address,
             ready: obstacles.is_empty(),
             obstacles,
             event_warnings: self.warnings.told(),

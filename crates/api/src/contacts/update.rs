@@ -18,8 +18,8 @@ use baton_model::text_id::CustomerId;
 use baton_model::time::to_millis;
 use baton_model::value::{EncodedFields, Fields, Value};
 use baton_ports::errors::ClusterError;
-use baton_ports::events::Events as _;
-use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::EventIngester as _;
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_ports::record_store::Records;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
@@ -212,13 +212,13 @@ impl ContactService {
 
     async fn ingest(&self, events: Vec<(usize, IngestEvent)>, results: &mut [pb::ContactResult]) {
         let (indexes, events): (Vec<_>, Vec<_>) = events.into_iter().unzip();
-        for (index, answer) in indexes.into_iter().zip(self.0.events.ingest(events, WhenParked::Retry).await) {
+        for (index, answer) in indexes.into_iter().zip(self.0.events.ingest(events, ParkedEventPolicy::Retry).await) {
             let (change, problem) = match answer {
-                EventAnswer::Accepted(_) | EventAnswer::Duplicate => continue,
-                EventAnswer::Rejected { reason, .. } if reason.code != ReasonCode::Merged => {
+                EventOutcome::Accepted(_) | EventOutcome::Duplicate => continue,
+                EventOutcome::Rejected { reason, .. } if reason.code != ReasonCode::Merged => {
                     (ContactChange::Skipped, reason.to_string())
                 }
-                EventAnswer::Retry { reason: RetryReason::CustomerParked, .. } => {
+                EventOutcome::Retry { reason: RetryReason::CustomerParked, .. } => {
                     (ContactChange::Skipped, "the customer is parked".to_owned())
                 }
                 _ => (ContactChange::Unspecified, String::new()),

@@ -6,7 +6,7 @@ use baton_model::event::{Event, EventKind};
 use baton_model::ids::EnrolmentId;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
@@ -36,9 +36,9 @@ impl ConversationService {
         let duplicate = match customers.command(id.clone(), CustomerCommand::Ingest(Box::new(event))).await? {
             CommandResponse::Ingest(IngestVerdict::Accepted) => false,
             CommandResponse::Ingest(IngestVerdict::Duplicate) => true,
-            CommandResponse::Refused(reason) => return Err(AskError::Conversation { reason }.into()),
+            CommandResponse::Refused(reason) => return Err(QueryError::Conversation { reason }.into()),
             CommandResponse::Unknown | CommandResponse::Ingest(_) => return Err(no_conversation(&id).into()),
-            other => return Err(AskError::internal(format!("unexpected response to the command: {other:?}")).into()),
+            other => return Err(QueryError::internal(format!("unexpected response to the command: {other:?}")).into()),
         };
         let customer = self.view(&id).await?;
         Ok(pb::ConversationActionResponse {

@@ -12,7 +12,7 @@ use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
@@ -125,7 +125,7 @@ impl CustomerService {
             };
             async move {
                 let found: Option<Vec<_>> = served.read(search).await?;
-                found.ok_or_else(|| AskError::unavailable(served.shard, "its addresses are being indexed"))
+                found.ok_or_else(|| QueryError::unavailable(served.shard, "its addresses are being indexed"))
             }
         });
         for found in try_join_all(searches).await? {

@@ -7,7 +7,7 @@ use baton_model::suppression::{SuppressionAction, SuppressionStatement};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_ports::errors::ClusterError;
-use baton_ports::events::WhenParked;
+use baton_ports::events::ParkedEventPolicy;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
@@ -53,7 +53,7 @@ impl CustomerService {
             self.list.copy_to_corrected(kind, &profile, new.trim()).await.map_err(ClusterError::from)?;
         }
         self.list.write_statements(self.list_entries(&request, &profile, by)).await.map_err(ClusterError::from)?;
-        self.events.ingest_one(&customer, event, WhenParked::Store).await?;
+        self.events.ingest_one(&customer, event, ParkedEventPolicy::Store).await?;
         Ok(pb::UpdateContactResponse {})
     }
 

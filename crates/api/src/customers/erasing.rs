@@ -20,7 +20,7 @@ use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, Owner};
 use baton_model::time::{saturating_add, to_millis};
 use baton_model::value::Fields;
-use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::forward::PeerError;
@@ -55,7 +55,7 @@ impl CustomerService {
         if let Some((into, _)) = identity.claimed_by
             && Box::pin(self.is_merging(&into, &customer)).await?
         {
-            return Err(AskError::Merged { into }.into());
+            return Err(QueryError::Merged { into }.into());
         }
         let is_preview = request.dry_run;
         if !is_preview {
@@ -73,7 +73,7 @@ impl CustomerService {
     }
 
     /// Begins the merges of the sign-ins that a catch-up has only stored, so that the erasure covers those visitors.
-    async fn claim_stored_visitors(&self, customer: &CustomerId) -> Result<(), AskError> {
+    async fn claim_stored_visitors(&self, customer: &CustomerId) -> Result<(), QueryError> {
         // A parked customer takes no claim.
         if !self.customers.shard_with(customer)?.handle.status().catching_up
             || self
@@ -240,7 +240,7 @@ impl CustomerService {
         Ok(pb::EraseCustomerResponse { erasure: Some(erasure), ..found.response })
     }
 
-    async fn delete_derived_rows(&self, customer: &CustomerId) -> Result<(), AskError> {
+    async fn delete_derived_rows(&self, customer: &CustomerId) -> Result<(), QueryError> {
         let served = self.customers.shard_with(customer)?;
         let epoch = served.handle.status().epoch;
         let id = customer.clone();
@@ -248,7 +248,7 @@ impl CustomerService {
         if rows.is_empty() || served.handle.write(epoch, rows).await {
             Ok(())
         } else {
-            Err(AskError::unavailable(served.shard, "its leader has changed"))
+            Err(QueryError::unavailable(served.shard, "its leader has changed"))
         }
     }
 
@@ -281,7 +281,7 @@ impl CustomerService {
     }
 
     async fn erasure_of(&self, customer: &CustomerId) -> Result<pb::Erasure, RpcError> {
-        let missing = || AskError::NotFound { what: "an erasure of customer", id: customer.to_string() };
+        let missing = || QueryError::NotFound { what: "an erasure of customer", id: customer.to_string() };
         Ok(self.find_erasure(customer).await?.ok_or_else(missing)?)
     }
 

@@ -9,7 +9,7 @@ use baton_jobs::today;
 use baton_model::confirmation::SIGN_UP_PREFIX;
 use baton_model::erasure::{CustomerRetention, RetainedState};
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::status::RpcError;
@@ -63,7 +63,7 @@ impl CustomerService {
             };
             let (expired, last) = served.walk(read).await?;
             let erase = |(customer, cutoff): (CustomerId, Result<_, _>)| async move {
-                let cutoff = cutoff.map_err(AskError::internal)?;
+                let cutoff = cutoff.map_err(QueryError::internal)?;
                 if is_wanted() { self.expire(&customer, retention, cutoff).await } else { Ok(()) }
             };
             let erased: Vec<_> = stream::iter(expired).map(erase).buffer_unordered(ERASED_AT_ONCE).collect().await;

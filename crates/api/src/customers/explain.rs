@@ -11,7 +11,7 @@ use baton_model::decision::{CheckRecord, DecisionOutcome, DecisionRecord};
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{self, RequestError, invalid_field};
 use baton_rpc::status::RpcError;
@@ -109,7 +109,7 @@ impl CustomerService {
         customer: &CustomerId,
         subject: ExplainSubject,
         level: ReadLevel,
-    ) -> Result<Aged<Explanation>, AskError> {
+    ) -> Result<Aged<Explanation>, QueryError> {
         let known = self.customers.customer_at(level, customer).await?;
         let id = customer.clone();
         let about = subject.clone();
@@ -163,7 +163,7 @@ impl CustomerService {
         until: Timestamp,
         level: ReadLevel,
         records: &mut Vec<DecisionRecord>,
-    ) -> Result<(), AskError> {
+    ) -> Result<(), QueryError> {
         let ExplainSubject::Journey(journey) = subject.clone() else { return Ok(()) };
         let id = customer.id().clone();
         let key = customer.id().clone();
@@ -194,7 +194,7 @@ impl CustomerService {
         subject: ExplainSubject,
         send: Option<OutboundMessage>,
         was_there: bool,
-    ) -> Result<Looked, AskError> {
+    ) -> Result<Looked, QueryError> {
         let world = self.customers.world();
         let look = move || {
             let environment = world.environment();
@@ -222,7 +222,7 @@ impl CustomerService {
         customer: &CustomerId,
         subject: &ExplainSubject,
         until: Timestamp,
-    ) -> Result<Explanation, AskError> {
+    ) -> Result<Explanation, QueryError> {
         let id = customer.clone();
         let all = move |rows: &dyn Records| decision_records(rows, &id).collect::<Result<Vec<_>, _>>();
         let mut kept = self.customers.read(customer, all).await?;
@@ -325,7 +325,7 @@ fn is_about(record: &DecisionRecord, subject: &ExplainSubject) -> bool {
     }
 }
 
-fn unpublished(library: &Library, subject: &ExplainSubject) -> AskError {
+fn unpublished(library: &Library, subject: &ExplainSubject) -> QueryError {
     match subject {
         ExplainSubject::Send(send) => no_message(*send),
         ExplainSubject::Segment(segment) => {

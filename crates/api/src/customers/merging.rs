@@ -11,7 +11,7 @@ use baton_customer::{Customer, CustomerCommand, MergeBatch, MergeCause, MergeSte
 use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{invalid_field, validate_reason};
 use baton_rpc::status::RpcError;
@@ -68,7 +68,7 @@ impl CustomerService {
         &self,
         customer: &CustomerId,
         other: Option<&CustomerId>,
-    ) -> Result<bool, AskError> {
+    ) -> Result<bool, QueryError> {
         let until = Instant::now() + WAIT_MAX;
         loop {
             let id = customer.clone();
@@ -98,7 +98,7 @@ impl CustomerService {
                 MergeReply::Piece(piece, next) => (Arc::unwrap_or_clone(piece), next),
                 MergeReply::Refused(reason) => return Ok(refused(reason)),
                 MergeReply::Done | MergeReply::OptOuts(_) => {
-                    return Err(AskError::internal("a preview got no piece").into());
+                    return Err(QueryError::internal("a preview got no piece").into());
                 }
             };
             let settings = self.customers.settings();

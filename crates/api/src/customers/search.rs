@@ -11,7 +11,7 @@ use baton_model::ids::{DefinitionsVersion, SendId, ShardId};
 use baton_model::printable::one_line;
 use baton_model::slots::SlotTable;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::page;
@@ -105,7 +105,7 @@ impl CustomerService {
         self.forwarder.serve_on_shard_leader(shard, request, here, method!(CustomerServiceClient::search)).await
     }
 
-    async fn search_shard(&self, mut search: Search) -> Result<SearchPage, AskError> {
+    async fn search_shard(&self, mut search: Search) -> Result<SearchPage, QueryError> {
         let served = self.customers.served(search.shard)?;
         let version = self.definitions.version();
         let clock = Arc::clone(&self.clock);

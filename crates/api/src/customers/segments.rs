@@ -6,7 +6,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::{CustomerId, SegmentId};
 use baton_model::value::Value;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CALL_TIMEOUT_MAX;
 use baton_rpc::request::{check_workspace, invalid_field};
@@ -107,7 +107,7 @@ impl CustomerService {
         traits: &[String],
         after: Option<ListCursor<u8>>,
         limit: usize,
-    ) -> Result<ShardedPage<u8, pb::Member>, AskError> {
+    ) -> Result<ShardedPage<u8, pb::Member>, QueryError> {
         let first_shard = after.as_ref().map_or(ShardId(0), |(shard, _, _)| *shard);
         let mut found = Vec::new();
         let mut bytes = 0;

@@ -17,9 +17,9 @@ use baton_model::sms;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, StepId, TemplateId};
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Form, RenderRequest, Variables};
-use baton_ports::errors::AskError;
-use baton_ports::preview::{Hole, Preview};
+use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
+use baton_ports::errors::QueryError;
+use baton_ports::preview::{MessagePreview, PreviewProblem};
 use baton_rpc::method;
 use baton_rpc::request::{RequestError, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
@@ -96,7 +96,9 @@ impl DefinitionService {
         let mut draft = blocking(move || look.at(customer, request)).await??;
         let RenderRequest { template, variables, .. } = &mut draft.request;
         let items = self.items.read(library.current(), template, &variables.vars).await;
-        variables.vars.extend(items.map_err(|error| AskError::Invalid { field: "vars", message: error.to_string() })?);
+        variables
+            .vars
+            .extend(items.map_err(|error| QueryError::Invalid { field: "vars", message: error.to_string() })?);
         Ok(blocking(move || draft.written(library.current())).await??)
     }
 }
@@ -116,16 +118,26 @@ struct Draft {
 }
 
 impl Draft {
-    fn written(self, definitions: &Definitions) -> Result<pb::TemplatePreview, AskError> {
+    fn written(self, definitions: &Definitions) -> Result<pb::TemplatePreview, QueryError> {
         let Self { request, channel, step, event } = self;
         let templates = TemplateSet::for_template(&request.template, &|id| template_source(definitions, id));
         let message = templates.preview(&request);
-        let message = message.map_err(|error| AskError::Invalid { field: "template", message: error.to_string() })?;
+        let message = message.map_err(|error| QueryError::Invalid { field: "template", message: error.to_string() })?;
         let to = request.to;
         let vars = request.variables.vars;
-        let Preview { language, from, reply_to, subject, text, html, held, extras, holes } = message;
+        let MessagePreview {
+            language,
+            from,
+            reply_to,
+            subject,
+            text,
+            html,
+            hosted_template: held,
+            extras,
+            problems: holes,
+        } = message;
         let (journey, step) = step.map(|(journey, step)| (journey.to_string(), step.to_string())).unwrap_or_default();
-        let hole = |Hole { part, variable, reason }| pb::Hole { part, variable, reason };
+        let hole = |PreviewProblem { part, variable, reason }| pb::Hole { part, variable, reason };
         let kind = channel.as_ref().and_then(|id| definitions.taxonomy.channels.get(id)).map(|channel| channel.kind);
         Ok(pb::TemplatePreview {
             sms: text.as_deref().filter(|_| kind == Some(ChannelKind::Sms)).map(sms_size),
@@ -140,7 +152,7 @@ impl Draft {
             held: held.map(held_template::to_pb),
             language: language.map(|language| language.to_string()).unwrap_or_default(),
             channel: channel.map(|channel| channel.to_string()).unwrap_or_default(),
-            is_mail: request.form != Form::Note,
+            is_mail: request.form != MessageFormat::Note,
             journey,
             step,
             event,
@@ -150,7 +162,7 @@ impl Draft {
 }
 
 impl Look {
-    fn at(&self, mut customer: Customer, request: TemplateRequest) -> Result<Draft, AskError> {
+    fn at(&self, mut customer: Customer, request: TemplateRequest) -> Result<Draft, QueryError> {
         let TemplateRequest { template, channel, journey, step, language, event, context, vars, .. } = request;
         let current = self.world.library.current();
         let Some(known) = current.templates.get(&template) else { return Err(no_template(&template, current)) };
@@ -161,7 +173,7 @@ impl Look {
         let sample = customer.sample(&template, SampleOptions { journey, step, event, context, vars }, &environment);
         if is_narrowed && sample.step.is_none() {
             let message = format!("no matching step sends the template `{template}`");
-            return Err(AskError::Invalid { field: "journey", message });
+            return Err(QueryError::Invalid { field: "journey", message });
         }
         let channel = self.channel(channel.as_ref(), sample.channels.first(), known.texts.subject.is_some())?;
         let is_mail = channel.map_or(known.texts.subject.is_some(), |channel| channel.kind == ChannelKind::Email);
@@ -180,14 +192,14 @@ impl Look {
         let request = RenderRequest {
             version: current.version,
             template,
-            form: if is_mail { Form::Email { from: None } } else { Form::Note },
+            form: if is_mail { MessageFormat::Email { from: None } } else { MessageFormat::Note },
             to,
             language,
             unsubscribe: self
                 .links
                 .of_a_test()
                 .filter(|_| sample.step.as_ref().is_none_or(|step| has_topic(current, step))),
-            variables: Variables {
+            variables: TemplateVariables {
                 customer: std::iter::once(("id".to_owned(), id)).chain(profile.traits.clone()).collect(),
                 event: sample.event,
                 context: sample.context,
@@ -204,7 +216,7 @@ impl Look {
         asked: Option<&ChannelId>,
         of_step: Option<&ChannelId>,
         has_subject: bool,
-    ) -> Result<Option<&Channel>, AskError> {
+    ) -> Result<Option<&Channel>, QueryError> {
         let channels = &self.world.library.current().taxonomy.channels;
         let Some(asked) = asked.or(of_step) else {
             return Ok(channels.values().find(|channel| (channel.kind == ChannelKind::Email) == has_subject));
@@ -232,7 +244,7 @@ fn has_topic(current: &Definitions, (journey, step): &(JourneyId, StepId)) -> bo
     })
 }
 
-fn no_template(template: &TemplateId, current: &Definitions) -> AskError {
+fn no_template(template: &TemplateId, current: &Definitions) -> QueryError {
     let known: Vec<&str> = current.templates.keys().map(TemplateId::as_str).collect();
     unknown("template", template.as_str(), &known)
 }

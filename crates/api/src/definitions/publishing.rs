@@ -6,7 +6,7 @@ use std::time::Duration;
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest, DeleteSelection};
 use baton_control::system::topology::Topology;
 use baton_model::ids::{DefinitionsVersion, ShardId};
-use baton_placement::operation::Step;
+use baton_placement::operation::MembershipStep;
 use baton_ports::errors::DefinitionsError;
 use baton_rpc::peer::membership_step::request_step;
 use baton_storage::records::ShardRecord;
@@ -75,7 +75,8 @@ impl DefinitionService {
         for placed in record.replicas.iter().filter(|placed| placed.node != self.system.node()) {
             let Some(node) = topology.nodes.get(&placed.node) else { continue };
             let asked =
-                request_step(&self.forwarder.peers, &node.peer_address, record.shard, Step::Look, ASK_MAX).await;
+                request_step(&self.forwarder.peers, &node.peer_address, record.shard, MembershipStep::Inspect, ASK_MAX)
+                    .await;
             if let Some(there) = asked.ok().filter(|there| there.replica.is_some()) {
                 return Some(there.definitions_version);
             }

@@ -13,10 +13,10 @@ use baton_rpc::audit_actor::AuditActor;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{ChannelId, TemplateId};
 use baton_model::value::Fields;
-use baton_ports::channel::{Delivery, Email, Note, Outcome, Rendered};
-use baton_ports::courier::{BRIEFLY, Courier, Screening};
-use baton_ports::errors::{AskError, ClusterError};
-use baton_ports::items::Items;
+use baton_ports::channel::{DeliveryAttempt, EmailMessage, ProviderOutcome, RenderedMessage, ShortMessage};
+use baton_ports::courier::{Courier, SHORT_ADMISSION_WAIT, ScreeningInput};
+use baton_ports::errors::{ClusterError, QueryError};
+use baton_ports::items::ItemResolver;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
@@ -83,7 +83,7 @@ impl DefinitionService {
             let message = "cannot send a test to an inbox channel, because only customers have inboxes: preview the \
                            template instead"
                 .to_owned();
-            return Err(AskError::Invalid { field: "channel", message }.into());
+            return Err(QueryError::Invalid { field: "channel", message }.into());
         }
         let mut message = rendered(preview, to.clone())?;
         self.items
@@ -105,7 +105,7 @@ impl DefinitionService {
         let noted =
             self.system.write_audit_entry(AuditedCall::new(format!("send-test {template}"), by), vec![change]).await;
         noted.map_err(ClusterError::unavailable)?;
-        let delivery = Delivery {
+        let delivery = DeliveryAttempt {
             sensitive: SensitiveValues::default(),
             send_id: SendId(uuid::Uuid::new_v4().as_u128()),
             epoch: Epoch(0),
@@ -118,20 +118,21 @@ impl DefinitionService {
             attempted_at: self.clock.wall_now(),
             message,
         };
-        let screening = Screening { journey: None, destination, contact: ContactIntent::TRANSACTIONAL, profile: None };
+        let screening =
+            ScreeningInput { journey: None, destination, contact: ContactIntent::TRANSACTIONAL, profile: None };
         let courier = self.courier.clone();
         let route = DeliveryRoute::urgent(channel, known.map(|known| known.providers).unwrap_or_default());
         // What has begun ends, also if nobody waits for it any more.
         let attempt = tokio::spawn(async move {
-            let Some(mut admission) = courier.admit(route.clone(), 1, BRIEFLY).await.pop() else {
-                return Ok(courier.obstacle(&route).into());
+            let Some(mut admission) = courier.admit(route.clone(), 1, SHORT_ADMISSION_WAIT).await.pop() else {
+                return Ok(courier.blocker(&route).into());
             };
             admission.pace().await;
             admission.attempt(delivery, screening).await
         });
-        let attempted = attempt.await.map_err(AskError::internal)?;
-        let outcome =
-            attempted.map_or_else(|suppressed| Outcome::OptedOut { reason: suppressed.detail }, |it| it.outcome);
+        let attempted = attempt.await.map_err(QueryError::internal)?;
+        let outcome = attempted
+            .map_or_else(|suppressed| ProviderOutcome::OptedOut { reason: suppressed.detail }, |it| it.outcome);
         Ok(pb::SendTestResponse { outcome: outcome.name().to_owned(), answer: answer(outcome) })
     }
 }
@@ -145,15 +146,21 @@ fn has_holes(template: &str, hole: &pb::Hole, count: usize) -> RequestError {
 }
 
 /// A preview as a message to that address.
-fn rendered(preview: pb::TemplatePreview, to: String) -> Result<Rendered, RequestError> {
+fn rendered(preview: pb::TemplatePreview, to: String) -> Result<RenderedMessage, RequestError> {
     let pb::TemplatePreview { from, reply_to, subject, text, html, held, is_mail, vars, extras, .. } = preview;
     let stated = |text: String| Some(text).filter(|text| !text.is_empty());
     let data = parse_fields("vars", vars)?;
     if !is_mail {
         let held = held.map(held_template::from_pb);
-        return Ok(Rendered::Note(Note { to, title: stated(subject), body: text, data, held }));
+        return Ok(RenderedMessage::Note(ShortMessage {
+            to,
+            title: stated(subject),
+            body: text,
+            data,
+            hosted_template: held,
+        }));
     }
-    Ok(Rendered::Email(Email {
+    Ok(RenderedMessage::Email(EmailMessage {
         from: stated(from),
         reply_to: stated(reply_to),
         to: mailbox(&to).map_err(|message| invalid_field("to", message))?,
@@ -166,10 +173,10 @@ fn rendered(preview: pb::TemplatePreview, to: String) -> Result<Rendered, Reques
 }
 
 /// What the provider said.
-fn answer(outcome: Outcome) -> String {
+fn answer(outcome: ProviderOutcome) -> String {
     match outcome {
-        Outcome::Accepted { provider_message_id } => provider_message_id.unwrap_or_default(),
-        Outcome::Answered { status, .. } => status.to_string(),
+        ProviderOutcome::Accepted { provider_message_id } => provider_message_id.unwrap_or_default(),
+        ProviderOutcome::Responded { status, .. } => status.to_string(),
         outcome => outcome.reason().to_owned(),
     }
 }

@@ -9,7 +9,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::text_id::EventName;
 use baton_model::value::EncodedFields;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_storage::records::event_names;
 use baton_worker::customers::LocalCustomers;
 use futures::future::try_join_all;
@@ -60,7 +60,7 @@ impl NameCounter {
     }
 
     /// The counts in memory and in the shards that this node leads.
-    pub(crate) async fn local(&self, customers: &LocalCustomers) -> Result<EventNames, AskError> {
+    pub(crate) async fn local(&self, customers: &LocalCustomers) -> Result<EventNames, QueryError> {
         let _reading = self.storing.read().await;
         let led = customers.led();
         let mut names = self.pending().names.clone();

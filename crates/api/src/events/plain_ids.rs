@@ -7,8 +7,8 @@ use baton_model::format::DataFormat;
 use baton_model::identity::VISITOR_PREFIX;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::{AskError, ClusterError};
-use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::errors::{ClusterError, QueryError};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_ports::routing::RETRY_WITHOUT_LEADER;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
@@ -35,13 +35,13 @@ impl LocalEvents {
         &self,
         served: &ServedShard,
         visitors: BTreeSet<CustomerId>,
-    ) -> BTreeMap<CustomerId, EventAnswer> {
+    ) -> BTreeMap<CustomerId, EventOutcome> {
         if visitors.is_empty() || !self.may_have_plain_ids() {
             return BTreeMap::new();
         }
         let inherit = |visitor: CustomerId| {
             async move {
-                let retry = EventAnswer::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
+                let retry = EventOutcome::Retry { reason: RetryReason::NoLeader, after: RETRY_WITHOUT_LEADER };
                 let refusal = self.inherit(served, &visitor).await.unwrap_or(Some(retry))?;
                 Some((visitor, refusal))
             }
@@ -73,7 +73,7 @@ impl LocalEvents {
             && (!topology.merge.was_never_off || topology.restoration.is_some())
     }
 
-    async fn inherit(&self, served: &ServedShard, visitor: &CustomerId) -> Result<Option<EventAnswer>, RpcError> {
+    async fn inherit(&self, served: &ServedShard, visitor: &CustomerId) -> Result<Option<EventOutcome>, RpcError> {
         let Some(Ok(plain)) = visitor.as_str().strip_prefix(VISITOR_PREFIX).map(CustomerId::new) else {
             return Ok(None);
         };
@@ -89,9 +89,10 @@ impl LocalEvents {
             .serve_on_customer_leader(plain, request, here, method!(PeerServiceClient::merge))
             .await;
         let reply = reply.map_err(|status| PeerError::Remote(Box::new(status)))?;
-        let MergeReply::OptOuts(kept) = MergeReply::decode(&reply.get_ref().reply).map_err(AskError::internal)? else {
+        let MergeReply::OptOuts(kept) = MergeReply::decode(&reply.get_ref().reply).map_err(QueryError::internal)?
+        else {
             let detail = "the visitor was erased before merging was turned on: stop sending their events, or allow the id without its prefix";
-            return Ok(Some(EventAnswer::Rejected {
+            return Ok(Some(EventOutcome::Rejected {
                 reason: Reason::new(ReasonCode::Erased, detail),
                 field: Some("customer_id".to_owned()),
             }));
@@ -103,7 +104,7 @@ impl LocalEvents {
         if events.is_empty() {
             return Ok(None);
         }
-        let answers = served.handle.ingest(events, WhenParked::Store).await;
-        Ok(answers.into_iter().find(|answer| matches!(answer, EventAnswer::Retry { .. } | EventAnswer::Unknown)))
+        let answers = served.handle.ingest(events, ParkedEventPolicy::Store).await;
+        Ok(answers.into_iter().find(|answer| matches!(answer, EventOutcome::Retry { .. } | EventOutcome::Unknown)))
     }
 }

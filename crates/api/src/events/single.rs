@@ -5,8 +5,8 @@ use baton_model::permission::{Preference, PreferenceStatement};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{EncodedFields, Fields, Value};
-use baton_ports::errors::AskError;
-use baton_ports::events::{EventAnswer, Events, IngestEvent, WhenParked};
+use baton_ports::errors::QueryError;
+use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventPolicy};
 
 use super::LocalEvents;
 
@@ -16,36 +16,38 @@ impl LocalEvents {
         &self,
         customer: &CustomerId,
         event: Event,
-        parked: WhenParked,
-    ) -> Result<bool, AskError> {
+        parked: ParkedEventPolicy,
+    ) -> Result<bool, QueryError> {
         match self.ingest(vec![IngestEvent { customer: customer.clone(), event }], parked).await.pop() {
-            Some(EventAnswer::Accepted(_)) => Ok(false),
-            Some(EventAnswer::Duplicate) => Ok(true),
+            Some(EventOutcome::Accepted(_)) => Ok(false),
+            Some(EventOutcome::Duplicate) => Ok(true),
             answer => Err(self.not_accepted(answer, customer)),
         }
     }
 
-    fn not_accepted(&self, answer: Option<EventAnswer>, customer: &CustomerId) -> AskError {
-        let invalid = |field, message: &str| AskError::Invalid { field, message: message.to_owned() };
+    fn not_accepted(&self, answer: Option<EventOutcome>, customer: &CustomerId) -> QueryError {
+        let invalid = |field, message: &str| QueryError::Invalid { field, message: message.to_owned() };
         match answer {
-            Some(EventAnswer::Retry { reason, after }) => {
+            Some(EventOutcome::Retry { reason, after }) => {
                 let shard = self.customers.shard_of(customer);
-                AskError::Unavailable { shard, reason: reason.as_str().to_owned(), after }
+                QueryError::Unavailable { shard, reason: reason.as_str().to_owned(), after }
             }
-            Some(EventAnswer::Rejected { reason, field }) => match reason.code {
+            Some(EventOutcome::Rejected { reason, field }) => match reason.code {
                 // Somebody else may be using that browser, and their traits must not replace the customer's.
                 ReasonCode::Merged if customer.is_visitor() => {
                     invalid("customer_id", "the visitor has signed in: use the customer's own id")
                 }
-                ReasonCode::Merged => reason.detail.parse().map_or(AskError::Merging, |into| AskError::Merged { into }),
-                ReasonCode::Internal => AskError::internal(reason),
+                ReasonCode::Merged => {
+                    reason.detail.parse().map_or(QueryError::Merging, |into| QueryError::Merged { into })
+                }
+                ReasonCode::Internal => QueryError::internal(reason),
                 // The shard does not have this node's newest documents yet.
                 _ if field.as_deref() == Some("properties.journey") => {
-                    AskError::unavailable(self.customers.shard_of(customer), "a publish is in progress")
+                    QueryError::unavailable(self.customers.shard_of(customer), "a publish is in progress")
                 }
                 _ => invalid(field_of(&field.unwrap_or_default()), &reason.to_string()),
             },
-            _ => AskError::Unknown,
+            _ => QueryError::Unknown,
         }
     }
 }

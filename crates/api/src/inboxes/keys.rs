@@ -13,7 +13,7 @@ use baton_model::format::DataFormat;
 use baton_model::text_id::CustomerId;
 use baton_model::time::from_millis;
 use baton_ports::clock::Clock;
-use baton_ports::errors::{AskError, InboxKeyError};
+use baton_ports::errors::{InboxKeyError, QueryError};
 use jiff::Timestamp;
 
 /// What keys without an issuer are sealed as.
@@ -50,8 +50,9 @@ impl InboxKeys {
         customer: &CustomerId,
         lifetime: Duration,
         issuer: Option<&str>,
-    ) -> Result<(String, Timestamp), AskError> {
-        let not_yet = || AskError::NotYet { reason: "the cluster has no signing key yet: try again".to_owned() };
+    ) -> Result<(String, Timestamp), QueryError> {
+        let not_yet =
+            || QueryError::FailedPrecondition { reason: "the cluster has no signing key yet: try again".to_owned() };
         let end = self.clock.wall_now().saturating_add(lifetime).unwrap_or(Timestamp::MAX);
         let (kind, issuer) =
             match issuer.filter(|_| self.links.system.check_format(DataFormat::ISSUED_INBOX_KEYS).is_ok()) {
@@ -82,7 +83,7 @@ impl InboxKeys {
         let has_links = match issuer.map(|secret| self.guard.admit_issuer(secret)) {
             None => true,
             Some(Ok(issuer)) => matches!(issuer, Principal::Key(key) if key.has_role(Role::Ingest)),
-            Some(Err(AccessError::StaleKeyring)) => return Err(InboxKeyError::OutOfTouch),
+            Some(Err(AccessError::StaleKeyring)) => return Err(InboxKeyError::StaleKeyList),
             Some(Err(_)) => return Err(InboxKeyError::Revoked),
         };
         let mut texts = str::from_utf8(customer).map_err(|_| InboxKeyError::Unknown)?.split('\0');

@@ -1,7 +1,7 @@
 //! How much of each journey's budget is used.
 
 use baton_model::reason::ReasonCode;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_storage::records::budgets::drawn_amount;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -10,7 +10,7 @@ use super::InsightService;
 
 impl InsightService {
     /// As this node's replica of the system group has them. `rows` are the statistics of all journeys.
-    pub(crate) async fn budgets(&self, rows: &[pb::Figures]) -> Result<Vec<pb::BudgetUse>, AskError> {
+    pub(crate) async fn budgets(&self, rows: &[pb::Figures]) -> Result<Vec<pb::BudgetUse>, QueryError> {
         let library = self.0.definitions.newest();
         let calendar = self.0.customers.calendar();
         let mut all = Vec::new();
@@ -30,7 +30,7 @@ impl InsightService {
                     .system
                     .read(move |records| drawn_amount(records, &account))
                     .await
-                    .map_err(AskError::internal)?
+                    .map_err(QueryError::internal)?
                     .amount(),
             });
         }

@@ -15,7 +15,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::ShardId;
 use baton_model::slots::SlotTable;
 use baton_model::text_id::{CustomerId, JourneyId, SegmentId, StepId};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
@@ -160,9 +160,9 @@ impl JourneyService {
         after: Option<CustomerId>,
         world: World,
         segment: SegmentId,
-    ) -> Result<AudiencePage, AskError> {
+    ) -> Result<AudiencePage, QueryError> {
         let query = SegmentQuery::new(world.library.current(), &segment)
-            .ok_or_else(|| AskError::NotFound { what: "segment", id: segment.to_string() })?;
+            .ok_or_else(|| QueryError::NotFound { what: "segment", id: segment.to_string() })?;
         let detail = if query.reads_events() { ScanDetail::History } else { ScanDetail::State };
         let clock = Arc::clone(&self.clock);
         let walk = move |records: &dyn Records| {
@@ -187,7 +187,7 @@ impl JourneyService {
 }
 
 /// The journey, if it sends that message.
-fn find_journey(world: &World, id: &JourneyId, step: Option<&StepId>) -> Result<Arc<Journey>, AskError> {
+fn find_journey(world: &World, id: &JourneyId, step: Option<&StepId>) -> Result<Arc<Journey>, QueryError> {
     let journey = world.library.current().journeys.get(id).ok_or_else(|| no_journey(&world.library, id))?;
     let known: Vec<_> = journey.messages().map(|(id, _)| id.as_str()).collect();
     let message = match step {
@@ -197,7 +197,7 @@ fn find_journey(world: &World, id: &JourneyId, step: Option<&StepId>) -> Result<
         }
         _ => return Ok(Arc::clone(journey)),
     };
-    Err(AskError::Invalid { field: "step", message })
+    Err(QueryError::Invalid { field: "step", message })
 }
 
 fn response([sent, held, not_sent, kept_out, mut missing_values, charges]: Totals) -> pb::Audience {

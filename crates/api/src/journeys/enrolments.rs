@@ -6,7 +6,7 @@ use baton_model::decision::JourneyCounts;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::send::SendState;
 use baton_model::text_id::{JourneyId, StepId};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
@@ -106,7 +106,7 @@ impl JourneyService {
     }
 
     /// Reads the shard's gauges, or else its customers.
-    async fn gauges(&self, served: &ServedShard, only: Option<JourneyId>) -> Result<Gauges, AskError> {
+    async fn gauges(&self, served: &ServedShard, only: Option<JourneyId>) -> Result<Gauges, QueryError> {
         let library = self.definitions.newest();
         let wanted = only.clone();
         if let Some(counted) = served.read(move |records| from_gauges(records, wanted.as_ref())).await? {

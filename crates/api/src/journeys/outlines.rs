@@ -10,7 +10,7 @@ use baton_journey::step::{Step, StepKind};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::text_id::JourneyId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::request::{check_workspace, parse_optional_id};
 use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
@@ -48,7 +48,7 @@ impl JourneyService {
             };
             Ok(journeys.map(|journeys| pb::ListJourneysResponse { journeys, definitions_version: newest.version.0 }))
         });
-        Ok(outlines.await.map_err(AskError::internal)??)
+        Ok(outlines.await.map_err(QueryError::internal)??)
     }
 
     /// A journey at a version, with the version that last changed it. Without a version it is the newest form, even of a deleted journey.
@@ -56,11 +56,11 @@ impl JourneyService {
         &self,
         id: JourneyId,
         version: Option<DefinitionsVersion>,
-    ) -> Result<(DefinitionsVersion, Arc<Journey>), AskError> {
+    ) -> Result<(DefinitionsVersion, Arc<Journey>), QueryError> {
         self.definitions
             .run_blocking(move |library, _| Ok(journey_at(library, &id, version)))
             .await
-            .map_err(AskError::internal)?
+            .map_err(QueryError::internal)?
     }
 }
 
@@ -68,14 +68,14 @@ fn journey_at(
     library: &Library,
     id: &JourneyId,
     version: Option<DefinitionsVersion>,
-) -> Result<(DefinitionsVersion, Arc<Journey>), AskError> {
+) -> Result<(DefinitionsVersion, Arc<Journey>), QueryError> {
     let mut definitions = definitions_at(library, version)?;
     while let Some(deleted) = definitions.deletions.deleted.get(id) {
         definitions = definitions_at(library, Some(DefinitionsVersion(deleted.0 - 1)))?;
     }
     match definitions.journeys.get(id) {
         Some(journey) => Ok((library.since(id, definitions.version), Arc::clone(journey))),
-        None if library.current().knows(id) => Err(AskError::Invalid {
+        None if library.current().knows(id) => Err(QueryError::Invalid {
             field: "version",
             message: format!("`{id}` was published after version {}", definitions.version),
         }),
@@ -83,12 +83,12 @@ fn journey_at(
     }
 }
 
-fn definitions_at(library: &Library, version: Option<DefinitionsVersion>) -> Result<&Arc<Definitions>, AskError> {
+fn definitions_at(library: &Library, version: Option<DefinitionsVersion>) -> Result<&Arc<Definitions>, QueryError> {
     let Some(version) = version else { return Ok(library.current()) };
     library
         .load(version)
-        .map_err(AskError::internal)?
-        .ok_or_else(|| AskError::NotFound { what: "version", id: version.to_string() })
+        .map_err(QueryError::internal)?
+        .ok_or_else(|| QueryError::NotFound { what: "version", id: version.to_string() })
 }
 
 /// A journey without its steps and versions.

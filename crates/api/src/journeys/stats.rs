@@ -10,7 +10,7 @@ use baton_jobs::results::{experiments, verdicts};
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{ChannelId, JourneyId, SegmentId, StepId};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
@@ -128,7 +128,7 @@ impl JourneyService {
             Ok(all)
         });
         Ok(pb::StatsResponse {
-            experiments: experiments.await.map_err(AskError::internal)?,
+            experiments: experiments.await.map_err(QueryError::internal)?,
             rows: table.0.into_iter().map(|(group, sums)| rows::to_pb(group, sums, &calendar)).collect(),
             customers: customers.try_into().unwrap_or(0),
             parked: parked.try_into().unwrap_or(0),

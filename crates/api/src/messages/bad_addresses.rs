@@ -14,8 +14,8 @@ use baton_model::suppression::{
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, TopicId};
 use baton_model::value::Fields;
-use baton_ports::errors::AskError;
-use baton_ports::events::WhenParked;
+use baton_ports::errors::QueryError;
+use baton_ports::events::ParkedEventPolicy;
 use baton_ports::record_store::Records;
 use baton_storage::records::{erasures, has_customer, inputs};
 
@@ -33,7 +33,7 @@ impl MessageService {
         profile: &Profile,
         send: &OutboundMessage,
         report: &OutcomeReport,
-    ) -> Result<(), AskError> {
+    ) -> Result<(), QueryError> {
         // The page has told the list itself, and knows the scope better.
         if action(send.kind.topic.as_ref(), report.status).is_none()
             || [BY_LINK, BY_PAGE].contains(&report.detail.as_str())
@@ -43,7 +43,9 @@ impl MessageService {
         let id = send.kind.channel.clone();
         let version = send.kind.version;
         let channel = self.definitions.run_blocking(move |library, _| Ok(library.channel(&id, version).cloned())).await;
-        let Some(channel) = channel.map_err(AskError::internal)?.filter(|_| self.list.exists()) else { return Ok(()) };
+        let Some(channel) = channel.map_err(QueryError::internal)?.filter(|_| self.list.exists()) else {
+            return Ok(());
+        };
 
         let current =
             channel.address(profile).filter(|address| send.went_to.is_none_or(|it| it == AddressHash::new(address)));
@@ -76,7 +78,7 @@ impl MessageService {
         address: CanonicalAddress,
         send: &OutboundMessage,
         report: &OutcomeReport,
-    ) -> Result<(), AskError> {
+    ) -> Result<(), QueryError> {
         let Some(action) = action(send.kind.topic.as_ref(), report.status) else { return Ok(()) };
         let id = format!("message {}", send.id);
         let by = "report".to_owned();
@@ -85,13 +87,17 @@ impl MessageService {
             .list
             .write_statements(vec![SuppressionStatement { address, action, at: report.at, id, by, detail }])
             .await;
-        stated.map(drop).map_err(|error| AskError::unavailable(self.customers.shard_of(&report.customer), error))
+        stated.map(drop).map_err(|error| QueryError::unavailable(self.customers.shard_of(&report.customer), error))
     }
 
     /// Lists the addresses of a report whose message was erased with its customer. For any other customer, returns `missing`.
-    pub(super) async fn report_after_erasure(&self, report: &OutcomeReport, missing: AskError) -> Result<(), AskError> {
+    pub(super) async fn report_after_erasure(
+        &self,
+        report: &OutcomeReport,
+        missing: QueryError,
+    ) -> Result<(), QueryError> {
         let Some(action) = action(None, report.status).filter(|_| self.list.exists()) else { return Err(missing) };
-        let unavailable = |error| AskError::unavailable(self.customers.shard_of(&report.customer), error);
+        let unavailable = |error| QueryError::unavailable(self.customers.shard_of(&report.customer), error);
         let id = self.list.hasher().map_err(unavailable)?.erasure_id(&report.customer);
         let customer = report.customer.clone();
         let read =
@@ -105,8 +111,8 @@ impl MessageService {
             let all = Preference::Subscription(ChannelKind::Email.all_topics(), Subscription::Unsubscribed);
             let opt_out =
                 StatedFact::new(all, report.at.unwrap_or_else(|| self.clock.now()), format!("message {}", report.send));
-            match self.events.ingest_one(&report.customer, opt_out_event(&opt_out), WhenParked::Store).await {
-                Ok(_) | Err(AskError::Invalid { .. }) => {}
+            match self.events.ingest_one(&report.customer, opt_out_event(&opt_out), ParkedEventPolicy::Store).await {
+                Ok(_) | Err(QueryError::Invalid { .. }) => {}
                 Err(error) => return Err(error),
             }
         }
@@ -150,7 +156,7 @@ impl MessageService {
         customer: &CustomerId,
         channel: Channel,
         went_to: AddressHash,
-    ) -> Result<Option<String>, AskError> {
+    ) -> Result<Option<String>, QueryError> {
         let id = customer.clone();
         let is_it = move |traits: Fields| {
             let profile = Profile { traits, ..Profile::default() };

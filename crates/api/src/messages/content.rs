@@ -12,9 +12,9 @@ use baton_model::send::SendState;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use baton_ports::channel::{Email, Note, RenderRequest, Rendered, Request};
-use baton_ports::errors::AskError;
-use baton_ports::items::Items;
+use baton_ports::channel::{EmailMessage, RenderRequest, RenderedMessage, ServiceRequest, ShortMessage};
+use baton_ports::errors::QueryError;
+use baton_ports::items::ItemResolver;
 use baton_storage::records::render_inputs;
 use baton_wire::fields::{exact_text, to_pb as fields_to_pb};
 use baton_wire::instant;
@@ -31,7 +31,7 @@ pub(super) const FIELD: &str = "message_id";
 
 impl MessageService {
     /// What the message said; of one that waits, what it would say now if nobody knows what was said when it was last tried.
-    pub(super) async fn content(&self, customer: &CustomerId, send: SendId) -> Result<pb::MessageContent, AskError> {
+    pub(super) async fn content(&self, customer: &CustomerId, send: SendId) -> Result<pb::MessageContent, QueryError> {
         let mut known = self.customers.customer(customer).await?;
         let record = known.sections().ledger.get(send);
         let is_attempted = match &record {
@@ -49,7 +49,7 @@ impl MessageService {
         }
         let since = self.clock.now().saturating_sub(self.customers.settings().history_retention);
         let is_recent = record.as_ref().is_some_and(|record| since.is_ok_and(|since| record.decided_at >= since));
-        let invalid = |message: String| AskError::Invalid { field: FIELD, message };
+        let invalid = |message: String| QueryError::Invalid { field: FIELD, message };
         let not_attempted = |state: SendState| {
             invalid(format!("the message is in state {}, and delivery was never attempted", state.name()))
         };
@@ -88,13 +88,13 @@ impl MessageService {
         &self,
         customer: &CustomerId,
         send: SendId,
-    ) -> Result<Option<RenderInputs>, AskError> {
+    ) -> Result<Option<RenderInputs>, QueryError> {
         let id = customer.clone();
         self.customers.read(customer, move |records| render_inputs(records, &id, send)).await
     }
 
     /// The permit of the attempt that counts.
-    async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<ReplayedPermit, AskError> {
+    async fn permit_then(&self, customer: &mut Customer, send: SendId) -> Result<ReplayedPermit, QueryError> {
         let id = customer.id().clone();
         let mut recorded = recorded(&self.customers, &id).await?;
         let versions = self.definitions.newest();
@@ -105,14 +105,14 @@ impl MessageService {
         let settings = DecisionSettings { format: settings.format.min(DataFormat::RENDER_INPUTS), ..settings };
         let live = move || replay_permit(recorded, send, versions, cluster, &settings);
         let permit = blocking(live).await?;
-        permit.map_err(|_| AskError::Invalid {
+        permit.map_err(|_| QueryError::Invalid {
             field: FIELD,
             message: "cannot show this message: the customer's history is too long to replay".to_owned(),
         })
     }
 
     /// What it would say now.
-    async fn outlook(&self, mut customer: Customer, send: SendId) -> Result<pb::MessageContent, AskError> {
+    async fn outlook(&self, mut customer: Customer, send: SendId) -> Result<pb::MessageContent, QueryError> {
         let world = self.customers.world();
         let look = move || {
             let permitted = customer.preview_permit(send, &world.environment());
@@ -132,17 +132,17 @@ impl MessageService {
         mut permitted: DeliveryPermit,
         kind: Option<ChannelKind>,
         attempted_at: Option<Timestamp>,
-    ) -> Result<pb::MessageContent, AskError> {
+    ) -> Result<pb::MessageContent, QueryError> {
         if permitted.lacks_items {
-            let items = self.items.of(permitted.version, &permitted.template, &permitted.vars).await;
+            let items = self.items.resolve(permitted.version, &permitted.template, &permitted.vars).await;
             permitted
                 .vars
-                .extend(items.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?);
+                .extend(items.map_err(|error| QueryError::Invalid { field: FIELD, message: error.to_string() })?);
         }
         let sender = self.providers.sender(&permitted.channel, &permitted.providers);
         let contact = ContactIntent { category: permitted.category, purpose: None, topic: permitted.topic.clone() };
         let mut message = if let Some(HttpCall { method, url, headers, body }) = permitted.call {
-            Rendered::Request(Request { method, url, headers, body })
+            RenderedMessage::Request(ServiceRequest { method, url, headers, body })
         } else {
             // The real links would let a reader change the customer's subscriptions, or answer for them.
             let unsubscribe = permitted.topic.as_ref().and_then(|_| self.links.of_a_test());
@@ -153,20 +153,24 @@ impl MessageService {
                 })
             };
             let rendered = self.definitions.templates().render(&request);
-            rendered.map_err(|error| AskError::Invalid { field: FIELD, message: error.to_string() })?
+            rendered.map_err(|error| QueryError::Invalid { field: FIELD, message: error.to_string() })?
         };
-        if let Rendered::Email(email) = &mut message {
+        if let RenderedMessage::Email(email) = &mut message {
             let library = self.definitions.newest();
             let at = attempted_at.unwrap_or_else(|| self.clock.now());
             for copies in [&mut email.extras.cc, &mut email.extras.bcc] {
                 let permitted =
                     self.list.permitted_copies(std::mem::take(copies), &contact, at, &library.current().taxonomy).await;
-                *copies = permitted.map_err(|error| AskError::unavailable(self.customers.shard_of(customer), error))?;
+                *copies =
+                    permitted.map_err(|error| QueryError::unavailable(self.customers.shard_of(customer), error))?;
             }
         }
         let from = match &message {
-            Rendered::Email(email) => email.from.clone().or(sender),
-            Rendered::Note(_) | Rendered::Request(_) | Rendered::List(_) | Rendered::Feed(_) => None,
+            RenderedMessage::Email(email) => email.from.clone().or(sender),
+            RenderedMessage::Note(_)
+            | RenderedMessage::Request(_)
+            | RenderedMessage::List(_)
+            | RenderedMessage::Feed(_) => None,
         };
         Ok(to_pb(message, from, attempted_at))
     }
@@ -177,11 +181,11 @@ fn channel_kind(documents: &Definitions, permitted: &DeliveryPermit) -> Option<C
 }
 
 /// `from` is the mailbox of a mail. Without `attempted_at` the message waits, and this is what it would say now.
-fn to_pb(message: Rendered, from: Option<String>, attempted_at: Option<Timestamp>) -> pb::MessageContent {
+fn to_pb(message: RenderedMessage, from: Option<String>, attempted_at: Option<Timestamp>) -> pb::MessageContent {
     let attempt_time = attempted_at.map(instant::to_pb);
     let whole = pb::MessageContent { from: from.unwrap_or_default(), attempt_time, ..Default::default() };
     match message {
-        Rendered::Email(Email { reply_to, to, subject, text, html, extras, .. }) => pb::MessageContent {
+        RenderedMessage::Email(EmailMessage { reply_to, to, subject, text, html, extras, .. }) => pb::MessageContent {
             extras: email_extras::to_pb(*extras),
             reply_to: reply_to.unwrap_or_default(),
             to,
@@ -190,14 +194,14 @@ fn to_pb(message: Rendered, from: Option<String>, attempted_at: Option<Timestamp
             html: html.unwrap_or_default(),
             ..whole
         },
-        Rendered::Note(Note { to, title, body, data, held }) => {
+        RenderedMessage::Note(ShortMessage { to, title, body, data, hosted_template: held }) => {
             let subject = title.unwrap_or_default();
             let held = held.map(held_template::to_pb);
             with_data(&data, pb::MessageContent { to, subject, text: body, held, ..whole })
         }
-        Rendered::List(_) | Rendered::Feed(_) => whole,
+        RenderedMessage::List(_) | RenderedMessage::Feed(_) => whole,
         // Its headers are for the service alone: there may be a login among them.
-        Rendered::Request(Request { method, url, body, .. }) => {
+        RenderedMessage::Request(ServiceRequest { method, url, body, .. }) => {
             with_data(&body, pb::MessageContent { to: format!("{method} {url}"), ..whole })
         }
     }
@@ -216,7 +220,7 @@ mod tests {
     use super::*;
 
     /// Checks what is told of `message`, as JSON.
-    fn check(message: Rendered, expected: &str) {
+    fn check(message: RenderedMessage, expected: &str) {
         let content = to_pb(message, None, None);
         assert_eq!(from_pb(&content).to_string(), expected);
     }
@@ -224,15 +228,24 @@ mod tests {
     #[test]
     fn each_kind_of_message_says_where_it_goes_and_what_it_says() {
         let data = Fields::from_iter([("cart".to_owned(), Value::from(820_982_911_946_154_508_i64))]);
-        let note = Note { to: "+43 1".to_owned(), title: None, body: "Hi".to_owned(), data: data.clone(), held: None };
+        let note = ShortMessage {
+            to: "+43 1".to_owned(),
+            title: None,
+            body: "Hi".to_owned(),
+            data: data.clone(),
+            hosted_template: None,
+        };
         let login = ("authorization".to_owned(), "Bearer hunter2".to_owned());
-        let call = Request {
+        let call = ServiceRequest {
             method: "POST".to_owned(),
             url: "https://crm.example/ada".to_owned(),
             headers: [login].into(),
             body: data,
         };
-        check(Rendered::Note(note), r#"{"data":{"cart":820982911946154508},"text":"Hi","to":"+43 1"}"#);
-        check(Rendered::Request(call), r#"{"data":{"cart":820982911946154508},"to":"POST https://crm.example/ada"}"#);
+        check(RenderedMessage::Note(note), r#"{"data":{"cart":820982911946154508},"text":"Hi","to":"+43 1"}"#);
+        check(
+            RenderedMessage::Request(call),
+            r#"{"data":{"cart":820982911946154508},"to":"POST https://crm.example/ada"}"#,
+        );
     }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::method;
@@ -52,7 +52,7 @@ impl MessageService {
     pub(crate) async fn find_reachable(
         &self,
         request: &pb::FindMessagesRequest,
-    ) -> (pb::FindMessagesResponse, Result<(), AskError>) {
+    ) -> (pb::FindMessagesResponse, Result<(), QueryError>) {
         let here = async { Ok(self.find_here(request).await) };
         let parts = self
             .forwarder

@@ -8,7 +8,7 @@ use baton_model::ids::{SendId, ShardId};
 use baton_model::send::{MessageStatus, OutboundMessage as SendRecord, SendState};
 use baton_model::slots::SlotTable;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CALL_TIMEOUT_MAX;
 use baton_rpc::request::{RequestError, check_workspace, invalid_field, parse_optional_id};
@@ -76,7 +76,7 @@ impl SendView {
 
 impl MessageService {
     /// One send of a customer, if there is one.
-    pub(super) async fn send_view(&self, customer: &CustomerId, send: SendId) -> Result<Option<SendView>, AskError> {
+    pub(super) async fn send_view(&self, customer: &CustomerId, send: SendId) -> Result<Option<SendView>, QueryError> {
         let shard = self.customers.shard_of(customer);
         let id = customer.clone();
         let read = move |records: &dyn Records| {
@@ -118,7 +118,7 @@ impl MessageService {
         Ok(pb::ListMessagesResponse { messages: sends.iter().map(SendView::to_pb).collect(), next_page_token })
     }
 
-    async fn stored_messages(&self, filter: MessageFilter) -> Result<MessagePage, AskError> {
+    async fn stored_messages(&self, filter: MessageFilter) -> Result<MessagePage, QueryError> {
         let Some(customer) = &filter.customer else {
             return Ok(cut(self.sends_of_all(&filter).await?, filter.limit, place_by_id));
         };
@@ -137,7 +137,7 @@ impl MessageService {
         customer: &CustomerId,
         filter: &MessageFilter,
         by_time: bool,
-    ) -> Result<Vec<SendView>, AskError> {
+    ) -> Result<Vec<SendView>, QueryError> {
         let shard = self.customers.shard_of(customer);
         let id = customer.clone();
         let filter = filter.clone();
@@ -161,7 +161,7 @@ impl MessageService {
     }
 
     /// Walks the shards that this node leads until one more than a page is found.
-    async fn sends_of_all(&self, filter: &MessageFilter) -> Result<Vec<SendView>, AskError> {
+    async fn sends_of_all(&self, filter: &MessageFilter) -> Result<Vec<SendView>, QueryError> {
         let after = match &filter.after {
             Some(MessagePlace::ById(shard, customer, send)) => Some((*shard, customer.clone(), *send)),
             Some(MessagePlace::ByTime(..)) | None => None,

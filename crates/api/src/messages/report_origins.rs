@@ -7,7 +7,7 @@ use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::taxonomy::ChannelKind;
 use baton_model::tracking::MACHINE_MARKS;
 use baton_model::value::Fields;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_storage::records::inputs;
 
 use super::MessageService;
@@ -22,14 +22,14 @@ impl MessageService {
         &self,
         report: OutcomeReport,
         send: &OutboundMessage,
-    ) -> Result<Option<OutcomeReport>, AskError> {
+    ) -> Result<Option<OutcomeReport>, QueryError> {
         let named = &report.origin.recipients;
         let suppresses = matches!(report.status, MessageStatus::Bounced | MessageStatus::Complained);
         if (named.is_empty() && !suppresses) || (send.kind.is_to_customer() && !self.may_have_copies(send).await?) {
             return Ok(Some(report));
         }
         let content = match self.content(&report.customer, send.id).await {
-            Err(AskError::Invalid { .. }) => None,
+            Err(QueryError::Invalid { .. }) => None,
             content => Some(content?),
         };
         if named.is_empty() {
@@ -62,13 +62,13 @@ impl MessageService {
         Ok(is_own.then_some(report))
     }
 
-    async fn may_have_copies(&self, send: &OutboundMessage) -> Result<bool, AskError> {
+    async fn may_have_copies(&self, send: &OutboundMessage) -> Result<bool, QueryError> {
         let kind = send.kind.clone();
         let found = self.definitions.run_blocking(move |library, _| {
             let template = library.version(kind.version).and_then(|set| set.templates.get(&kind.template));
             Ok(template.is_some_and(|it| !it.texts.email.cc.is_empty() || !it.texts.email.bcc.is_empty()))
         });
-        found.await.map_err(AskError::internal)
+        found.await.map_err(QueryError::internal)
     }
 
     /// Marks an open or click by a machine. If its channel ignores those, it only proves the delivery. `None` if that is already recorded.
@@ -76,7 +76,7 @@ impl MessageService {
         &self,
         mut report: OutcomeReport,
         send: &OutboundMessage,
-    ) -> Result<Option<OutcomeReport>, AskError> {
+    ) -> Result<Option<OutcomeReport>, QueryError> {
         let at = report.at.unwrap_or_else(|| self.clock.now());
         let mut is_machine =
             report.origin.looks_automatic(at.duration_since(send.counted_at().unwrap_or(send.decided_at)));

@@ -9,7 +9,7 @@ use baton_model::profile::{Profile, Subscription};
 use baton_model::send::{MessageStatus, SendState};
 use baton_model::text_id::CustomerId;
 use baton_model::tracking::{ReportOrigin, link_name};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::request::{self, RequestError, invalid_field};
 use baton_wire::message;
 use baton_wire::pb::v1 as pb;
@@ -50,12 +50,12 @@ impl OutcomeReport {
 
 impl MessageService {
     /// Takes a report about a send that was attempted. The same report twice changes nothing.
-    pub(super) async fn report(&self, report: OutcomeReport) -> Result<(), AskError> {
+    pub(super) async fn report(&self, report: OutcomeReport) -> Result<(), QueryError> {
         if matches!(report.status, MessageStatus::Undelivered | MessageStatus::Unsubscribed) {
             self.system.check_format(DataFormat::PROVIDER_OUTCOMES)?;
         }
         let known = match self.customers.customer(&report.customer).await {
-            Err(missing @ AskError::NotFound { .. }) => return self.report_after_erasure(&report, missing).await,
+            Err(missing @ QueryError::NotFound { .. }) => return self.report_after_erasure(&report, missing).await,
             known => known?,
         };
         let Some(record) = known.sections().ledger.get(report.send) else {

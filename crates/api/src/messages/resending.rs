@@ -6,7 +6,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::SendId;
 use baton_model::send::{OutboundMessage as SendRecord, SendState};
 use baton_model::text_id::{CustomerId, Owner};
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::request::{invalid_field, validate_reason};
 use baton_rpc::status::RpcError;
@@ -31,7 +31,7 @@ impl MessageService {
         send: SendId,
         retry: bool,
         by: Owner,
-    ) -> Result<pb::RetryMessageResponse, AskError> {
+    ) -> Result<pb::RetryMessageResponse, QueryError> {
         let known = self.customers.customer(&customer).await?;
         let Some(record) = known.sections().ledger.get(send) else {
             return Err(no_message(send));
@@ -46,7 +46,7 @@ impl MessageService {
                 "dead message can be dropped"
             };
             let message = format!("the message is in state {}; only a {allowed}", record.state.name());
-            return Err(AskError::Invalid { field: "message_id", message });
+            return Err(QueryError::Invalid { field: "message_id", message });
         }
         self.customers
             .done(customer, CustomerCommand::Redeliver { send, retry, by })
@@ -105,7 +105,7 @@ impl MessageService {
         known: Customer,
         failed: SendRecord,
         by: Owner,
-    ) -> Result<pb::RetryMessageResponse, AskError> {
+    ) -> Result<pb::RetryMessageResponse, QueryError> {
         self.system.check_format(DataFormat::FAILED_RETRIES)?;
         let customer = known.id().clone();
         let last = known.sections().ledger.last_retry(failed.id).unwrap_or(failed);
@@ -125,13 +125,13 @@ impl MessageService {
     }
 
     /// The send that a resend or a retry has made.
-    async fn new_send(&self, customer: &CustomerId, send: SendId) -> Result<pb::Message, AskError> {
+    async fn new_send(&self, customer: &CustomerId, send: SendId) -> Result<pb::Message, QueryError> {
         let view = self.send_view(customer, send).await?;
-        view.map(|view| view.to_pb()).ok_or_else(|| AskError::internal(format!("message {send} was not created")))
+        view.map(|view| view.to_pb()).ok_or_else(|| QueryError::internal(format!("message {send} was not created")))
     }
 
     /// What the enrolment carried when the message was rendered, for a resend or a retry; `None` if that is no longer known.
-    async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<EnrolmentData>, AskError> {
+    async fn carried_of(&self, customer: Customer, send: SendRecord) -> Result<Option<EnrolmentData>, QueryError> {
         let id = customer.id().clone();
         let sections = customer.sections();
         let is_retry = !matches!(send.state, SendState::Accepted { .. } | SendState::Unknown { .. });
@@ -163,18 +163,24 @@ impl MessageService {
         let templates = self.definitions.templates();
         if is_retry
             && whole.is_none()
-            && !RenderInputs::suffice_for_retry(&rendered.kind, &library, |version, id| templates.reads(version, id))
+            && !RenderInputs::suffice_for_retry(&rendered.kind, &library, |version, id| {
+                templates.variables_used(version, id)
+            })
         {
             let message = "cannot retry this message: its event has expired (cluster.history_days), and the current \
                            template or step reads event fields that the failed one did not. Send the event again \
                            instead";
-            return Err(AskError::Invalid { field: FIELD, message: message.to_owned() });
+            return Err(QueryError::Invalid { field: FIELD, message: message.to_owned() });
         }
         Ok(stored.carried(whole))
     }
 
     /// The same for a message that was sent below format 8.
-    async fn carried_by_replay(&self, customer: Customer, send: SendRecord) -> Result<Option<EnrolmentData>, AskError> {
+    async fn carried_by_replay(
+        &self,
+        customer: Customer,
+        send: SendRecord,
+    ) -> Result<Option<EnrolmentData>, QueryError> {
         let recorded = recorded(&self.customers, customer.id()).await?;
         let World { library, settings, cluster, .. } = self.customers.world();
         let found = blocking(move || {

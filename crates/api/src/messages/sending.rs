@@ -15,8 +15,8 @@ use baton_model::ids::EnrolmentId;
 use baton_model::send::{Category, OutboundMessage};
 use baton_model::text_id::{CorrelationKey, CustomerId, MessageId, TemplateId};
 use baton_model::value::Value;
-use baton_ports::errors::AskError;
-use baton_ports::events::WhenParked;
+use baton_ports::errors::QueryError;
+use baton_ports::events::ParkedEventPolicy;
 use baton_ports::record_store::Records;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
@@ -54,7 +54,7 @@ impl MessageService {
         let journey = journey_of(self.definitions.newest().current(), &request.template)?;
         let (key, event) = parse(request, &journey)?;
         let start = Start { customer: customer.clone(), journey, key, event: event.message_id.clone() };
-        let duplicate = self.events.ingest_one(&customer, event, WhenParked::Retry).await?;
+        let duplicate = self.events.ingest_one(&customer, event, ParkedEventPolicy::Retry).await?;
         let result = self.customers.read(&customer, move |records| start.result(records)).await?;
         Ok(pb::SendMessageResponse { duplicate, ..result })
     }
@@ -114,8 +114,8 @@ impl Start {
 }
 
 /// The one journey that allows the call for a template.
-fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>, AskError> {
-    let invalid = |message| AskError::Invalid { field: "template", message };
+fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>, QueryError> {
+    let invalid = |message| QueryError::Invalid { field: "template", message };
     let template = TemplateId::new(template).map_err(|error| invalid(error.to_string()))?;
     if !definitions.templates.contains_key(&template) {
         let known: Vec<_> = definitions.templates.keys().map(TemplateId::as_str).collect();

@@ -11,7 +11,7 @@ use baton_learning::classifier::{Example, Labelling, is_clearly_better, train};
 use baton_learning::fit::Quality;
 use baton_learning::{Fit, Table};
 use baton_model::email_reply::strip_quotations;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::request::{RequestError, invalid_field};
 use baton_rpc::status::RpcError;
 use baton_wire::pb::v1 as pb;
@@ -76,7 +76,7 @@ impl ModelService {
             .embeddings
             .embed(&texts, descriptions)
             .await
-            .map_err(|cause| AskError::NotYet { reason: cause.to_string() })?;
+            .map_err(|cause| QueryError::FailedPrecondition { reason: cause.to_string() })?;
         let cases: Vec<_> = sample.into_iter().zip(embeddings).collect();
         let classifier = Arc::clone(classifier);
         Ok(Some(

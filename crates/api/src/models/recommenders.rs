@@ -5,7 +5,7 @@ use baton_journey::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use baton_learning::recommender::LATEST_MAX;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use baton_ports::errors::{AskError, DefinitionsError};
+use baton_ports::errors::{DefinitionsError, QueryError};
 use baton_ports::items::ItemsError;
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
@@ -33,7 +33,7 @@ impl ModelService {
             None => Basis::Items(request.item_ids),
             Some(customer) => match self.publisher.customers.customer(&customer).await {
                 Ok(known) => Basis::Customer(recommender.basket(known.history(), self.publisher.clock.now()).items),
-                Err(AskError::NotFound { .. }) => Basis::Customer(Vec::new()),
+                Err(QueryError::NotFound { .. }) => Basis::Customer(Vec::new()),
                 Err(error) => return Err(error.into()),
             },
         };

@@ -14,7 +14,7 @@ use baton_model::source::{
 };
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_source::{Customers, Draft, Gap, ItemPlace, Left, Source, Unreadable, renew_opt_outs};
 use jiff::Timestamp;
 use ring::rand::{SystemRandom, generate};
@@ -174,25 +174,25 @@ impl Batch {
     }
 
     /// Takes the answers to [`Self::unsent`]. The error says what the remaining events wait for.
-    pub fn settle(&mut self, answers: Vec<EventAnswer>, warnings: &EventWarnings) -> Result<(), String> {
+    pub fn settle(&mut self, answers: Vec<EventOutcome>, warnings: &EventWarnings) -> Result<(), String> {
         let mut waits_for = None;
         for (addressed, answer) in std::mem::take(&mut self.events).into_iter().zip(answers) {
             match answer {
-                EventAnswer::Accepted(_) | EventAnswer::Duplicate => {
+                EventOutcome::Accepted(_) | EventOutcome::Duplicate => {
                     self.durable += 1;
                     self.warn(warnings, &addressed);
                 }
-                EventAnswer::Rejected { reason, field } => {
+                EventOutcome::Rejected { reason, field } => {
                     self.erased.extend((reason.code == ReasonCode::Erased).then_some(addressed.payload));
                     let field = field.map(|field| format!(".{field}")).unwrap_or_default();
                     let reason = format!("{}{field}: {}", addressed.origin, reason.detail);
                     self.set_aside(addressed.payload, addressed.place, reason);
                 }
-                EventAnswer::Retry { reason, .. } => {
+                EventOutcome::Retry { reason, .. } => {
                     waits_for.get_or_insert(reason.as_str());
                     self.events.push(addressed);
                 }
-                EventAnswer::Unknown => {
+                EventOutcome::Unknown => {
                     waits_for.get_or_insert("unknown");
                     self.events.push(addressed);
                 }

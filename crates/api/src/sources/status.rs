@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_model::source::{PartitionProgress, SkippedItem, SkippedItemKind, SourceCounts};
 use baton_model::text_id::SourceId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::forward::fan_out::NodeResponse;
 use baton_rpc::status::RpcError;
@@ -21,7 +21,7 @@ type Kept = (PartitionProgress, Vec<SkippedItem>);
 
 impl SourceService {
     /// What this node knows of the published sources; of one that is named, with its leftovers.
-    pub(super) async fn list_here(&self, only: Option<SourceId>) -> Result<pb::ListSourcesResponse, AskError> {
+    pub(super) async fn list_here(&self, only: Option<SourceId>) -> Result<pb::ListSourcesResponse, QueryError> {
         let definitions = Arc::clone(self.definitions.newest().current());
         let sources = match &only {
             Some(id) => vec![named(&definitions, id)?],
@@ -40,7 +40,7 @@ impl SourceService {
     }
 
     fn status(&self, source: &Source, kept: Vec<Kept>, with_leftovers: bool) -> pb::SourceStatus {
-        let node = self.forwarder.routing.here().node;
+        let node = self.forwarder.routing.local_node().node;
         let seen = self.activity.with(&source.id, |seen| {
             seen.follow_scrubs(&self.customers.system.topology().scrubs);
             seen.clone()

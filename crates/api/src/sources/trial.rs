@@ -9,7 +9,7 @@ use baton_journey::nearest::one_of;
 use baton_model::event::Event;
 use baton_model::source::{ResolvedCustomers, SkippedItemKind, SourcePayload};
 use baton_model::text_id::SourceId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::events::IngestEvent;
 use baton_rpc::request::{check_workspace, invalid_field, parse_optional_id};
 use baton_rpc::status::RpcError;
@@ -54,7 +54,7 @@ impl SourceService {
         batch
             .address_with(&self.finder, &mut ResolvedCustomers::new())
             .await
-            .map_err(|reason| AskError::NotYet { reason })?;
+            .map_err(|reason| QueryError::FailedPrecondition { reason })?;
         let event = |Addressed { gaps, event: IngestEvent { customer, event }, .. }| {
             let left_out = gaps.into_iter().map(|gap: Gap| format!("{} is omitted: {}", gap.field, gap.reason));
             let notes = left_out.chain(self.oddities(&event, &definitions)).collect();
@@ -94,7 +94,7 @@ impl SourceService {
 }
 
 /// The only source among those ids, or among all if there are none.
-fn only_one<'a>(definitions: &'a Definitions, ids: &[String]) -> Result<&'a Arc<Source>, AskError> {
+fn only_one<'a>(definitions: &'a Definitions, ids: &[String]) -> Result<&'a Arc<Source>, QueryError> {
     let is_meant = |source: &&Arc<Source>| ids.is_empty() || ids.iter().any(|id| id == source.id.as_str());
     let sources: Vec<&Arc<Source>> = definitions.event_sources.values().filter(is_meant).collect();
     let message = match sources[..] {
@@ -105,5 +105,5 @@ fn only_one<'a>(definitions: &'a Definitions, ids: &[String]) -> Result<&'a Arc<
             one_of(&sources.iter().map(|source| source.id.as_str()).collect::<Vec<_>>())
         ),
     };
-    Err(AskError::Invalid { field: "source", message })
+    Err(QueryError::Invalid { field: "source", message })
 }

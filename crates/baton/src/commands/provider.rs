@@ -9,7 +9,7 @@ use baton_ctl::{Answer, Exit, Failure};
 use baton_delivery::providers::{Trial, Tried};
 use baton_model::printable::one_line;
 use baton_model::send::Category;
-use baton_ports::channel::{HeldTemplate, Outcome};
+use baton_ports::channel::{HostedTemplate, ProviderOutcome};
 use baton_provider_recipe::built_in;
 use serde_json::json;
 
@@ -91,7 +91,7 @@ impl TestProvider {
             to,
             subject,
             text,
-            held: held.map(|name| HeldTemplate { name, language, parameters }),
+            held: held.map(|name| HostedTemplate { name, language, parameters }),
             category: match category.as_str() {
                 "marketing" => Category::Marketing,
                 "service" => Category::Service,
@@ -100,7 +100,7 @@ impl TestProvider {
         };
         let Tried { exchange, own_tracking } = trial.run(&loaded.config).await.map_err(|error| refused(&error))?;
         let (said, exit) = match &exchange.outcome {
-            Outcome::Accepted { provider_message_id } => {
+            ProviderOutcome::Accepted { provider_message_id } => {
                 (provider_message_id.as_deref().unwrap_or_default(), Exit::Done)
             }
             other => (other.reason(), Exit::Refused),

@@ -13,9 +13,9 @@ use baton_journey::library::Library;
 use baton_journey::template::Template;
 use baton_model::plural::counted;
 use baton_model::text_id::CustomerId;
-use baton_ports::channel::{RenderRequest, Rendered};
-use baton_ports::errors::DocumentFault;
-use baton_ports::public_paths::of_form;
+use baton_ports::channel::{RenderRequest, RenderedMessage};
+use baton_ports::errors::DocumentDiagnostic;
+use baton_ports::public_paths::for_form;
 use baton_scenario::{Content, Project, Scenario, play};
 use baton_templates::TemplateSet;
 use serde_json::json;
@@ -107,7 +107,7 @@ fn project_of(tests: &[PathBuf]) -> Option<PathBuf> {
     of(tests.first()?).filter(|first| tests.iter().all(|test| of(test).as_ref() == Some(first)))
 }
 
-fn lines(faults: Vec<DocumentFault>) -> Vec<String> {
+fn lines(faults: Vec<DocumentDiagnostic>) -> Vec<String> {
     faults.into_iter().map(|fault| document_error(&super::validate::to_pb(fault))).collect()
 }
 
@@ -120,14 +120,14 @@ fn render(customer: &CustomerId, mut permitted: DeliveryPermit, library: &Librar
     let unsubscribe = permitted.topic.as_ref().map(|_| format!("{PUBLIC_URL}/unsubscribe/test"));
     let has_items = documents.templates.get(&permitted.template).is_some_and(Template::has_items);
     let request = baton_actors::render_request(customer, kind, permitted, library, |form| {
-        Some(format!("{PUBLIC_URL}{}test", of_form(form)))
+        Some(format!("{PUBLIC_URL}{}test", for_form(form)))
     });
     let request = RenderRequest { unsubscribe, ..request };
     if has_items {
         // Uploaded items are not available, so only the values that cannot come from them must be there.
         let preview = templates.preview(&request).map_err(|error| error.to_string())?;
         let is_required = |name: &str| matches!(name.split(['.', '[']).next(), Some("customer" | "event" | "context"));
-        if let Some(hole) = preview.holes.iter().find(|hole| is_required(&hole.variable)) {
+        if let Some(hole) = preview.problems.iter().find(|hole| is_required(&hole.variable)) {
             return Err(format!(
                 "{} of template `{}`: `{}` {}",
                 hole.part, request.template, hole.variable, hole.reason
@@ -137,11 +137,11 @@ fn render(customer: &CustomerId, mut permitted: DeliveryPermit, library: &Librar
         return Ok(Content { subject: preview.subject.unwrap_or_default(), body });
     }
     Ok(match templates.render(&request).map_err(|error| error.to_string())? {
-        Rendered::Email(email) => Content {
+        RenderedMessage::Email(email) => Content {
             subject: email.subject,
             body: email.text.into_iter().chain(email.html).collect::<Vec<_>>().join("\n"),
         },
-        Rendered::Note(note) => Content { subject: note.title.unwrap_or_default(), body: note.body },
-        Rendered::Request(_) | Rendered::List(_) | Rendered::Feed(_) => Content::default(),
+        RenderedMessage::Note(note) => Content { subject: note.title.unwrap_or_default(), body: note.body },
+        RenderedMessage::Request(_) | RenderedMessage::List(_) | RenderedMessage::Feed(_) => Content::default(),
     })
 }

@@ -1,7 +1,7 @@
 //! `baton validate --offline`
 
 use baton_control::definitions::check_offline;
-use baton_ports::errors::DocumentFault;
+use baton_ports::errors::DocumentDiagnostic;
 use baton_wire::pb::v1 as pb;
 
 /// What a node without documents would respond.
@@ -20,6 +20,8 @@ pub(crate) fn offline(files: &[pb::DocumentFile]) -> pb::ValidateResponse {
     }
 }
 
-pub(super) fn to_pb(DocumentFault { code, file, line, column, path, message }: DocumentFault) -> pb::DocumentError {
+pub(super) fn to_pb(
+    DocumentDiagnostic { code, file, line, column, path, message }: DocumentDiagnostic,
+) -> pb::DocumentError {
     pb::DocumentError { code: code.as_str().to_owned(), file, line, column, path, message }
 }

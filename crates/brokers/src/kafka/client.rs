@@ -4,7 +4,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use baton_model::printable::one_line;
-use baton_ports::broker::{BrokerError, Connection, Login, Mechanism};
+use baton_ports::broker::{BrokerConnection, BrokerError, BrokerLogin, SaslMechanism};
 use rdkafka::config::RDKafkaLogLevel;
 use rdkafka::consumer::{BaseConsumer, Consumer as _, ConsumerContext};
 use rdkafka::error::{KafkaError, RDKafkaErrorCode};
@@ -33,18 +33,18 @@ const SETTINGS: [(&str, &str); 11] = [
     ("fetch.queue.backoff.ms", "20"),
 ];
 
-pub(super) fn config(connection: &Connection) -> ClientConfig {
+pub(super) fn config(connection: &BrokerConnection) -> ClientConfig {
     let mut config = ClientConfig::new();
     config.set("bootstrap.servers", connection.servers.join(",")).set_log_level(RDKafkaLogLevel::Warning);
     for (name, value) in SETTINGS {
         config.set(name, value);
     }
     let mut protocol = if connection.tls.is_some() { "ssl" } else { "plaintext" }.to_owned();
-    if let Login::Password { user, password, mechanism } = &connection.login {
+    if let BrokerLogin::Password { user, password, mechanism } = &connection.login {
         let mechanism = match mechanism {
-            Mechanism::Plain => "PLAIN",
-            Mechanism::ScramSha256 => "SCRAM-SHA-256",
-            Mechanism::ScramSha512 => "SCRAM-SHA-512",
+            SaslMechanism::Plain => "PLAIN",
+            SaslMechanism::ScramSha256 => "SCRAM-SHA-256",
+            SaslMechanism::ScramSha512 => "SCRAM-SHA-512",
         };
         config.set("sasl.mechanisms", mechanism).set("sasl.username", user).set("sasl.password", password);
         protocol.insert_str(0, "sasl_");
@@ -52,7 +52,7 @@ pub(super) fn config(connection: &Connection) -> ClientConfig {
     config.set("security.protocol", protocol);
     let tls = connection.tls.clone().unwrap_or_default();
     let (certificate, key) = tls.identity.unzip();
-    for (name, file) in [("ca", tls.authority), ("certificate", certificate), ("key", key)] {
+    for (name, file) in [("ca", tls.ca_file), ("certificate", certificate), ("key", key)] {
         if let Some(file) = file {
             config.set(format!("ssl.{name}.location"), file.to_string_lossy());
         }

@@ -4,7 +4,9 @@ use std::thread;
 use std::time::Duration;
 
 use baton_model::source::{RecordStamp, SourcePayload};
-use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetched, Partition, Reading};
+use baton_ports::broker::{
+    BrokerError, BrokerPartition, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, FetchedRecords, ReaderSpec,
+};
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
@@ -18,9 +20,9 @@ use tokio::sync::mpsc;
 use super::client::Client;
 use crate::{ANSWER_MAX, FETCH_WAIT};
 
-struct KafkaPartition(mpsc::Receiver<Result<Fetched, BrokerError>>);
+struct KafkaPartition(mpsc::Receiver<Result<FetchedRecords, BrokerError>>);
 
-pub(super) fn open(config: ClientConfig, reading: Reading) -> Result<Box<dyn Partition>, BrokerError> {
+pub(super) fn open(config: ClientConfig, reading: ReaderSpec) -> Result<Box<dyn BrokerPartition>, BrokerError> {
     let (sender, fetches) = mpsc::channel(1);
     let read = move || {
         let read = Client::new(&config).and_then(|client| {
@@ -35,8 +37,8 @@ pub(super) fn open(config: ClientConfig, reading: Reading) -> Result<Box<dyn Par
     Ok(Box::new(KafkaPartition(fetches)))
 }
 
-impl Partition for KafkaPartition {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>> {
+impl BrokerPartition for KafkaPartition {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords, BrokerError>> {
         let ended = || Err(BrokerError("the Kafka reader thread has stopped".to_owned()));
         self.0.recv().map(move |fetched| fetched.unwrap_or_else(ended)).boxed()
     }
@@ -67,7 +69,11 @@ fn assign(client: &Client, topic: &str, partition: u32, from: u64) -> KafkaResul
     client.consumer.assign(&assigned)
 }
 
-fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched, BrokerError>>) -> KafkaResult<()> {
+fn read(
+    client: &Client,
+    reading: &ReaderSpec,
+    sender: &mpsc::Sender<Result<FetchedRecords, BrokerError>>,
+) -> KafkaResult<()> {
     assign(client, &reading.topic, reading.partition, reading.from)?;
     let mut next = reading.from;
     let mut was_interrupted = false;
@@ -81,7 +87,7 @@ fn read(client: &Client, reading: &Reading, sender: &mpsc::Sender<Result<Fetched
             (None, Some(Offset::Offset(position))) => next.max(position.cast_unsigned()),
             (None, _) => next,
         };
-        if sender.blocking_send(Ok(Fetched { records, next, has_reconnected })).is_err() {
+        if sender.blocking_send(Ok(FetchedRecords { records, next, has_reconnected })).is_err() {
             return Ok(());
         }
     }

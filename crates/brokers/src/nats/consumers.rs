@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use async_nats::jetstream::consumer::Info;
 use async_nats::jetstream::stream::Stream;
-use baton_ports::broker::{BrokerError, Reading};
+use baton_ports::broker::{BrokerError, ReaderSpec};
 use futures::TryStreamExt;
 use tokio::time::sleep;
 
@@ -39,7 +39,7 @@ pub(super) struct Consumers {
 pub(super) struct Predecessors(BTreeSet<String>);
 
 impl Consumers {
-    pub(super) async fn of(stream: &Stream, reading: &Reading) -> Result<Self, BrokerError> {
+    pub(super) async fn of(stream: &Stream, reading: &ReaderSpec) -> Result<Self, BrokerError> {
         let names: Vec<String> =
             stream.consumer_names().try_collect().await.map_err(|error| failed("consumers", error))?;
         let mut earlier = Vec::new();
@@ -54,7 +54,11 @@ impl Consumers {
         Ok(Self { earlier, others })
     }
 
-    pub(super) async fn predecessors(&self, stream: &Stream, reading: &Reading) -> Result<Predecessors, BrokerError> {
+    pub(super) async fn predecessors(
+        &self,
+        stream: &Stream,
+        reading: &ReaderSpec,
+    ) -> Result<Predecessors, BrokerError> {
         if !reading.is_restored || self.others.is_empty() {
             return Ok(Predecessors::default());
         }
@@ -74,7 +78,7 @@ impl Predecessors {
     }
 
     /// Deletes their consumers that are not in use. `true` if they have none left.
-    pub(super) async fn delete_abandoned(&self, stream: &Stream, reading: &Reading) -> Result<bool, BrokerError> {
+    pub(super) async fn delete_abandoned(&self, stream: &Stream, reading: &ReaderSpec) -> Result<bool, BrokerError> {
         if self.0.is_empty() {
             return Ok(true);
         }
@@ -92,7 +96,7 @@ impl Predecessors {
     }
 
     /// Returns once they have no consumer left.
-    pub(super) async fn delete_when_abandoned(self, stream: Stream, reading: Reading) {
+    pub(super) async fn delete_when_abandoned(self, stream: Stream, reading: ReaderSpec) {
         loop {
             match self.delete_abandoned(&stream, &reading).await {
                 Ok(true) => return,

@@ -10,7 +10,7 @@ use async_nats::jetstream::consumer::pull;
 use async_nats::jetstream::message::Acker;
 use async_nats::jetstream::stream::Stream;
 use baton_model::source::SourcePayload;
-use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, Fetched, Partition};
+use baton_ports::broker::{BrokerError, BrokerPartition, FETCH_BYTES_MAX, FETCH_RECORDS_MAX, FetchedRecords};
 use futures::future::BoxFuture;
 use futures::{FutureExt, StreamExt};
 use jiff::Timestamp;
@@ -75,7 +75,7 @@ impl NatsPartition {
         }
     }
 
-    async fn fetch_some(&mut self) -> Result<Fetched, BrokerError> {
+    async fn fetch_some(&mut self) -> Result<FetchedRecords, BrokerError> {
         let mut records = Vec::new();
         let mut bytes = 0;
         let expected = self.next;
@@ -107,7 +107,7 @@ impl NatsPartition {
             }
         }
 
-        Ok(Fetched { records, next: self.next, has_reconnected: false })
+        Ok(FetchedRecords { records, next: self.next, has_reconnected: false })
     }
 
     /// The record of a message; `None` for one of a work queue that was taken before and not acknowledged.
@@ -136,8 +136,8 @@ impl NatsPartition {
     }
 }
 
-impl Partition for NatsPartition {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>> {
+impl BrokerPartition for NatsPartition {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords, BrokerError>> {
         self.fetch_some().boxed()
     }
 

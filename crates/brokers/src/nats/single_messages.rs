@@ -11,7 +11,7 @@ use async_nats::jetstream::stream::{RawMessage, Stream};
 use async_nats::jetstream::{self, Context, ErrorCode};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::source::SourcePayload;
-use baton_ports::broker::{BrokerError, FETCH_BYTES_MAX, Fetched, Partition};
+use baton_ports::broker::{BrokerError, BrokerPartition, FETCH_BYTES_MAX, FetchedRecords};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
@@ -57,7 +57,7 @@ impl SingleMessages {
         }
     }
 
-    async fn fetch_some(&mut self) -> Result<Fetched, BrokerError> {
+    async fn fetch_some(&mut self) -> Result<FetchedRecords, BrokerError> {
         if self.is_stored {
             return Err(BrokerError("reconnecting after messages that a consumer could not deliver".to_owned()));
         }
@@ -73,7 +73,7 @@ impl SingleMessages {
             bytes += record.body.len();
             records.extend((record.offset >= self.from).then_some(record));
         }
-        Ok(Fetched { records, next: self.next, has_reconnected: false })
+        Ok(FetchedRecords { records, next: self.next, has_reconnected: false })
     }
 
     /// The first message at or after the next sequence number.
@@ -121,8 +121,8 @@ impl SingleMessages {
     }
 }
 
-impl Partition for SingleMessages {
-    fn fetch(&mut self) -> BoxFuture<'_, Result<Fetched, BrokerError>> {
+impl BrokerPartition for SingleMessages {
+    fn fetch(&mut self) -> BoxFuture<'_, Result<FetchedRecords, BrokerError>> {
         self.fetch_some().boxed()
     }
 

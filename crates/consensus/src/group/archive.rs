@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::io;
 
-use baton_shard_protocol::entry::Changes;
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::entry::AppliedChanges;
+use baton_shard_protocol::gate::EpochGate;
 
 use super::groups::RaftGroups;
 use crate::log_store::reader;
@@ -38,12 +38,12 @@ impl RaftGroups {
     pub async fn read_changes(
         &self,
         group: GroupId,
-        (after, gate): (u64, Gate),
+        (after, gate): (u64, EpochGate),
         through: u64,
         bytes_max: usize,
-    ) -> io::Result<Option<Changes>> {
+    ) -> io::Result<Option<AppliedChanges>> {
         if through <= after {
-            return Ok(Some(Changes { after, index: after, gate, rows: Vec::new() }));
+            return Ok(Some(AppliedChanges { after, index: after, gate, rows: Vec::new() }));
         }
         let entries = reader::entries(&self.inner.log, group.0, after + 1..through + 1, bytes_max).await?;
         if entries.first().is_none_or(|first| first.log_id.index != after + 1) {
@@ -55,6 +55,6 @@ impl RaftGroups {
         for entry in &entries {
             apply_entry(&mut state, entry, &mut rows).map_err(io::Error::other)?;
         }
-        Ok(Some(Changes { after, index: after + entries.len() as u64, gate: state.gate, rows }))
+        Ok(Some(AppliedChanges { after, index: after + entries.len() as u64, gate: state.gate, rows }))
     }
 }

@@ -5,9 +5,9 @@ use std::time::Instant;
 
 use baton_model::ids::NodeId;
 use baton_ports::record_store::{RecordError, Records};
-use baton_ports::replica::{self, ApplyListener, ReadFailed, ReadJob};
-use baton_shard_protocol::entry::{Applied, Entry};
-use baton_shard_protocol::gate::Gate;
+use baton_ports::replica::{self, ApplyListener, ReadJob, ReplicaReadError};
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry};
+use baton_shard_protocol::gate::EpochGate;
 use futures::future::{BoxFuture, FutureExt};
 use futures::stream::{self, BoxStream, StreamExt};
 
@@ -15,14 +15,14 @@ use super::GroupHandle;
 use super::error::{GroupProposeError, GroupReadError, LeaderHint};
 use super::leadership::GroupLeadership;
 
-impl replica::Replica for GroupHandle {
-    fn propose(&self, entry: Entry) -> BoxFuture<'static, Result<Applied, replica::ProposeError>> {
+impl replica::ReplicaPort for GroupHandle {
+    fn propose(&self, entry: GroupEntry) -> BoxFuture<'static, Result<ApplyOutcome, replica::ProposeError>> {
         // Submits before the future is polled, so that entries are appended in call order.
         let submitted = self.submit(&entry);
         async move { submitted?.await }.map(|result| result.map_err(Into::into)).boxed()
     }
 
-    fn leadership(&self) -> BoxStream<'static, replica::Leadership> {
+    fn leadership(&self) -> BoxStream<'static, replica::ReplicaLeadership> {
         let watched = GroupHandle::leadership(self);
         stream::unfold((watched, true), |(mut watched, first)| async move {
             if !first && watched.changed().await.is_err() {
@@ -44,25 +44,25 @@ impl replica::Replica for GroupHandle {
         async move { GroupHandle::fresh_as_of(&group).await.map(tokio::time::Instant::into_std) }.boxed()
     }
 
-    fn read(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
+    fn read(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>> {
         let group = self.clone();
         async move { GroupHandle::read(&group, infallible_job(job)).await.map_err(|error| to_port_error(&error)) }
             .boxed()
     }
 
-    fn read_ahead(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
+    fn read_ahead(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>> {
         let group = self.clone();
         async move { GroupHandle::read_ahead(&group, infallible_job(job)).await.map_err(|error| to_port_error(&error)) }
             .boxed()
     }
 
-    fn walk(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReadFailed>> {
+    fn scan(&self, job: ReadJob) -> BoxFuture<'static, Result<(), ReplicaReadError>> {
         let group = self.clone();
         async move { GroupHandle::scan(&group, infallible_job(job)).await.map_err(|error| to_port_error(&error)) }
             .boxed()
     }
 
-    fn gate(&self) -> Gate {
+    fn gate(&self) -> EpochGate {
         GroupHandle::gate(self)
     }
 
@@ -87,11 +87,11 @@ fn infallible_job(job: ReadJob) -> impl FnOnce(&dyn Records) -> Result<(), Recor
     }
 }
 
-fn to_port_error(error: &GroupReadError) -> ReadFailed {
-    ReadFailed { reason: error.to_string() }
+fn to_port_error(error: &GroupReadError) -> ReplicaReadError {
+    ReplicaReadError { reason: error.to_string() }
 }
 
-impl From<GroupLeadership> for replica::Leadership {
+impl From<GroupLeadership> for replica::ReplicaLeadership {
     fn from(leadership: GroupLeadership) -> Self {
         match leadership {
             GroupLeadership::Leading { term } => Self::Leading { term },

@@ -6,7 +6,7 @@ use std::io;
 use std::sync::Arc;
 
 use baton_model::ids::ReplicaId;
-use baton_shard_protocol::entry::Entry;
+use baton_shard_protocol::entry::GroupEntry;
 use baton_storage::entry::encode;
 use futures::future::BoxFuture;
 use openraft::entry::RaftEntry;
@@ -60,7 +60,7 @@ impl RaftGroups {
             // The rebuild has abandoned any split that was in progress.
             let unseal = RaftLogEntry::new_normal(
                 LogId::new_term_index(term, position.index + 1),
-                RaftPayload(encode(&Entry::Unseal)),
+                RaftPayload(encode(&GroupEntry::Unseal)),
             );
             log.blocking_append([RaftLogEntry::new_membership(position, members), unseal])
                 .await

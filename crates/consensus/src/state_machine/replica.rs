@@ -24,7 +24,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 use baton_model::ids::ReplicaId;
 use baton_ports::record_store::{Keyspace, RecordError, Records};
 use baton_ports::replica::ApplyListener;
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::gate::EpochGate;
 use tokio::sync::watch;
 
 use self::error::StateMachineError;
@@ -107,7 +107,7 @@ impl StoredReplica {
     }
 
     /// Returns the gate as of the last applied entry.
-    pub fn gate(&self) -> Gate {
+    pub fn gate(&self) -> EpochGate {
         self.state().applied.gate
     }
 

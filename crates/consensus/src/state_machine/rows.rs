@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_ports::record_store::{RecordError, Records};
 use baton_shard_protocol::entry::RowWrite;
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::gate::EpochGate;
 use bytes::Bytes;
 use jiff::Timestamp;
 use openraft::Membership;
@@ -36,7 +36,7 @@ pub type StoredMembership = openraft::alias::StoredMembershipOf<crate::type_conf
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct AppliedState {
     /// Decides which batch is accepted next: the next in sequence of the current epoch (one activation of a leader).
-    pub gate: Gate,
+    pub gate: EpochGate,
     /// The last applied entry; `None` before the first.
     pub position: Option<LogId>,
     /// The last applied membership.
@@ -98,12 +98,12 @@ type PositionRow = (u64, u64);
 /// by replica id.
 type MembershipRow = (Option<PositionRow>, Vec<BTreeSet<u64>>, BTreeMap<u64, (u64, String, String)>);
 
-fn gate_to_row(gate: &Gate) -> GateRow {
+fn gate_to_row(gate: &EpochGate) -> GateRow {
     (gate.epoch.0, gate.seq.0, gate.definitions_version.0, gate.at.as_millisecond())
 }
 
-fn gate_from_row((epoch, seq, definitions_version, at_ms): GateRow) -> Result<Gate, AppliedStateError> {
-    Ok(Gate {
+fn gate_from_row((epoch, seq, definitions_version, at_ms): GateRow) -> Result<EpochGate, AppliedStateError> {
+    Ok(EpochGate {
         epoch: Epoch(epoch),
         seq: Seq(seq),
         definitions_version: DefinitionsVersion(definitions_version),

@@ -51,7 +51,7 @@ impl NodeGatekeeper {
         mut identity: NodeIdentity,
         directory: PathBuf,
     ) {
-        if !self.is_closed() {
+        if !self.is_secured() {
             tracing::warn!(target: LOG_TARGET,
                 "this cluster is unsecured: any client that can reach it can read and change all data; run \
                  `baton cluster secure` to require TLS and API keys"

@@ -8,7 +8,7 @@ use std::time::Duration;
 use baton_model::access::{AccessRequirement, CallerTransport, Keyring, Principal};
 use baton_model::ids::NodeId;
 use baton_model::text_id::KeyName;
-use baton_ports::gatekeeper::Visit;
+use baton_ports::gatekeeper::IncomingCall;
 use baton_rpc::peer::access::InsecureCaller;
 use jiff::Timestamp;
 use tokio::time::Instant;
@@ -61,7 +61,7 @@ impl CallerUsage {
             .collect()
     }
 
-    pub(super) fn record_call(&mut self, visit: &Visit, principal: &Principal, now: Timestamp) {
+    pub(super) fn record_call(&mut self, visit: &IncomingCall, principal: &Principal, now: Timestamp) {
         let has_key = if let Principal::Key(key) = principal {
             self.last_used.insert(key.name.clone(), now);
             true

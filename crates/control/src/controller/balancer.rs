@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
-use baton_placement::balancer::{Sight, Watch};
+use baton_placement::balancer::{BalancerState, ClusterView};
 use baton_rpc::audit_actor::AuditActor;
 use tokio::time::sleep;
 
@@ -22,7 +22,7 @@ const AUDIT_ACTOR: &str = "balancer";
 
 /// Rebalances the cluster and replaces lost nodes whenever this node leads the system group.
 pub async fn balance(system: Arc<SystemGroup>) {
-    let mut watched: Option<(u64, Watch)> = None;
+    let mut watched: Option<(u64, BalancerState)> = None;
     loop {
         sleep(POLL_INTERVAL).await;
         let topology = system.topology();
@@ -35,7 +35,7 @@ pub async fn balance(system: Arc<SystemGroup>) {
         system.replace_nodes().await;
         // Observations from an earlier Raft term are discarded.
         let before = watched.take().filter(|(known, _)| *known == term);
-        let (_, watch) = watched.insert(before.unwrap_or((term, Watch::default())));
+        let (_, watch) = watched.insert(before.unwrap_or((term, BalancerState::default())));
         let Some(lost) = evaluate(&system, &topology, led_for, watch) else { continue };
         match system
             .administer(AuditedCall::new(audit_action(&lost), &AuditActor::component(AUDIT_ACTOR)), |update| {
@@ -54,14 +54,18 @@ fn evaluate(
     system: &SystemGroup,
     topology: &Topology,
     led_for: Duration,
-    watch: &mut Watch,
+    watch: &mut BalancerState,
 ) -> Option<BTreeSet<NodeId>> {
     let silence = system.silence(topology);
     let layout = topology.observed_layout(system.observed(topology));
-    let moving = topology.operations.values().any(|operation| operation.state.holds_group())
-        || topology.splits.values().any(|split| !split.state.is_over());
+    let moving = topology.operations.values().any(|operation| operation.state.may_change_membership())
+        || topology.splits.values().any(|split| !split.state.is_finished());
     let patience = Duration::from_millis(topology.balancer.patience_ms.into());
-    watch.look(led_for, patience, Sight { layout: &layout, version: topology.placement_version(), silence, moving })
+    watch.evaluate(
+        led_for,
+        patience,
+        ClusterView { layout: &layout, version: topology.placement_version(), silence, has_running_moves: moving },
+    )
 }
 
 /// Describes the balancer's action for the audit log.

@@ -10,8 +10,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
-use baton_placement::observed::TargetError;
-use baton_placement::operation::{Next, Operation, OperationId, Seen, Sending, State, Step, next};
+use baton_placement::observed::MoveTargetError;
+use baton_placement::operation::{
+    GroupView, MembershipStep, MoveAction, MoveOperation, MoveState, OperationId, SnapshotProgress, next_action,
+};
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::channels::PeerChannels;
 use baton_rpc::peer::membership_step::{ShardReplicaReport, request_step};
@@ -40,7 +42,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TransferStatus {
     /// The bytes sent so far, and in total.
-    pub progress: Sending,
+    pub progress: SnapshotProgress,
     /// The average transfer rate.
     pub bytes_per_second: u64,
 }
@@ -49,7 +51,11 @@ pub struct TransferStatus {
 pub trait MembershipExecutor: Send + Sync {
     /// Executes one step of a shard's membership change if this node leads the shard, and returns this node's view of
     /// it.
-    fn execute_step(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>>;
+    fn execute_step(
+        &self,
+        shard: ShardId,
+        step: MembershipStep,
+    ) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>>;
 }
 
 /// What each operation is waiting for, for display to operators. Known only to the node that runs the controller.
@@ -69,12 +75,12 @@ struct OperationWait {
 #[derive(Clone, Copy)]
 struct TransferSamples {
     first: (u64, Instant),
-    last: (Sending, Instant),
+    last: (SnapshotProgress, Instant),
 }
 
 impl TransferSamples {
     /// Adds a sample to `before`. If the byte count has fallen, the transfer has restarted, and so does the sampling.
-    fn with_sample(before: Option<Self>, progress: Sending, now: Instant) -> Self {
+    fn with_sample(before: Option<Self>, progress: SnapshotProgress, now: Instant) -> Self {
         let before = before.filter(|before| before.last.0.sent <= progress.sent);
         Self { first: before.map_or((progress.sent, now), |before| before.first), last: (progress, now) }
     }
@@ -97,7 +103,7 @@ impl OperationWaits {
         wait.map(|wait| (wait.reason.clone(), wait.samples.map(|data| data.transfer()))).unwrap_or_default()
     }
 
-    pub(super) fn set(&self, operation: OperationId, reason: String, progress: Option<Sending>) {
+    pub(super) fn set(&self, operation: OperationId, reason: String, progress: Option<SnapshotProgress>) {
         let mut waits = self.lock();
         let wait = waits.entry(operation).or_default();
         wait.reason = reason;
@@ -133,16 +139,16 @@ impl PlacementController {
 
             let topology = self.system.topology();
             let due = due_operations(&topology, |operation| self.is_stuck(operation));
-            let is_split = |id: &OperationId| topology.splits.get(id).is_some_and(|split| !split.state.is_over());
+            let is_split = |id: &OperationId| topology.splits.get(id).is_some_and(|split| !split.state.is_finished());
             self.waits.lock().retain(|id, _| is_split(id) || due.iter().any(|operation| operation.id == *id));
             join_all(due.iter().map(|operation| self.drive(operation, &topology))).await;
         }
     }
 
-    async fn drive(&self, operation: &Operation, topology: &Topology) {
+    async fn drive(&self, operation: &MoveOperation, topology: &Topology) {
         let mut progress = None;
         let result = match operation.state {
-            State::Deleting => self.finish_deletion(operation, topology).await,
+            MoveState::Deleting => self.finish_deletion(operation, topology).await,
             _ => self.advance(operation, topology, &mut progress).await,
         };
         self.waits.set(operation.id, result.err().unwrap_or_default(), progress);
@@ -152,22 +158,22 @@ impl PlacementController {
     /// operation is waiting for.
     async fn advance(
         &self,
-        operation: &Operation,
+        operation: &MoveOperation,
         topology: &Topology,
-        progress: &mut Option<Sending>,
+        progress: &mut Option<SnapshotProgress>,
     ) -> Result<(), String> {
         let shard = operation.shard;
         let view = self.find_leader(shard, topology).await;
         let (leader, view) = view.ok_or_else(|| format!("shard {shard} has no leader"))?;
-        *progress = view.sending.get(&operation.to.replica).copied();
+        *progress = view.snapshots.get(&operation.to.replica).copied();
         let no_successor =
-            operation.state == State::Transferring && self.time_in_state(operation) > LEADER_TRANSFER_TIMEOUT;
-        match next(operation, &view, no_successor) {
-            Next::Ask(state, step) => {
+            operation.state == MoveState::Transferring && self.time_in_state(operation) > LEADER_TRANSFER_TIMEOUT;
+        match next_action(operation, &view, no_successor) {
+            MoveAction::Request(state, step) => {
                 // The disk may have filled up while the move was waiting for its turn.
-                if let Step::Add(seat) = &step
-                    && let Err(error @ TargetError::NoSpace(..)) =
-                        self.system.observed(topology).may_take(seat.node, shard)
+                if let MembershipStep::AddLearner(seat) = &step
+                    && let Err(error @ MoveTargetError::NoSpace(..)) =
+                        self.system.observed(topology).may_receive(seat.node, shard)
                 {
                     return Err(error.to_string());
                 }
@@ -177,22 +183,24 @@ impl PlacementController {
                 }
                 Ok(())
             }
-            Next::Wait(state, reason) => {
+            MoveAction::Wait(state, reason) => {
                 if state != operation.state {
                     self.write(|update| update.set_operation_state(operation, state)).await?;
                 }
                 Err(reason)
             }
-            Next::Place => self.write(|update| update.commit_move(operation)).await.map(|_| ()),
-            Next::GiveUp(ended) => self.write(|update| update.abandon_operation(operation, ended)).await.map(|_| ()),
+            MoveAction::Commit => self.write(|update| update.commit_move(operation)).await.map(|_| ()),
+            MoveAction::Abandon(ended) => {
+                self.write(|update| update.abandon_operation(operation, ended)).await.map(|_| ())
+            }
         }
     }
 
-    fn time_in_state(&self, operation: &Operation) -> SignedDuration {
+    fn time_in_state(&self, operation: &MoveOperation) -> SignedDuration {
         self.system.now().duration_since(operation.changed_at)
     }
 
-    fn is_stuck(&self, operation: &Operation) -> bool {
+    fn is_stuck(&self, operation: &MoveOperation) -> bool {
         let (waits_for, transfer) = self.waits.get(operation.id);
         let is_progressing = transfer.is_some_and(|transfer| transfer.bytes_per_second > 0);
         !waits_for.is_empty() && !is_progressing && self.time_in_state(operation) > STUCK_AFTER
@@ -202,13 +210,13 @@ impl PlacementController {
     ///
     /// For a decommissioned node, done means that the node can be removed. So the deletion is not awaited if the node
     /// is unreachable, but the other nodes must have a current suppression list.
-    async fn finish_deletion(&self, operation: &Operation, topology: &Topology) -> Result<(), String> {
+    async fn finish_deletion(&self, operation: &MoveOperation, topology: &Topology) -> Result<(), String> {
         let from = operation.from.and_then(|from| Some((from, topology.nodes.get(&from.node)?)));
         if let Some((from, node)) = from {
             let is_decommissioning =
                 topology.duties.get(&from.node).is_some_and(|record| record.duty == NodeRestriction::Decommissioning);
             if !is_decommissioning || !self.system.silent_nodes(topology).contains(&from.node) {
-                let response = self.request_step(node, operation.shard, Step::Look, STATUS_TIMEOUT).await;
+                let response = self.request_step(node, operation.shard, MembershipStep::Inspect, STATUS_TIMEOUT).await;
                 let response = response.map_err(|reason| {
                     format!("the old replica will be deleted when node {} is reachable again: {reason}", from.node)
                 })?;
@@ -222,19 +230,20 @@ impl PlacementController {
                 return Err(format!("node {other} does not have an up-to-date copy of the suppression list yet"));
             }
         }
-        self.write(|update| update.set_operation_state(operation, State::Done)).await.map(|_| ())
+        self.write(|update| update.set_operation_state(operation, MoveState::Done)).await.map(|_| ())
     }
 
     /// Queries all nodes that may have a replica of a shard, and returns the leader with its view of the Raft group.
-    async fn find_leader<'t>(&self, shard: ShardId, topology: &'t Topology) -> Option<(&'t NodeRecord, Seen)> {
+    async fn find_leader<'t>(&self, shard: ShardId, topology: &'t Topology) -> Option<(&'t NodeRecord, GroupView)> {
         let placed =
             topology.shards.get(&shard).into_iter().flat_map(|record| &record.replicas).map(|placed| placed.node);
         let arriving =
-            topology.operations.values().filter(|operation| operation.shard == shard && !operation.state.is_over());
+            topology.operations.values().filter(|operation| operation.shard == shard && !operation.state.is_finished());
         let nodes: BTreeSet<NodeId> = placed.chain(arriving.map(|operation| operation.to.node)).collect();
         let nodes = nodes.iter().filter_map(|node| topology.nodes.get(node));
-        let requests =
-            nodes.map(|node| async move { (node, self.request_step(node, shard, Step::Look, STATUS_TIMEOUT).await) });
+        let requests = nodes.map(|node| async move {
+            (node, self.request_step(node, shard, MembershipStep::Inspect, STATUS_TIMEOUT).await)
+        });
         let responses = join_all(requests).await.into_iter();
         let leaders = responses.filter_map(|(node, response)| Some((node, response.ok()?.group?)));
         leaders.max_by_key(|(_, view)| view.term)
@@ -244,7 +253,7 @@ impl PlacementController {
         &self,
         node: &NodeRecord,
         shard: ShardId,
-        step: Step,
+        step: MembershipStep,
         max: Duration,
     ) -> Result<ShardReplicaReport, String> {
         if node.node != self.system.node() {
@@ -265,17 +274,17 @@ impl PlacementController {
 /// Returns the operations to advance in this round: the first membership change of each shard, up to the concurrency
 /// limits of the cluster and of each node. Operations that are stuck, or only await the deletion of old data, do not
 /// count towards the limits.
-fn due_operations(topology: &Topology, is_stuck: impl Fn(&Operation) -> bool) -> Vec<Operation> {
+fn due_operations(topology: &Topology, is_stuck: impl Fn(&MoveOperation) -> bool) -> Vec<MoveOperation> {
     let busy_max = topology.balancer.moves_at_once;
     let busy_on_node_max = topology.balancer.moves_per_node;
     let mut shards = BTreeSet::new();
     let mut busy = 0;
     let mut busy_on = BTreeMap::<NodeId, u32>::new();
-    let mut open: Vec<_> = topology.operations.values().filter(|operation| !operation.state.is_over()).collect();
+    let mut open: Vec<_> = topology.operations.values().filter(|operation| !operation.state.is_finished()).collect();
     // Operations that have started take precedence over pending ones.
-    open.sort_by_key(|operation| operation.state == State::Pending);
+    open.sort_by_key(|operation| operation.state == MoveState::Pending);
     open.retain(|operation| {
-        if !operation.state.holds_group() {
+        if !operation.state.may_change_membership() {
             return true;
         }
         let is_stuck = is_stuck(operation);
@@ -297,18 +306,18 @@ fn due_operations(topology: &Topology, is_stuck: impl Fn(&Operation) -> bool) ->
 #[cfg(test)]
 mod tests {
     use baton_model::ids::ReplicaId;
-    use baton_placement::balancer::Balancer;
-    use baton_placement::operation::Seat;
+    use baton_placement::balancer::BalancerSettings;
+    use baton_placement::operation::ReplicaLocation;
     use jiff::Timestamp;
 
     use super::*;
 
-    fn operation(id: u64, shard: u32, state: State) -> Operation {
-        Operation {
+    fn operation(id: u64, shard: u32, state: MoveState) -> MoveOperation {
+        MoveOperation {
             id: OperationId(id),
             shard: ShardId(shard),
             from: None,
-            to: Seat { replica: ReplicaId(id), node: NodeId(id) },
+            to: ReplicaLocation { replica: ReplicaId(id), node: NodeId(id) },
             leads: false,
             state,
             cancelled: false,
@@ -321,34 +330,35 @@ mod tests {
 
     #[test]
     fn one_operation_runs_per_shard_and_waiting_ones_do_not_count_towards_the_limit() {
-        let mut operations = vec![operation(1, 0, State::CatchingUp), operation(2, 0, State::Pending)];
-        operations.extend((3..9).map(|id| operation(id, u32::try_from(id).unwrap(), State::Pending)));
-        operations.extend([operation(9, 20, State::Deleting), operation(10, 21, State::Done)]);
+        let mut operations = vec![operation(1, 0, MoveState::CatchingUp), operation(2, 0, MoveState::Pending)];
+        operations.extend((3..9).map(|id| operation(id, u32::try_from(id).unwrap(), MoveState::Pending)));
+        operations.extend([operation(9, 20, MoveState::Deleting), operation(10, 21, MoveState::Done)]);
         let operations = operations.into_iter().map(|operation| (operation.id, operation)).collect();
         let topology = Topology { operations, ..Topology::default() };
-        let ids = |due: Vec<Operation>| due.iter().map(|operation| operation.id.0).collect::<Vec<_>>();
+        let ids = |due: Vec<MoveOperation>| due.iter().map(|operation| operation.id.0).collect::<Vec<_>>();
         assert_eq!(ids(due_operations(&topology, |_| false)), [1, 9, 3, 4, 5]);
         assert_eq!(ids(due_operations(&topology, |operation| operation.id.0 < 4)), [1, 9, 3, 4, 5, 6, 7]);
-        let throttled = Topology { balancer: Balancer { moves_at_once: 1, ..Balancer::default() }, ..topology };
+        let throttled =
+            Topology { balancer: BalancerSettings { moves_at_once: 1, ..BalancerSettings::default() }, ..topology };
         assert_eq!(ids(due_operations(&throttled, |_| false)), [1, 9]);
     }
 
     #[test]
     fn per_node_limit_applies_and_started_operations_come_first() {
-        let to = |node: u64, operation: Operation| Operation {
-            to: Seat { node: NodeId(node), ..operation.to },
+        let to = |node: u64, operation: MoveOperation| MoveOperation {
+            to: ReplicaLocation { node: NodeId(node), ..operation.to },
             ..operation
         };
         let operations = [
-            to(8, operation(1, 0, State::Pending)),
-            to(8, operation(2, 1, State::Pending)),
-            to(9, operation(3, 2, State::Pending)),
-            to(8, operation(4, 3, State::CatchingUp)),
+            to(8, operation(1, 0, MoveState::Pending)),
+            to(8, operation(2, 1, MoveState::Pending)),
+            to(9, operation(3, 2, MoveState::Pending)),
+            to(8, operation(4, 3, MoveState::CatchingUp)),
             // This one is within the limits, but must wait for operation 2 on the same shard, which is not.
-            to(7, operation(5, 1, State::Pending)),
+            to(7, operation(5, 1, MoveState::Pending)),
         ];
         let operations = operations.into_iter().map(|operation| (operation.id, operation)).collect();
-        let balancer = Balancer { moves_per_node: 2, ..Balancer::default() };
+        let balancer = BalancerSettings { moves_per_node: 2, ..BalancerSettings::default() };
         let topology = Topology { operations, balancer, ..Topology::default() };
         let ids = due_operations(&topology, |_| false).iter().map(|operation| operation.id.0).collect::<Vec<_>>();
         assert_eq!(ids, [4, 1, 3]);
@@ -357,7 +367,7 @@ mod tests {
     #[test]
     fn transfer_rate_is_measured_from_the_first_sample() {
         let began = Instant::now();
-        let progress = |sent| Sending { sent, total: 100 };
+        let progress = |sent| SnapshotProgress { sent, total: 100 };
         let at = |seconds| began + Duration::from_secs(seconds);
         let first = TransferSamples::with_sample(None, progress(40), at(0));
         assert_eq!(first.transfer().bytes_per_second, 0);

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
 use baton_placement::observed::ObservedState;
-use baton_placement::operation::{Sending, Step};
+use baton_placement::operation::{MembershipStep, SnapshotProgress};
 use baton_placement::split::SplitState;
 use baton_rpc::peer::membership_step::ShardReplicaReport;
 use baton_storage::records::splits::SplitRecord;
@@ -33,7 +33,7 @@ impl PlacementController {
     pub async fn run_splits(self) {
         loop {
             let topology = self.system.topology();
-            let open: Vec<_> = topology.splits.values().filter(|split| !split.state.is_over()).collect();
+            let open: Vec<_> = topology.splits.values().filter(|split| !split.state.is_finished()).collect();
             if !open.is_empty() {
                 let observed = self.system.observed(&topology);
                 join_all(topology.running_splits().map(async |split| {
@@ -96,7 +96,7 @@ impl PlacementController {
     async fn replica_status(&self, node: NodeId, shard: ShardId) -> Result<ShardReplicaReport, String> {
         let topology = self.system.topology();
         let record = topology.nodes.get(&node).ok_or_else(|| format!("node {node} was removed"))?;
-        self.request_step(record, shard, Step::Look, STATUS_TIMEOUT)
+        self.request_step(record, shard, MembershipStep::Inspect, STATUS_TIMEOUT)
             .await
             .map_err(|reason| format!("node {node} is not responding: {reason}"))
     }
@@ -110,7 +110,7 @@ impl PlacementController {
 }
 
 /// Estimates the progress of the copy from the shards' sizes on disk.
-fn progress(split: &SplitRecord, observed: &ObservedState) -> Sending {
+fn progress(split: &SplitRecord, observed: &ObservedState) -> SnapshotProgress {
     let sent = split.child_ids().map(|child| observed.shard_bytes(child)).iter().sum();
-    Sending { sent, total: observed.shard_bytes(split.shard).max(sent) }
+    SnapshotProgress { sent, total: observed.shard_bytes(split.shard).max(sent) }
 }

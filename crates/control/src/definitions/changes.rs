@@ -29,7 +29,7 @@ impl DefinitionStore {
                     Err(other) => return Err(other),
                 };
                 if version > base_version {
-                    return Err(DefinitionsError::Overtaken {
+                    return Err(DefinitionsError::EditConflict {
                         name: format!("{kind}/{id}"),
                         version,
                         edited: base_version,

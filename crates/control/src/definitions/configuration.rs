@@ -3,7 +3,7 @@
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::text::path::Path;
 use baton_model::diagnostic::DiagnosticCode;
-use baton_ports::errors::DocumentFault;
+use baton_ports::errors::DocumentDiagnostic;
 
 use super::{CompiledDocuments, DefinitionStore, fault};
 
@@ -12,7 +12,7 @@ impl DefinitionStore {
         &self,
         compiled: &CompiledDocuments,
         all_documents: &[Document],
-    ) -> Vec<DocumentFault> {
+    ) -> Vec<DocumentDiagnostic> {
         let CompiledDocuments { definitions, templates, .. } = compiled;
         let mut warnings = Vec::new();
         let mut warn = |kind: DocumentKind, id: &str, message: String| {

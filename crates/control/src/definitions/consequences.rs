@@ -16,7 +16,7 @@ use baton_model::plural::agreeing;
 use baton_model::send::Category;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{JourneyId, StepId, TemplateId};
-use baton_ports::errors::DocumentFault;
+use baton_ports::errors::DocumentDiagnostic;
 use baton_templates::TemplateSet;
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
@@ -84,7 +84,7 @@ impl PublishDiff<'_> {
             warnings: warnings
                 .iter()
                 .map(fault)
-                .chain(rebuilds.map(|text| DocumentFault::general(DiagnosticCode::UnfittedScore, text)))
+                .chain(rebuilds.map(|text| DocumentDiagnostic::without_location(DiagnosticCode::UnfittedScore, text)))
                 .collect(),
             messages: changed
                 .into_iter()
@@ -138,7 +138,7 @@ pub(super) fn mistake_warnings(
     all_documents: &[Document],
     compiled: &CompiledDocuments,
     before: &Definitions,
-) -> Vec<DocumentFault> {
+) -> Vec<DocumentDiagnostic> {
     let CompiledDocuments { definitions, templates, users } = compiled;
     let mut warnings = likely_mistakes(examined, definitions);
     let names: BTreeSet<_> = examined.iter().map(Document::name).collect();

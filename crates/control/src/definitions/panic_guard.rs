@@ -4,19 +4,19 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use baton_journey::document::Document;
 use baton_model::diagnostic::DiagnosticCode;
-use baton_ports::errors::DocumentFault;
+use baton_ports::errors::DocumentDiagnostic;
 
 /// Calls `read` on the documents. If it panics, retries with each document alone to report the one that causes the
 /// panic.
 pub(super) fn catch_parser_panic<T>(
     documents: &[Document],
     read: impl Fn(&[Document]) -> T,
-) -> Result<T, DocumentFault> {
+) -> Result<T, DocumentDiagnostic> {
     let attempt = |documents: &[Document]| catch_unwind(AssertUnwindSafe(|| read(documents))).ok();
     attempt(documents).ok_or_else(|| {
         let culprit = documents.iter().find(|document| attempt(std::slice::from_ref(document)).is_none());
         let source = culprit.or(documents.first()).map(|document| &document.source);
-        DocumentFault {
+        DocumentDiagnostic {
             code: DiagnosticCode::Internal,
             file: source.map_or_else(String::new, |source| source.name.to_string()),
             line: source.map_or(1, |source| source.first_line.into()),

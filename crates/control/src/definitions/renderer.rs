@@ -10,7 +10,10 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
 use baton_model::value::Fields;
-use baton_ports::channel::{Email, Extras, Form, Note, RenderError, RenderRequest, Rendered, Renderer};
+use baton_ports::channel::{
+    EmailExtras, EmailMessage, MessageFormat, MessageRenderer, RenderError, RenderRequest, RenderedMessage,
+    ShortMessage,
+};
 use baton_templates::TemplateSet;
 
 use super::template_sources::template_source;
@@ -58,8 +61,8 @@ impl VersionedRenderer {
     }
 }
 
-impl Renderer for VersionedRenderer {
-    fn reads(&self, version: DefinitionsVersion, template: &TemplateId) -> FieldSelection {
+impl MessageRenderer for VersionedRenderer {
+    fn variables_used(&self, version: DefinitionsVersion, template: &TemplateId) -> FieldSelection {
         if template.as_str() == AGENT_REPLY_ID {
             let mut reads = FieldSelection::default();
             reads.add(["context"]);
@@ -68,7 +71,7 @@ impl Renderer for VersionedRenderer {
         self.compiled(template, version).map_or(FieldSelection::All, |set| set.reads(template))
     }
 
-    fn render(&self, request: &RenderRequest) -> Result<Rendered, RenderError> {
+    fn render(&self, request: &RenderRequest) -> Result<RenderedMessage, RenderError> {
         if request.template.as_str() == AGENT_REPLY_ID {
             return Ok(render_reply(request));
         }
@@ -77,22 +80,22 @@ impl Renderer for VersionedRenderer {
 }
 
 /// Renders a support agent's reply from the properties of its event. The text is never interpreted as a template.
-fn render_reply(request: &RenderRequest) -> Rendered {
+fn render_reply(request: &RenderRequest) -> RenderedMessage {
     let property = |name: &str| Some(request.variables.context.get(name)?.as_str()?.to_owned());
     let to = request.to.clone();
-    if matches!(request.form, Form::Note) {
-        return Rendered::Note(Note {
+    if matches!(request.form, MessageFormat::Note) {
+        return RenderedMessage::Note(ShortMessage {
             to,
             title: None,
             body: property("text").unwrap_or_default(),
             data: Fields::new(),
-            held: None,
+            hosted_template: None,
         });
     }
     let headers = [("In-Reply-To", "in_reply_to"), ("References", "references")]
         .into_iter()
         .filter_map(|(header, name)| Some((header.to_owned(), property(name)?)));
-    Rendered::Email(Email {
+    RenderedMessage::Email(EmailMessage {
         from: property("from"),
         reply_to: property("reply_to"),
         to,
@@ -100,6 +103,6 @@ fn render_reply(request: &RenderRequest) -> Rendered {
         subject: property("subject").unwrap_or_default(),
         text: property("text"),
         html: None,
-        extras: Box::new(Extras { headers: headers.collect(), ..Extras::default() }),
+        extras: Box::new(EmailExtras { headers: headers.collect(), ..EmailExtras::default() }),
     })
 }

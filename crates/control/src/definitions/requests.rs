@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_model::event_names::EventNames;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::text_id::JourneyId;
-use baton_ports::errors::DocumentFault;
+use baton_ports::errors::DocumentDiagnostic;
 use baton_rpc::audit_actor::AuditActor;
 use baton_wire::instant;
 use baton_wire::pb::v1 as pb;
@@ -88,7 +88,7 @@ pub struct ApplyReport {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PublishConsequences {
     /// Warnings, which never block the publish.
-    pub warnings: Vec<DocumentFault>,
+    pub warnings: Vec<DocumentDiagnostic>,
     /// The messages of the changed and the affected journeys.
     pub messages: Vec<pb::MessageStep>,
     /// The journeys whose waiting messages keep their earlier text.
@@ -103,7 +103,7 @@ pub struct OutdatedSteps {
     /// The steps.
     pub steps: Vec<String>,
     /// The warning to show if there are such customers. Its message contains only the advice on what to do.
-    pub warning: DocumentFault,
+    pub warning: DocumentDiagnostic,
 }
 
 /// A document that a publish adds, changes or deletes.

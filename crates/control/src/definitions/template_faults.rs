@@ -3,7 +3,7 @@
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::text::Position;
 use baton_model::diagnostic::DiagnosticCode;
-use baton_ports::errors::DocumentFault;
+use baton_ports::errors::DocumentDiagnostic;
 use baton_templates::CompileError;
 
 /// Returns the errors that block a publish. Errors that the published version already has (`known`) are tolerated in
@@ -13,7 +13,7 @@ pub(super) fn template_faults(
     known: &[CompileError],
     all_documents: &[Document],
     changed: &[Document],
-) -> Vec<DocumentFault> {
+) -> Vec<DocumentDiagnostic> {
     let is_changed = |error: &CompileError| changed.iter().any(|document| is_template(document, error));
     // An error in an email's content block is reported for both the text and the HTML body, so drop the duplicate.
     let distinct =
@@ -26,7 +26,7 @@ fn is_template(document: &Document, error: &CompileError) -> bool {
     document.kind == DocumentKind::Template && document.id == error.template.as_str()
 }
 
-fn fault(documents: &[Document], error: &CompileError) -> DocumentFault {
+fn fault(documents: &[Document], error: &CompileError) -> DocumentDiagnostic {
     let document = documents.iter().find(|document| is_template(document, error));
     let position = document.map(|document| document.place_in_text(&error.part, error.line, error.column));
     let (at, message) = match position {
@@ -34,7 +34,7 @@ fn fault(documents: &[Document], error: &CompileError) -> DocumentFault {
         Some(Err(at)) => (at, error.to_string()),
         None => (Position { line: 1, column: 1 }, error.to_string()),
     };
-    DocumentFault {
+    DocumentDiagnostic {
         code: DiagnosticCode::InvalidTemplate,
         file: document.map_or_else(String::new, |document| document.source.name.to_string()),
         line: u64::from(at.line),

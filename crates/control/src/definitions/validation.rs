@@ -22,7 +22,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::kill_switch::KillSwitchScope;
 use baton_model::text_id::JourneyId;
-use baton_ports::errors::{DefinitionsError, DocumentFault};
+use baton_ports::errors::{DefinitionsError, DocumentDiagnostic};
 use baton_templates::TemplateSet;
 use baton_wire::pb::v1::DocumentFile;
 use jiff::Timestamp;
@@ -125,7 +125,9 @@ impl DefinitionStore {
             kept.iter().map(|fit| format!("Fit/{} loses its weights, but keeps what a guardrail has stopped", fit.id));
         let mut removals: Vec<_> = stops.chain(baton_journey::sync::emptied_lists(before, set)).collect();
         removals.extend(self.item_warnings(&deleted).await?);
-        warnings.extend(removals.into_iter().map(|text| DocumentFault::general(DiagnosticCode::DataRemoved, text)));
+        warnings.extend(
+            removals.into_iter().map(|text| DocumentDiagnostic::without_location(DiagnosticCode::DataRemoved, text)),
+        );
         let paused = &self.paused_journeys(now);
         let mut consequences = PublishDiff {
             before,
@@ -151,7 +153,9 @@ impl DefinitionStore {
 
 /// Checks a complete set without a cluster, and returns its documents and warnings. It omits the checks that need the
 /// published documents, the data format or a node's configuration.
-pub fn check_offline(files: &[DocumentFile]) -> Result<(Vec<Document>, Vec<DocumentFault>), Vec<DocumentFault>> {
+pub fn check_offline(
+    files: &[DocumentFile],
+) -> Result<(Vec<Document>, Vec<DocumentDiagnostic>), Vec<DocumentDiagnostic>> {
     let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
     let sources: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
     let mut documents = parse_all(&sources).map_err(faults)?;
@@ -161,7 +165,7 @@ pub fn check_offline(files: &[DocumentFile]) -> Result<(Vec<Document>, Vec<Docum
 }
 
 /// Like `check_offline`, for documents that are already parsed. Returns the warnings, or else the errors.
-pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentFault>, Vec<DocumentFault>> {
+pub fn check_set(documents: &[Document]) -> Result<Vec<DocumentDiagnostic>, Vec<DocumentDiagnostic>> {
     let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
     let history = crate::settings::days(DAYS_MAX);
     let compiled = DefinitionStore::compile(documents, DefinitionsVersion(1), history)?;
@@ -224,7 +228,7 @@ fn keep_guardrail_stops(deleted: &mut Vec<Name>, before: &Definitions) -> Result
 }
 
 /// Removes the fits, and returns a warning for each, because a copy in a user's files is likely to be stale.
-fn take_fits(documents: &mut Vec<Document>) -> Vec<DocumentFault> {
+fn take_fits(documents: &mut Vec<Document>) -> Vec<DocumentDiagnostic> {
     let warning = |document: Document| {
         let message = format!(
             "Fit/{} is ignored, because Baton writes fits itself: use `baton model restore` to go back to one",

@@ -16,8 +16,8 @@ use baton_model::profile::{Profile, StatedFact, Subscription};
 use baton_model::suppression::{SuppressionAction, SuppressionCause, SuppressionEntry, SuppressionStatement};
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::{CustomerId, TopicId};
-use baton_ports::events::{EventAnswer, IngestEvent};
-use baton_ports::replica::{Replica, read_rows};
+use baton_ports::events::{EventOutcome, IngestEvent};
+use baton_ports::replica::{ReplicaPort, read_rows};
 use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::suppression_list::{self as rows, SuppressionChange, SuppressionEffect, TokenOwner};
 use baton_storage::records::{ReadRowError, profile_of};
@@ -77,11 +77,11 @@ impl SuppressionList {
     /// Updates the list for events that one shard has applied. On failure, their results become `Unknown`.
     pub async fn follow_up(
         &self,
-        shard: &Arc<dyn Replica>,
+        shard: &Arc<dyn ReplicaPort>,
         mut relevant: Vec<RelevantEvent>,
-        results: &mut [EventAnswer],
+        results: &mut [EventOutcome],
     ) {
-        relevant.retain(|event| matches!(results[event.index], EventAnswer::Accepted(_) | EventAnswer::Duplicate));
+        relevant.retain(|event| matches!(results[event.index], EventOutcome::Accepted(_) | EventOutcome::Duplicate));
         if relevant.is_empty() {
             return;
         }
@@ -92,7 +92,7 @@ impl SuppressionList {
                 "events were applied, but will not be acknowledged until the suppression list is updated"
             );
             for index in indices {
-                results[index] = EventAnswer::Unknown;
+                results[index] = EventOutcome::Unknown;
             }
         }
     }
@@ -137,9 +137,9 @@ impl SuppressionList {
 
     async fn apply_events(
         &self,
-        shard: &Arc<dyn Replica>,
+        shard: &Arc<dyn ReplicaPort>,
         relevant: Vec<RelevantEvent>,
-        results: &mut [EventAnswer],
+        results: &mut [EventOutcome],
     ) -> Result<(), SuppressionError> {
         // Skip tokens that the customer already owns. That is nearly all, because apps include the token in every
         // event.
@@ -175,7 +175,7 @@ impl SuppressionList {
                 EventSubject::Token(token, stated_at) => {
                     // The profile lacks the device if the customer is parked (suspended after failures), because their
                     // events are stored but not applied. The event's time is used then.
-                    let is_stored = results[index] != EventAnswer::Duplicate
+                    let is_stored = results[index] != EventOutcome::Duplicate
                         && profile.barred.iter().all(|barred| barred.address != AddressHash::new(&token));
                     let event_time = is_stored.then(|| stated_at.unwrap_or(now).min(now));
                     let at = profile.devices.get(token.as_str()).map(|device| device.seen_at).or(event_time);
@@ -190,7 +190,7 @@ impl SuppressionList {
 
     /// Lifts the unsubscribes that subscriptions reverse, and warns about those that stay. Subscribing puts no address
     /// on the list.
-    async fn resubscribe(&self, opt_ins: &[OptIn], results: &mut [EventAnswer]) -> Result<(), SuppressionError> {
+    async fn resubscribe(&self, opt_ins: &[OptIn], results: &mut [EventOutcome]) -> Result<(), SuppressionError> {
         let channels = [ChannelKind::Email, ChannelKind::Sms, ChannelKind::Whatsapp].map(Channel::placeholder);
         let mut pairs = Vec::new();
         for opt_in in opt_ins {
@@ -233,7 +233,7 @@ impl SuppressionList {
                     by: "Subscription Changed".to_owned(),
                     detail: baton_model::printable::one_line(&stated.source, 200),
                 }));
-            } else if let EventAnswer::Accepted(accepted) = &mut results[opt_in.index]
+            } else if let EventOutcome::Accepted(accepted) = &mut results[opt_in.index]
                 && !accepted.warnings.contains(&EventWarning::opt_out_kept())
             {
                 accepted.warnings.push(EventWarning::opt_out_kept());

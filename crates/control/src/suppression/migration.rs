@@ -24,7 +24,7 @@ use baton_model::suppression::{
 };
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::text_id::CustomerId;
-use baton_ports::replica::{Replica, read_rows_ahead};
+use baton_ports::replica::{ReplicaPort, read_rows_ahead};
 use baton_storage::records::suppression_list::{self as rows, ListGroup, TokenOwner};
 use baton_storage::records::{opt_out, opt_out_deletion, opt_outs};
 use tokio::time::sleep;
@@ -213,7 +213,7 @@ impl SuppressionList {
     async fn copy_shard(
         &self,
         shard: ShardId,
-        replica: &Arc<dyn Replica>,
+        replica: &Arc<dyn ReplicaPort>,
         taxonomy: &Taxonomy,
     ) -> Result<(), SuppressionError> {
         let done = rows::copied_write(Some(shard));

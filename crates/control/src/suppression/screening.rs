@@ -9,8 +9,8 @@ use baton_model::reason::{Reason, ReasonCode};
 use baton_model::suppression::SuppressionRecord;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy};
 use baton_model::value::Fields;
-use baton_ports::channel::{Delivery, Rendered};
-use baton_ports::courier::Screening;
+use baton_ports::channel::{DeliveryAttempt, RenderedMessage};
+use baton_ports::courier::ScreeningInput;
 use baton_storage::records::suppression_list as rows;
 use jiff::Timestamp;
 
@@ -36,11 +36,11 @@ impl SuppressionList {
     /// Checks that a message may be sent now. Removes suppressed addresses from an email's CC and BCC.
     pub async fn screen(
         &self,
-        delivery: &mut Delivery,
-        screening: Screening,
+        delivery: &mut DeliveryAttempt,
+        screening: ScreeningInput,
         taxonomy: &Taxonomy,
     ) -> Result<(), ScreeningRefusal> {
-        let Screening { journey, destination, contact, profile } = screening;
+        let ScreeningInput { journey, destination, contact, profile } = screening;
         // Capture how current the local data is first, and check it last. Everything read in between is at least as
         // new.
         let freshness = *self.freshness.borrow();
@@ -74,7 +74,7 @@ impl SuppressionList {
                 &mut Vec::new(),
             );
         }
-        if let Rendered::Email(email) = &mut delivery.message {
+        if let RenderedMessage::Email(email) = &mut delivery.message {
             for copies in [&mut email.extras.cc, &mut email.extras.bcc] {
                 for copy in std::mem::take(copies) {
                     let listed = self.look_up_listed(self.cc_addresses(&copy), freshness).await?;
@@ -155,7 +155,7 @@ impl SuppressionList {
         Ok(listed)
     }
 
-    async fn is_device_reassigned(&self, delivery: &Delivery) -> Result<bool, SuppressionError> {
+    async fn is_device_reassigned(&self, delivery: &DeliveryAttempt) -> Result<bool, SuppressionError> {
         let Some(device) = &delivery.device else { return Ok(false) };
         let token = delivery.message.to().to_owned();
         let owner = self.look_up(move |records, hasher| rows::token_owner(records, hasher.token(&token))).await?;

@@ -11,8 +11,8 @@ use baton_model::erasure::CustomerRetention;
 use baton_model::identity::MergeSettings;
 use baton_model::ids::NodeId;
 use baton_model::profile::SendingPause;
-use baton_placement::balancer::Balancer;
-use baton_placement::operation::Operation;
+use baton_placement::balancer::BalancerSettings;
+use baton_placement::operation::MoveOperation;
 use baton_ports::errors::ClusterError;
 use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::rebuilds::RebuildRecord;
@@ -161,11 +161,11 @@ fn describe_topology(topology: &Topology) -> BTreeMap<String, String> {
         let pinned = pin.map_or_else(String::new, |pin| format!(", pinned to node {}", pin.node));
         (format!("shard {}", record.shard), format!("on nodes {replicas}{pinned}"))
     });
-    let operations = operations.values().filter(|operation| !operation.state.is_over());
+    let operations = operations.values().filter(|operation| !operation.state.is_finished());
     let operations = operations.map(|one| (format!("operation {}", one.id), describe_operation(one)));
     let mut descriptions: BTreeMap<String, String> = nodes.chain(shards).chain(operations).collect();
     descriptions.extend(node_configs);
-    descriptions.extend(splits.values().filter(|one| !one.state.is_over()).map(describe_split));
+    descriptions.extend(splits.values().filter(|one| !one.state.is_finished()).map(describe_split));
     descriptions.extend(rebuilds.values().map(describe_rebuild));
     descriptions.extend(cluster.iter().flat_map(describe_settings));
     descriptions.extend(describe_identity_settings(merge, *retention, scrubs.erase_days));
@@ -261,15 +261,15 @@ pub fn describe_duty(record: &NodeRestrictionRecord) -> String {
     format!("{what} by {by}{}", reason_suffix(reason))
 }
 
-fn describe_operation(operation: &Operation) -> String {
-    let Operation { shard, from, to, state, cancelled, .. } = operation;
+fn describe_operation(operation: &MoveOperation) -> String {
+    let MoveOperation { shard, from, to, state, cancelled, .. } = operation;
     let from = from.map_or_else(String::new, |from| format!(" from node {}", from.node));
     let cancelled = if *cancelled { ", being cancelled" } else { "" };
     format!("shard {shard}{from} to node {}: {}{cancelled}", to.node, state.as_str())
 }
 
-fn describe_balancer(balancer: &Balancer) -> [(String, String); 5] {
-    let Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
+fn describe_balancer(balancer: &BalancerSettings) -> [(String, String); 5] {
+    let BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } = balancer;
     let paused = paused.as_ref().map_or_else(
         || "running".to_owned(),
         |pause| format!("paused by {} until {}{}", pause.by, pause.until, reason_suffix(&pause.reason)),

@@ -13,10 +13,10 @@ use baton_consensus::group::GroupHandle;
 use baton_consensus::type_config::MemberLocation;
 use baton_model::format::DataFormat;
 use baton_model::ids::{ReplicaId, ShardId};
-use baton_placement::layout::Layout;
-use baton_placement::operation::LAG_MAX;
+use baton_placement::layout::ClusterLayout;
+use baton_placement::operation::LAG_ENTRIES_MAX;
 use baton_placement::plan::plan;
-use baton_placement::voters::{Candidate, Part, next_voters};
+use baton_placement::voters::{ReplicaRole, VoterCandidate, next_voters};
 use baton_storage::records::suppression_list::{ListGroup, group_write};
 use baton_storage::records::{
     NodeRecord, NodeRestriction, PlacedReplica, ShardRecord, cluster_write, opt_outs, shard_write,
@@ -114,7 +114,7 @@ impl SystemGroup {
         let unreachable = self.silent_nodes(topology);
         let layout = topology.layout();
         let patience = Duration::from_millis(topology.balancer.patience_ms.into());
-        let replicas = layout.replicas();
+        let replicas = layout.replica_counts();
         let candidates = topology.nodes.values().map(|node| {
             let replica = node.system_replica;
             let is_lost = silence.get(&node.node).is_some_and(|silence| *silence >= patience);
@@ -122,23 +122,23 @@ impl SystemGroup {
             let is_decommissioning = duty == Some(NodeRestriction::Decommissioning);
             let is_unreachable = unreachable.contains(&node.node);
             let role = match voters.contains(&replica) {
-                true if node.node == self.node() => Part::Leader,
+                true if node.node == self.node() => ReplicaRole::Leader,
                 // A node in maintenance is expected back.
-                true if duty == Some(NodeRestriction::Maintenance) => Part::Voter,
-                true if is_lost || (is_decommissioning && is_unreachable) => Part::LostVoter,
-                true if is_unreachable => Part::AbsentVoter,
-                true if is_decommissioning => Part::LeavingVoter,
-                true => Part::Voter,
+                true if duty == Some(NodeRestriction::Maintenance) => ReplicaRole::Voter,
+                true if is_lost || (is_decommissioning && is_unreachable) => ReplicaRole::LostVoter,
+                true if is_unreachable => ReplicaRole::AbsentVoter,
+                true if is_decommissioning => ReplicaRole::LeavingVoter,
+                true => ReplicaRole::Voter,
                 false
                     if !is_decommissioning
                         && is_caught_up(self.group(), replica)
                         && self.peers.is_reached_by(node.node) =>
                 {
-                    Part::Learner
+                    ReplicaRole::Learner
                 }
-                false => Part::LaggingLearner,
+                false => ReplicaRole::LaggingLearner,
             };
-            Candidate { replica, zone: &node.zone, part: role, has_shards: replicas[&node.node] > 0 }
+            VoterCandidate { replica, zone: &node.zone, role, has_shards: replicas[&node.node] > 0 }
         });
         next_voters(&candidates.collect::<Vec<_>>())
     }
@@ -150,7 +150,7 @@ impl SystemGroup {
         let unplaced = (0..cluster.shard_count).map(|shard| (ShardId(shard), Vec::new())).collect();
         let replaced = topology.nodes.values().filter(|node| topology.replacement_of(node).is_some());
         let layout = topology.layout().without(&replaced.map(|node| node.node).collect());
-        let placed = plan(&Layout { shards: unplaced, ..layout }).after;
+        let placed = plan(&ClusterLayout { shards: unplaced, ..layout }).after;
         let mut place = |node| {
             cluster.next_replica += 1;
             PlacedReplica { replica: ReplicaId(cluster.next_replica - 1), node }
@@ -186,7 +186,7 @@ pub fn responsive_match_indices(group: &GroupHandle) -> BTreeMap<ReplicaId, u64>
 pub(crate) fn is_caught_up(group: &GroupHandle, replica: ReplicaId) -> bool {
     responsive_match_indices(group)
         .get(&replica)
-        .is_some_and(|matched| Some(matched + LAG_MAX) >= group.status().last_log_index)
+        .is_some_and(|matched| Some(matched + LAG_ENTRIES_MAX) >= group.status().last_log_index)
 }
 
 /// Converts a node's record to a member of a Raft group.

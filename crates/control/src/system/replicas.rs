@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
-use baton_placement::layout::{Layout, Place};
+use baton_placement::layout::{ClusterLayout, NodeSpec};
 use baton_placement::observed::ObservedState;
-use baton_placement::operation::{Operation, Seat};
-use baton_placement::plan::Plan;
+use baton_placement::operation::{MoveOperation, ReplicaLocation};
+use baton_placement::plan::PlacementPlan;
 use baton_storage::records::scrubs::ScrubRun;
 use baton_storage::records::{NodeRestriction, PlacedReplica};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -20,45 +20,46 @@ impl Topology {
     }
 
     /// Returns the layout to plan with. Disk space is reserved for the replicas that are being moved.
-    pub fn observed_layout(&self, mut observed: ObservedState) -> Layout {
+    pub fn observed_layout(&self, mut observed: ObservedState) -> ClusterLayout {
         for operation in
-            self.operations.values().filter(|operation| operation.state.holds_group() && !operation.cancelled)
+            self.operations.values().filter(|operation| operation.state.may_change_membership() && !operation.cancelled)
         {
             observed.reserve(operation.to.node, operation.shard);
         }
-        Layout { observed, ..self.layout() }
+        ClusterLayout { observed, ..self.layout() }
     }
 
     /// Identifies a plan by its changes and the placement that they start from. It has 40 bits, so that JSON keeps it
     /// exact.
-    pub fn plan_version(&self, plan: &Plan) -> u64 {
+    pub fn plan_version(&self, plan: &PlacementPlan) -> u64 {
         let changes = format!("{:?}{:?}", plan.moves, plan.leaders);
         xxh3_64_with_seed(changes.as_bytes(), self.placement_version()) >> 24
     }
 
     /// The nodes and replicas as they will be when all operations have ended.
-    pub fn layout(&self) -> Layout {
+    pub fn layout(&self) -> ClusterLayout {
         let nodes = self.nodes.values().map(|node| {
             let duty = self.duties.get(&node.node).map(|record| record.duty);
             let takes_replicas = duty != Some(NodeRestriction::Decommissioning);
             let may_lead = duty.is_none();
 
-            (node.node, Place { zone: node.zone.clone(), capacity: node.capacity, takes_replicas, may_lead })
+            (node.node, NodeSpec { zone: node.zone.clone(), capacity: node.capacity, takes_replicas, may_lead })
         });
         let shards = self
             .shards
             .keys()
             .map(|shard| (*shard, self.planned_replicas(*shard).into_iter().map(|location| location.node).collect()));
         let pinned = self.placement.pins.iter().map(|pin| (pin.shard, pin.node)).collect();
-        Layout { nodes: nodes.collect(), shards: shards.collect(), pinned, observed: ObservedState::default() }
+        ClusterLayout { nodes: nodes.collect(), shards: shards.collect(), pinned, observed: ObservedState::default() }
     }
 
     /// The replicas that a shard will have when its operations have ended, the preferred leader first.
-    pub(super) fn planned_replicas(&self, shard: ShardId) -> Vec<Seat> {
+    pub(super) fn planned_replicas(&self, shard: ShardId) -> Vec<ReplicaLocation> {
         let placed = self.shards.get(&shard).into_iter().flat_map(|record| &record.replicas);
-        let mut replicas: Vec<Seat> = placed.map(replica_location).collect();
-        let moves =
-            |operation: &&Operation| operation.shard == shard && operation.state.holds_group() && !operation.cancelled;
+        let mut replicas: Vec<ReplicaLocation> = placed.map(replica_location).collect();
+        let moves = |operation: &&MoveOperation| {
+            operation.shard == shard && operation.state.may_change_membership() && !operation.cancelled
+        };
         for operation in self.operations.values().filter(moves) {
             match replicas.iter_mut().find(|location| Some(**location) == operation.from) {
                 Some(location) => *location = operation.to,
@@ -75,8 +76,8 @@ impl Topology {
 
     /// Returns the replica of a shard that is being moved to a node, even if that move is being cancelled.
     pub fn incoming_replica(&self, shard: ShardId, node: NodeId) -> Option<ReplicaId> {
-        let joins = |operation: &&Operation| {
-            operation.shard == shard && operation.to.node == node && operation.state.holds_group()
+        let joins = |operation: &&MoveOperation| {
+            operation.shard == shard && operation.to.node == node && operation.state.may_change_membership()
         };
         self.operations.values().find(joins).map(|operation| operation.to.replica)
     }
@@ -94,11 +95,11 @@ impl Topology {
     }
 
     /// Returns whether an active, uncancelled operation is adding this replica to the shard.
-    pub fn is_incoming(&self, shard: ShardId, location: Seat) -> bool {
-        let brings = |operation: &Operation| {
+    pub fn is_incoming(&self, shard: ShardId, location: ReplicaLocation) -> bool {
+        let brings = |operation: &MoveOperation| {
             operation.shard == shard
                 && operation.to == location
-                && operation.state.holds_group()
+                && operation.state.may_change_membership()
                 && !operation.cancelled
         };
         self.operations.values().any(brings)
@@ -129,12 +130,12 @@ impl Topology {
 }
 
 /// Returns the smallest number of failure zones that any shard spans.
-pub(super) fn fewest_zones(layout: &Layout) -> usize {
+pub(super) fn fewest_zones(layout: &ClusterLayout) -> usize {
     let zone = |node: &NodeId| layout.nodes.get(node).map(|entry| entry.zone.as_str());
     let zones = |nodes: &Vec<NodeId>| nodes.iter().filter_map(zone).collect::<BTreeSet<_>>().len();
     layout.shards.values().map(zones).min().unwrap_or(0)
 }
 
-pub(super) fn replica_location(placed: &PlacedReplica) -> Seat {
-    Seat { replica: placed.replica, node: placed.node }
+pub(super) fn replica_location(placed: &PlacedReplica) -> ReplicaLocation {
+    ReplicaLocation { replica: placed.replica, node: placed.node }
 }

@@ -13,8 +13,8 @@ use baton_model::kill_switch::KillSwitches;
 use baton_model::slots::{SlotTable, initial_slots};
 use baton_model::source::PartitionId;
 use baton_model::text_id::CustomerId;
-use baton_placement::balancer::Balancer;
-use baton_placement::operation::{Operation, OperationId};
+use baton_placement::balancer::BalancerSettings;
+use baton_placement::operation::{MoveOperation, OperationId};
 use baton_rpc::audit_actor::AuditActor;
 use baton_storage::records::archive::{self, ArchiveStatus, RestoreSource};
 use baton_storage::records::job_runs::{JobRun, job_runs};
@@ -51,11 +51,11 @@ pub struct Topology {
     /// The placement version, the last operation id, the pinned leaders and the shards that have moved.
     pub placement: PlacementRecord,
     /// The replica moves that are in progress or ended recently.
-    pub operations: BTreeMap<OperationId, Operation>,
+    pub operations: BTreeMap<OperationId, MoveOperation>,
     /// The nodes that are in maintenance or being decommissioned.
     pub duties: BTreeMap<NodeId, NodeRestrictionRecord>,
     /// The settings for automatic replica moves.
-    pub balancer: Balancer,
+    pub balancer: BalancerSettings,
     /// The switches with which operators pause sending.
     pub kill_switches: KillSwitches,
     /// The key that signs links in messages. `None` below data format 5.

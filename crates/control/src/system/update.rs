@@ -24,10 +24,10 @@ use std::collections::BTreeSet;
 use baton_model::audit::AuditRecord;
 use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
-use baton_placement::layout::Layout;
+use baton_placement::layout::ClusterLayout;
 use baton_placement::observed::ObservedState;
-use baton_placement::operation::{Operation, OperationId, Seat, State};
-use baton_placement::plan::{Move, Plan, REPLICAS, plan};
+use baton_placement::operation::{MoveOperation, MoveState, OperationId, ReplicaLocation};
+use baton_placement::plan::{PlacementPlan, REPLICAS, ReplicaMove, plan};
 use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
 use baton_shard_protocol::entry::RowWrite;
@@ -130,11 +130,16 @@ impl TopologyUpdate {
 
     /// Starts the moves of the rebalancing plan that `version` identifies. A plan that was `shown` to the operator is
     /// validated instead of recomputed, because the measurements behind it change all the time.
-    pub fn apply_plan(&mut self, version: u64, shown: Option<Plan>, by: &str) -> Result<Vec<Operation>, ClusterError> {
+    pub fn apply_plan(
+        &mut self,
+        version: u64,
+        shown: Option<PlacementPlan>,
+        by: &str,
+    ) -> Result<Vec<MoveOperation>, ClusterError> {
         let mut layout = self.layout();
         let plan = shown.unwrap_or_else(|| plan(&layout));
-        let fits = |change: &Move| {
-            let fits = layout.observed.may_take(change.to, change.shard).is_ok();
+        let fits = |change: &ReplicaMove| {
+            let fits = layout.observed.may_receive(change.to, change.shard).is_ok();
             layout.observed.reserve(change.to, change.shard);
             fits
         };
@@ -150,11 +155,11 @@ impl TopologyUpdate {
     }
 
     /// Returns the placement as it will be after all operations, with the nodes' current reachability and free space.
-    fn layout(&self) -> Layout {
+    fn layout(&self) -> ClusterLayout {
         self.topology.observed_layout(self.observed.clone())
     }
 
-    fn start_plan(&mut self, plan: &Plan, by: &str) -> Result<Vec<Operation>, ClusterError> {
+    fn start_plan(&mut self, plan: &PlacementPlan, by: &str) -> Result<Vec<MoveOperation>, ClusterError> {
         let begun = plan.moves.iter().map(|change| Ok(self.begin_operation(*change, by)?.id));
         let begun = begun.collect::<Result<Vec<OperationId>, ClusterError>>()?;
         for (shard, node) in &plan.leaders {
@@ -164,7 +169,7 @@ impl TopologyUpdate {
     }
 
     /// Validates and starts a move that an operator has requested.
-    pub fn begin_move(&mut self, request: &MoveRequest) -> Result<Operation, ClusterError> {
+    pub fn begin_move(&mut self, request: &MoveRequest) -> Result<MoveOperation, ClusterError> {
         let MoveRequest { shard, from, to, by } = request;
         let layout = self.layout();
         let Some(nodes) = layout.shards.get(shard) else {
@@ -180,7 +185,7 @@ impl TopologyUpdate {
             Some(target) if !target.takes_replicas => {
                 return Err(refused(format!("node {to} is being decommissioned: recommission it first")));
             }
-            Some(_) => layout.observed.may_take(*to, *shard).map_err(|error| refused(error.to_string()))?,
+            Some(_) => layout.observed.may_receive(*to, *shard).map_err(|error| refused(error.to_string()))?,
         }
         match from {
             Some(from) if !nodes.contains(from) => {
@@ -191,11 +196,11 @@ impl TopologyUpdate {
             }
             _ => {}
         }
-        self.begin_operation(Move { shard: *shard, from: *from, to: *to }, by)
+        self.begin_operation(ReplicaMove { shard: *shard, from: *from, to: *to }, by)
     }
 
-    fn begin_operation(&mut self, change: Move, by: &str) -> Result<Operation, ClusterError> {
-        let Move { shard, from, to } = change;
+    fn begin_operation(&mut self, change: ReplicaMove, by: &str) -> Result<MoveOperation, ClusterError> {
+        let ReplicaMove { shard, from, to } = change;
         // A repair or a decommission matters more than a split.
         self.abandon_split(shard, SplitState::may_be_cancelled);
         self.refuse_while_splitting(shard)?;
@@ -204,13 +209,13 @@ impl TopologyUpdate {
         let from = from.and_then(|from| seats.into_iter().find(|seat| seat.node == from));
         let replica = self.new_replica_id()?;
         self.topology.placement.last_operation += 1;
-        let operation = Operation {
+        let operation = MoveOperation {
             id: OperationId(self.topology.placement.last_operation),
             shard,
             from,
-            to: Seat { replica, node: to },
+            to: ReplicaLocation { replica, node: to },
             leads: from.is_some() && from == first,
-            state: State::Pending,
+            state: MoveState::Pending,
             cancelled: false,
             target_lost: false,
             by: by.to_owned(),
@@ -257,7 +262,8 @@ impl TopologyUpdate {
     /// Makes a node the preferred leader of a shard. The current leader then transfers leadership to it.
     pub(crate) fn prefer_leader(&mut self, shard: ShardId, node: NodeId) -> Result<(), ClusterError> {
         // A replica that is still moving to the node becomes the preferred leader when the move is committed.
-        let is_active = |operation: &&mut Operation| operation.shard == shard && operation.state.holds_group();
+        let is_active =
+            |operation: &&mut MoveOperation| operation.shard == shard && operation.state.may_change_membership();
         let mut operations: Vec<_> = self.topology.operations.values_mut().filter(is_active).collect();
         let is_arriving = operations.iter().any(|operation| operation.to.node == node);
         for operation in &mut operations {
@@ -294,11 +300,11 @@ impl TopologyUpdate {
     }
 
     /// Sets an operation's state. Returns `false` and changes nothing if the stored operation differs from `expected`.
-    pub fn set_operation_state(&mut self, expected: &Operation, state: State) -> bool {
+    pub fn set_operation_state(&mut self, expected: &MoveOperation, state: MoveState) -> bool {
         if self.topology.operations.get(&expected.id) != Some(expected) {
             return false;
         }
-        if state == State::Transferring
+        if state == MoveState::Transferring
             && let Some(record) = self.topology.shards.get_mut(&expected.shard)
             && let Some(index) =
                 record.replicas.iter().position(|placed| Some(replica_location(placed)) == expected.from)
@@ -308,14 +314,14 @@ impl TopologyUpdate {
             record.replicas.push(leaves);
             self.writes.push(shard_write(record));
         }
-        self.put_operation(Operation { state, changed_at: self.at, ..expected.clone() });
+        self.put_operation(MoveOperation { state, changed_at: self.at, ..expected.clone() });
         true
     }
 
     /// Substitutes the new replica for the old one after the Raft membership has changed. The old one's data is deleted
     /// next. Returns `false` if the stored operation differs from `expected`.
-    pub fn commit_move(&mut self, expected: &Operation) -> bool {
-        let state = if expected.from.is_some() { State::Deleting } else { State::Done };
+    pub fn commit_move(&mut self, expected: &MoveOperation) -> bool {
+        let state = if expected.from.is_some() { MoveState::Deleting } else { MoveState::Done };
         if !self.set_operation_state(expected, state) {
             return false;
         }
@@ -339,12 +345,12 @@ impl TopologyUpdate {
 
     /// Ends an operation without effect, and restores the preferred leader. Returns `false` if the stored operation
     /// differs from `expected`.
-    pub(crate) fn abandon_operation(&mut self, expected: &Operation, state: State) -> bool {
+    pub(crate) fn abandon_operation(&mut self, expected: &MoveOperation, state: MoveState) -> bool {
         let is_updated = self.set_operation_state(expected, state);
-        let goes_elsewhere = |other: &Operation| {
+        let goes_elsewhere = |other: &MoveOperation| {
             other.shard == expected.shard
                 && other.from == expected.from
-                && other.state.holds_group()
+                && other.state.may_change_membership()
                 && !other.cancelled
         };
         if is_updated
@@ -359,12 +365,12 @@ impl TopologyUpdate {
     }
 
     /// Marks an operation as cancelled, so that the controller ends it without effect.
-    pub fn cancel(&mut self, id: OperationId) -> Result<Operation, ClusterError> {
+    pub fn cancel(&mut self, id: OperationId) -> Result<MoveOperation, ClusterError> {
         let Some(operation) = self.topology.operations.get(&id) else {
             return Err(refused(format!("operation {id} does not exist")));
         };
-        let Operation { shard, from, to, state, .. } = operation;
-        if state.is_over() {
+        let MoveOperation { shard, from, to, state, .. } = operation;
+        if state.is_finished() {
             return Err(refused(format!("operation {id} has already ended: {}", state.as_str())));
         }
         if !state.may_be_cancelled() {
@@ -377,12 +383,12 @@ impl TopologyUpdate {
                 state.as_str()
             )));
         }
-        let operation = Operation { cancelled: true, ..operation.clone() };
+        let operation = MoveOperation { cancelled: true, ..operation.clone() };
         self.put_operation(operation.clone());
         // Also cancel a later move of the new replica. It has not started, because a shard runs one operation at a
         // time.
         let is_after =
-            |next: &&Operation| next.from == Some(operation.to) && !next.cancelled && next.state.may_be_cancelled();
+            |next: &&MoveOperation| next.from == Some(operation.to) && !next.cancelled && next.state.may_be_cancelled();
         let next = self.topology.operations.values().find(is_after).map(|next| next.id);
         if let Some(next) = next {
             self.cancel(next)?;
@@ -409,13 +415,13 @@ impl TopologyUpdate {
         self.writes.clear();
     }
 
-    fn put_operation(&mut self, operation: Operation) {
+    fn put_operation(&mut self, operation: MoveOperation) {
         self.writes.push(operation_write(&operation));
         self.topology.operations.insert(operation.id, operation);
     }
 
     fn prune_operations(&mut self) {
-        let over = self.topology.operations.values().filter(|operation| operation.state.is_over());
+        let over = self.topology.operations.values().filter(|operation| operation.state.is_finished());
         let over: Vec<OperationId> = over.map(|operation| operation.id).collect();
         for id in over.iter().take(over.len().saturating_sub(ENDED_OPERATIONS_MAX)) {
             self.topology.operations.remove(id);

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::send::Category;
-use baton_ports::channel::{Attachment, Rendered};
+use baton_ports::channel::{EmailAttachment, RenderedMessage};
 use baton_ports::clock::{Clock, MachineTime};
-use baton_ports::items::ItemsError::{self, Unavailable, Unfit};
+use baton_ports::items::ItemsError::{self, Permanent, Unavailable};
 use baton_providers::ProviderCourier;
 use bytes::Bytes;
 use quick_cache::sync::{Cache, DefaultLifecycle};
@@ -68,22 +68,22 @@ impl Files {
         Self { courier, clock, turns, cache }
     }
 
-    pub(super) async fn attach(&self, message: &mut Rendered, category: Category) -> Result<(), ItemsError> {
-        let (Rendered::Email(email), mut total) = (message, 0) else { return Ok(()) };
+    pub(super) async fn attach(&self, message: &mut RenderedMessage, category: Category) -> Result<(), ItemsError> {
+        let (RenderedMessage::Email(email), mut total) = (message, 0) else { return Ok(()) };
         for file in &mut email.extras.attachments {
             let named = |reason| format!("cannot attach `{}`: {reason}", file.name);
             file.content = self.content(file, category).await.map_err(|error| match error {
-                Unfit(reason) => Unfit(named(reason)),
+                Permanent(reason) => Permanent(named(reason)),
                 Unavailable(reason) => Unavailable(named(reason)),
             })?;
             if is_unexpected_page(file) {
-                return Err(Unfit(named("the server returned an HTML page, such as a sign-in form".to_owned())));
+                return Err(Permanent(named("the server returned an HTML page, such as a sign-in form".to_owned())));
             }
             total += file.content.len();
-            if total > Attachment::TOTAL_BYTES_MAX {
-                return Err(Unfit(format!(
+            if total > EmailAttachment::TOTAL_BYTES_MAX {
+                return Err(Permanent(format!(
                     "the attachments exceed {} bytes: send a link instead",
-                    Attachment::TOTAL_BYTES_MAX
+                    EmailAttachment::TOTAL_BYTES_MAX
                 )));
             }
         }
@@ -92,7 +92,7 @@ impl Files {
 
     async fn content(
         &self,
-        Attachment { provider, url, .. }: &Attachment,
+        EmailAttachment { provider, url, .. }: &EmailAttachment,
         category: Category,
     ) -> Result<Bytes, ItemsError> {
         let key = (provider.clone(), url.clone());
@@ -124,7 +124,7 @@ impl Files {
 }
 
 /// Whether a file with the name of another type is a web page. Servers label files too carelessly to go by their media type.
-fn is_unexpected_page(file: &Attachment) -> bool {
+fn is_unexpected_page(file: &EmailAttachment) -> bool {
     // Spreadsheet and word processing programs open HTML under their older extensions.
     const MAY_BE_HTML: [&str; 7] = ["html", "htm", "xhtml", "txt", "xml", "xls", "doc"];
     let extension = file.name.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();

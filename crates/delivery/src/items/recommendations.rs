@@ -50,7 +50,7 @@ impl Basis {
         let given = own.unwrap_or(value);
         let given = if let Value::List(list) = given { list.as_slice() } else { std::slice::from_ref(given) };
         let unfit = || {
-            ItemsError::Unfit(format!(
+            ItemsError::Permanent(format!(
                 "`vars.{name}` is not a valid item id: expected a string, a whole number, or a list of those"
             ))
         };
@@ -84,7 +84,7 @@ impl CatalogItems {
         let known =
             documents.recommenders.get(id).and_then(|it| Some((it, documents.catalogs.get_key_value(&it.catalog)?)));
         let (recommender, catalog) =
-            known.ok_or_else(|| ItemsError::Unfit(format!("the recommender `{id}` is not published")))?;
+            known.ok_or_else(|| ItemsError::Permanent(format!("the recommender `{id}` is not published")))?;
         let table = self
             .definitions
             .table_in_effect(id.as_str())

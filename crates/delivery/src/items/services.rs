@@ -10,7 +10,7 @@ use baton_journey::catalog::Service;
 use baton_journey::step::call::CALL;
 use baton_model::text_id::{ChannelId, ItemId};
 use baton_model::value::{Fields, Value, weight};
-use baton_ports::channel::{Outcome, Rendered, Request};
+use baton_ports::channel::{ProviderOutcome, RenderedMessage, ServiceRequest};
 use baton_ports::clock::{Clock, MachineTime};
 use baton_providers::ProviderCourier;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
@@ -89,14 +89,15 @@ impl Services {
 
     async fn get(&self, service: &Service, url: String) -> Answer {
         let headers = [("accept".to_owned(), "application/json".to_owned())].into();
-        let request = Rendered::Request(Request { method: "GET".to_owned(), url, headers, body: Fields::new() });
+        let request =
+            RenderedMessage::Request(ServiceRequest { method: "GET".to_owned(), url, headers, body: Fields::new() });
         let channel: ChannelId = CALL.parse().expect("it is an id");
         let asked = self.courier.attempt(&channel, &service.providers, standalone_delivery(request, &*self.clock));
         let late = |_| format!("no response within {:?}", service.timeout);
         match tokio::time::timeout(service.timeout, asked).await.map_err(late)?.outcome {
-            Outcome::Answered { status: 200..300, body: Value::Map(fields) } => Ok(Some(fields)),
-            Outcome::Answered { status: 404 | 410, .. } => Ok(None),
-            Outcome::Answered { status, .. } => {
+            ProviderOutcome::Responded { status: 200..300, body: Value::Map(fields) } => Ok(Some(fields)),
+            ProviderOutcome::Responded { status: 404 | 410, .. } => Ok(None),
+            ProviderOutcome::Responded { status, .. } => {
                 Err(format!("the service returned status {status}; expected 200 with a JSON object"))
             }
             outcome => Err(outcome.reason().to_owned()),

@@ -10,10 +10,10 @@ use baton_model::sensitive::SensitiveValues;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Fields;
-use baton_ports::callbacks::References;
-use baton_ports::channel::{Delivery, Email, HeldTemplate, Note, Rendered};
+use baton_ports::callbacks::CallbackReferences;
+use baton_ports::channel::{DeliveryAttempt, EmailMessage, HostedTemplate, RenderedMessage, ShortMessage};
 use baton_ports::clock::Clock;
-use baton_ports::public_paths::{LINKS, PROVIDERS, TEST};
+use baton_ports::public_paths::{PROVIDERS, TEST_TOKEN, UNSUBSCRIBE};
 use baton_provider_recipe::Recipe;
 use baton_providers::http::Exchange;
 
@@ -32,7 +32,7 @@ pub struct Trial {
     /// The text.
     pub text: String,
     /// What goes out in its place.
-    pub held: Option<HeldTemplate>,
+    pub held: Option<HostedTemplate>,
     /// Some recipes send marketing messages differently.
     pub category: Category,
 }
@@ -51,12 +51,12 @@ struct TestReferences {
     public_url: Option<String>,
 }
 
-impl References for TestReferences {
+impl CallbackReferences for TestReferences {
     fn reference(&self, _: &CustomerId, send: SendId) -> Option<String> {
         Some(format!("provider-test_{send}"))
     }
 
-    fn callback(&self, provider: &str, reference: &str) -> Option<String> {
+    fn callback_url(&self, provider: &str, reference: &str) -> Option<String> {
         self.public_url.as_ref().map(|url| format!("{url}{PROVIDERS}{provider}/{reference}"))
     }
 }
@@ -97,21 +97,27 @@ impl Trial {
             || recipe.is_some_and(|recipe| recipe.channel == ChannelKind::Email);
         let Self { to, subject, text, held, category, .. } = self;
         let message = if is_mail {
-            Rendered::Email(Email {
+            RenderedMessage::Email(EmailMessage {
                 from: None,
                 reply_to: None,
                 to,
-                unsubscribe: public_url.as_ref().map(|url| format!("{url}{LINKS}{TEST}")),
+                unsubscribe: public_url.as_ref().map(|url| format!("{url}{UNSUBSCRIBE}{TEST_TOKEN}")),
                 subject,
                 text: Some(text),
                 html: None,
                 extras: Box::default(),
             })
         } else {
-            Rendered::Note(Note { to, title: Some(subject), body: text, data: Fields::new(), held })
+            RenderedMessage::Note(ShortMessage {
+                to,
+                title: Some(subject),
+                body: text,
+                data: Fields::new(),
+                hosted_template: held,
+            })
         };
         let clock = Arc::new(WallClock::default());
-        let delivery = Delivery { category, ..standalone_delivery(message, &*clock) };
+        let delivery = DeliveryAttempt { category, ..standalone_delivery(message, &*clock) };
         if let Some((Transport::Http(provider), ..)) =
             providers.transports.pop_if(|(it, ..)| matches!(it, Transport::Http(_)))
         {
@@ -125,8 +131,8 @@ impl Trial {
 }
 
 /// The attempt at a message that is no customer's send.
-pub fn standalone_delivery(message: Rendered, clock: &dyn Clock) -> Delivery {
-    Delivery {
+pub fn standalone_delivery(message: RenderedMessage, clock: &dyn Clock) -> DeliveryAttempt {
+    DeliveryAttempt {
         sensitive: SensitiveValues::default(),
         send_id: SendId(uuid::Uuid::new_v4().as_u128()),
         epoch: Epoch(0),

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::text_id::TopicId;
-use baton_ports::preferences::Wish;
+use baton_ports::preferences::PreferenceChange;
 
 /// The field that says what a button asks for.
 pub(super) const WISH: &str = "wish";
@@ -27,23 +27,25 @@ const ONE_CLICK: (&str, &str) = ("List-Unsubscribe", "One-Click");
 type Fields = Vec<(String, String)>;
 
 /// What a customer wants, who sent this; `None` if no page and no mail provider sends it.
-pub(super) fn wish(content_type: &str, body: &[u8]) -> Option<Wish> {
+pub(super) fn wish(content_type: &str, body: &[u8]) -> Option<PreferenceChange> {
     let fields = fields(content_type, body);
     let values = |name: &str| -> Vec<&str> {
         fields.iter().filter(|(known, _)| known == name).map(|(_, value)| value.as_str()).collect()
     };
     if values(ONE_CLICK.0).contains(&ONE_CLICK.1) {
-        return Some(Wish::OneClick);
+        return Some(PreferenceChange::OneClick);
     }
     match values(WISH)[..] {
-        [THIS] => Some(Wish::Unsubscribe),
-        [ALL] => Some(Wish::UnsubscribeFromAll),
+        [THIS] => Some(PreferenceChange::Unsubscribe),
+        [ALL] => Some(PreferenceChange::UnsubscribeFromAll),
         [TICKED] => {
             let ticked = values(TOPIC);
             let choice = |topic: &&str| Some((TopicId::new(topic).ok()?, ticked.contains(topic)));
             let mut unticked = values(SHOWN_TICKED);
             unticked.retain(|topic| !ticked.contains(topic));
-            Some(Wish::Choose(values(SHOWN).iter().chain(&unticked).filter_map(choice).collect::<BTreeMap<_, _>>()))
+            Some(PreferenceChange::Choose(
+                values(SHOWN).iter().chain(&unticked).filter_map(choice).collect::<BTreeMap<_, _>>(),
+            ))
         }
         _ => None,
     }
@@ -100,26 +102,38 @@ mod tests {
         };
         let chosen = [("a & b", true), ("news", false)].map(|(topic, on)| (TopicId::new(topic).unwrap(), on));
         let table = [
-            (urlencoded, "List-Unsubscribe=One-Click".to_owned(), Some(Wish::OneClick)),
+            (urlencoded, "List-Unsubscribe=One-Click".to_owned(), Some(PreferenceChange::OneClick)),
             (
                 "application/x-www-form-urlencoded; charset=UTF-8",
                 "List-Unsubscribe=One-Click".to_owned(),
-                Some(Wish::OneClick),
+                Some(PreferenceChange::OneClick),
             ),
-            ("", "List-Unsubscribe=One-Click".to_owned(), Some(Wish::OneClick)),
-            ("multipart/form-data; boundary=b", part("\"List-Unsubscribe\"", "One-Click"), Some(Wish::OneClick)),
-            ("Multipart/Form-Data; Boundary=\"b\"", part("List-Unsubscribe", "One-Click"), Some(Wish::OneClick)),
+            ("", "List-Unsubscribe=One-Click".to_owned(), Some(PreferenceChange::OneClick)),
+            (
+                "multipart/form-data; boundary=b",
+                part("\"List-Unsubscribe\"", "One-Click"),
+                Some(PreferenceChange::OneClick),
+            ),
+            (
+                "Multipart/Form-Data; Boundary=\"b\"",
+                part("List-Unsubscribe", "One-Click"),
+                Some(PreferenceChange::OneClick),
+            ),
             ("multipart/form-data", part("\"List-Unsubscribe\"", "One-Click"), None),
             ("multipart/form-data; boundary=c", part("\"List-Unsubscribe\"", "One-Click"), None),
             (urlencoded, "List-Unsubscribe=Two-Clicks".to_owned(), None),
-            (urlencoded, "wish=this".to_owned(), Some(Wish::Unsubscribe)),
-            (urlencoded, "wish=all&topic=news".to_owned(), Some(Wish::UnsubscribeFromAll)),
+            (urlencoded, "wish=this".to_owned(), Some(PreferenceChange::Unsubscribe)),
+            (urlencoded, "wish=all&topic=news".to_owned(), Some(PreferenceChange::UnsubscribeFromAll)),
             (
                 urlencoded,
                 "shown=news&shown=a+%26+b&topic=a+%26+b&topic=unseen&wish=ticked".to_owned(),
-                Some(Wish::Choose(chosen.into())),
+                Some(PreferenceChange::Choose(chosen.into())),
             ),
-            (urlencoded, "shown_ticked=news&topic=news&wish=ticked".to_owned(), Some(Wish::Choose([].into()))),
+            (
+                urlencoded,
+                "shown_ticked=news&topic=news&wish=ticked".to_owned(),
+                Some(PreferenceChange::Choose([].into())),
+            ),
             (urlencoded, "wish=this&wish=all".to_owned(), None),
             (urlencoded, String::new(), None),
         ];

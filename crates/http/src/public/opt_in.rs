@@ -8,8 +8,8 @@ use axum::http::{Method, StatusCode};
 use axum::response::Response;
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_model::brand::Text;
-use baton_ports::public_paths::TEST;
-use baton_ports::surveys::Answered;
+use baton_ports::public_paths::TEST_TOKEN;
+use baton_ports::surveys::SubmissionOutcome;
 use maud::html;
 use sha2::{Digest, Sha256};
 
@@ -28,7 +28,7 @@ pub(super) async fn serve(
     body: Bytes,
 ) -> Response {
     let Ok(_place) = pages.places.try_acquire() else { return page.busy() };
-    if link == TEST {
+    if link == TEST_TOKEN {
         return page.of_a_test();
     }
     let opt_in = match pages.preferences.opt_in(link.clone()).await {
@@ -43,9 +43,9 @@ pub(super) async fn serve(
     let hash = BASE64_URL_SAFE_NO_PAD.encode(Sha256::digest(&wording));
     if method == Method::POST && body == format!("{AGREED}={hash}") {
         return match pages.preferences.confirm(link, wording).await {
-            Ok(Answered::Recorded) => page.thanks(Text::Confirmed),
-            Ok(Answered::Before) => page.thanks(Text::ConfirmedBefore),
-            Ok(Answered::TooLate) => expired(&page),
+            Ok(SubmissionOutcome::Recorded) => page.thanks(Text::Confirmed),
+            Ok(SubmissionOutcome::AlreadyRecorded) => page.thanks(Text::ConfirmedBefore),
+            Ok(SubmissionOutcome::TooLate) => expired(&page),
             Err(error) => page.refused(&error),
         };
     }

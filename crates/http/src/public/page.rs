@@ -11,7 +11,7 @@ use axum::response::{Html, IntoResponse, Response};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::brand::{Brand, LANGUAGES, Palette, Text};
 use baton_model::language::Language;
-use baton_ports::preferences::{PreferencesError, Recipient, TopicChoice};
+use baton_ports::preferences::{LinkRecipient, PreferencesError, TopicChoice};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest, Sha256};
 
@@ -55,8 +55,8 @@ impl FromRequestParts<Arc<Pages>> for Page {
 
 impl Page {
     /// The page for a known recipient, whose language comes before their browser's.
-    pub(super) fn of(self, recipient: &Recipient) -> Self {
-        let Recipient { masked_address, language } = recipient.clone();
+    pub(super) fn of(self, recipient: &LinkRecipient) -> Self {
+        let LinkRecipient { masked_address, language } = recipient.clone();
         let language = language.filter(|language| !self.is_chosen && self.brand.supports_language(language));
         Self { language: language.unwrap_or(self.language), masked_address, ..self }
     }
@@ -103,7 +103,7 @@ impl Page {
 
     pub(super) fn refused(&self, error: &PreferencesError) -> Response {
         match error {
-            PreferencesError::Link => self.notice(StatusCode::NOT_FOUND, Text::Broken, Text::OpenAgain),
+            PreferencesError::InvalidLink => self.notice(StatusCode::NOT_FOUND, Text::Broken, Text::OpenAgain),
             PreferencesError::Unavailable { reason, after } => {
                 tracing::warn!(reason, "could not serve a recipient's page; the customer was asked to try again");
                 ([(RETRY_AFTER, after.as_secs().max(1))], self.busy()).into_response()

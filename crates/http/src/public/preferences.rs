@@ -10,8 +10,8 @@ use axum::response::{IntoResponse, Response};
 use baton_model::brand::Text;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::TopicId;
-use baton_ports::preferences::{Choices, TopicChoice, Wish};
-use baton_ports::public_paths::TEST;
+use baton_ports::preferences::{PreferenceChange, TopicChoice, TopicPreferences};
+use baton_ports::public_paths::TEST_TOKEN;
 use maud::{Markup, html};
 
 use super::Pages;
@@ -20,7 +20,7 @@ use super::page::Page;
 
 pub(super) async fn show(State(pages): State<Arc<Pages>>, Path(link): Path<String>, page: Page) -> Response {
     let Ok(_place) = pages.places.try_acquire() else { return page.busy() };
-    if link == TEST {
+    if link == TEST_TOKEN {
         return page.of_a_test();
     }
     let choices = match pages.preferences.read(link).await {
@@ -53,10 +53,12 @@ pub(super) async fn change(
     let others = html! { (topics(&page, Text::Topics, &choices.topics)) (everything(&page)) };
     match wish {
         // An email provider's program reads this.
-        Wish::OneClick => format!("Unsubscribed from {}.\n", choices.topic.name).into_response(),
-        Wish::Unsubscribe => page.done(&page.filled(Text::Unsubscribed, page.topic(&choices.topic).0), &others),
-        Wish::Choose(_) => page.done(page.text(Text::Saved), &others),
-        Wish::UnsubscribeFromAll => {
+        PreferenceChange::OneClick => format!("Unsubscribed from {}.\n", choices.topic.name).into_response(),
+        PreferenceChange::Unsubscribe => {
+            page.done(&page.filled(Text::Unsubscribed, page.topic(&choices.topic).0), &others)
+        }
+        PreferenceChange::Choose(_) => page.done(page.text(Text::Saved), &others),
+        PreferenceChange::UnsubscribeFromAll => {
             let body = html! { (scope(&page)) (topics(&page, Text::Mistake, &choices.topics)) };
             page.done(page.text(Text::UnsubscribedAll), &body)
         }
@@ -64,7 +66,7 @@ pub(super) async fn change(
 }
 
 /// Why the link's message was sent, and the button that ends its topic.
-fn this_topic(page: &Page, Choices { topic, why, .. }: &Choices) -> Markup {
+fn this_topic(page: &Page, TopicPreferences { topic, why, .. }: &TopicPreferences) -> Markup {
     let name = page.topic(topic).0;
     let since = topic.since.map(|time| {
         let fill = |date: String, (part, format)| date.replace(part, &time.strftime(format).to_string());

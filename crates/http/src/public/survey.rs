@@ -8,8 +8,8 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use baton_model::brand::Text;
 use baton_ports::preferences::PreferencesError;
-use baton_ports::public_paths::TEST;
-use baton_ports::surveys::Answered;
+use baton_ports::public_paths::TEST_TOKEN;
+use baton_ports::surveys::SubmissionOutcome;
 use maud::html;
 
 use super::Pages;
@@ -19,10 +19,10 @@ use super::page::Page;
 const COMMENT: &str = "comment";
 
 pub(super) async fn show(State(pages): State<Arc<Pages>>, Path(link): Path<String>, page: Page) -> Response {
-    if link == TEST {
+    if link == TEST_TOKEN {
         return page.of_a_test();
     }
-    let Some(answer) = pages.surveys.read(&link) else { return page.refused(&PreferencesError::Link) };
+    let Some(answer) = pages.surveys.read(&link) else { return page.refused(&PreferencesError::InvalidLink) };
     let body = html! {
         form method="post" {
             label for=(COMMENT) { (page.text(Text::Comment)) }
@@ -44,9 +44,9 @@ pub(super) async fn answer(
     let comment =
         form_urlencoded::parse(&body).find(|(name, _)| name == COMMENT).map(|(_, comment)| comment.into_owned());
     match pages.surveys.answer(link, comment.unwrap_or_default()).await {
-        Ok(Answered::Recorded) => page.thanks(Text::Answered),
-        Ok(Answered::Before) => page.thanks(Text::AnsweredBefore),
-        Ok(Answered::TooLate) => page.notice(StatusCode::GONE, Text::Expired, Text::SurveyEnded),
+        Ok(SubmissionOutcome::Recorded) => page.thanks(Text::Answered),
+        Ok(SubmissionOutcome::AlreadyRecorded) => page.thanks(Text::AnsweredBefore),
+        Ok(SubmissionOutcome::TooLate) => page.notice(StatusCode::GONE, Text::Expired, Text::SurveyEnded),
         Err(error) => page.refused(&error),
     }
 }

@@ -7,14 +7,14 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::access::ApiKey;
 use baton_model::brand::Brand;
 use baton_model::text_id::TopicId;
-use baton_ports::callbacks::{Callback, Callbacks, Receipt};
-use baton_ports::events::EventAnswer;
+use baton_ports::callbacks::{CallbackReceiver, CallbackRequest, CallbackResponse};
+use baton_ports::events::EventOutcome;
 use baton_ports::inbox::{InboxCalls, InboxChange, InboxError};
-use baton_ports::intake::{Intake, Posted, Unreadable};
-use baton_ports::preferences::{Choices, OptIn, Recipient, TopicChoice, Wish};
-use baton_ports::surveys::Answered;
-use baton_ports::tracker::{Followed, Tracker};
-use baton_ports::webhooks::{Proof, WebhookError, WebhookReceipt, WebhookRequest, Webhooks};
+use baton_ports::intake::{AnalyticsIntake, InvalidCall, PostedEvent};
+use baton_ports::preferences::{LinkRecipient, PendingOptIn, PreferenceChange, TopicChoice, TopicPreferences};
+use baton_ports::surveys::SubmissionOutcome;
+use baton_ports::tracker::{TrackedTarget, TrackingService};
+use baton_ports::webhooks::{SourceWebhooks, WebhookAuth, WebhookError, WebhookReceipt, WebhookRequest};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sha2::{Digest, Sha256};
@@ -27,12 +27,12 @@ use crate::{HttpServer, Public};
 /// Knows the link `good`, and notes what is asked for.
 #[derive(Default)]
 struct Told {
-    wishes: Mutex<Vec<Wish>>,
+    wishes: Mutex<Vec<PreferenceChange>>,
     is_away: Mutex<bool>,
 }
 
 impl Told {
-    fn answer(&self, link: &str) -> Result<Choices, PreferencesError> {
+    fn answer(&self, link: &str) -> Result<TopicPreferences, PreferencesError> {
         if *self.is_away.lock().unwrap() {
             let after = Duration::from_secs(7);
             return Err(PreferencesError::Unavailable { reason: "no leader".to_owned(), after });
@@ -49,40 +49,44 @@ impl Told {
         let wished = !self.wishes.lock().unwrap().is_empty();
         let topics = vec![topic("a\"b", "Tea & <b>cake</b>", !wished), topic("news", "News", false)];
         if link == "good" {
-            Ok(Choices { topic: topics[0].clone(), topics, recipient: Recipient::default(), why: None })
+            Ok(TopicPreferences { topic: topics[0].clone(), topics, recipient: LinkRecipient::default(), why: None })
         } else {
-            Err(PreferencesError::Link)
+            Err(PreferencesError::InvalidLink)
         }
     }
 }
 
-impl Preferences for Told {
+impl PreferenceService for Told {
     fn sign_up_form(&self, _: &str) -> Option<TopicChoice> {
         None
     }
 
     fn sign_up(&self, _: TopicId, _: String) -> BoxFuture<'_, Result<(), PreferencesError>> {
-        Box::pin(async { Err(PreferencesError::Link) })
+        Box::pin(async { Err(PreferencesError::InvalidLink) })
     }
 
     fn image(&self, _: String) -> BoxFuture<'_, Result<Option<Vec<u8>>, PreferencesError>> {
         Box::pin(async { Ok(None) })
     }
 
-    fn read(&self, link: String) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
+    fn read(&self, link: String) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
         async move { self.answer(&link) }.boxed()
     }
 
-    fn change(&self, link: String, wish: Wish) -> BoxFuture<'_, Result<Choices, PreferencesError>> {
+    fn change(
+        &self,
+        link: String,
+        wish: PreferenceChange,
+    ) -> BoxFuture<'_, Result<TopicPreferences, PreferencesError>> {
         self.answer(&link).is_ok().then(|| self.wishes.lock().unwrap().push(wish));
         async move { self.answer(&link) }.boxed()
     }
 
-    fn opt_in(&self, _: String) -> BoxFuture<'_, Result<Option<OptIn>, PreferencesError>> {
+    fn opt_in(&self, _: String) -> BoxFuture<'_, Result<Option<PendingOptIn>, PreferencesError>> {
         unreachable!("there is no double opt-in here")
     }
 
-    fn confirm(&self, _: String, _: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
+    fn confirm(&self, _: String, _: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>> {
         unreachable!("there is no double opt-in here")
     }
 
@@ -91,18 +95,18 @@ impl Preferences for Told {
     }
 }
 
-impl Surveys for Told {
+impl SurveyService for Told {
     fn read(&self, _: &str) -> Option<u8> {
         unreachable!("there is no survey here")
     }
 
-    fn answer(&self, _: String, _: String) -> BoxFuture<'_, Result<Answered, PreferencesError>> {
+    fn answer(&self, _: String, _: String) -> BoxFuture<'_, Result<SubmissionOutcome, PreferencesError>> {
         unreachable!("there is no survey here")
     }
 }
 
-impl Tracker for Told {
-    fn follow(&self, _: &str, _: bool, _: &str) -> Option<Followed> {
+impl TrackingService for Told {
+    fn follow(&self, _: &str, _: bool, _: &str) -> Option<TrackedTarget> {
         None
     }
 }
@@ -113,30 +117,30 @@ impl InboxCalls for Told {
     }
 }
 
-impl Intake for Told {
-    fn take(&self, _: Arc<ApiKey>, _: Vec<Result<Posted, Unreadable>>) -> BoxFuture<'_, Vec<EventAnswer>> {
+impl AnalyticsIntake for Told {
+    fn ingest(&self, _: Arc<ApiKey>, _: Vec<Result<PostedEvent, InvalidCall>>) -> BoxFuture<'_, Vec<EventOutcome>> {
         unreachable!("nobody has a key here")
     }
 
-    fn note_unknown_path(&self, _: &str) {}
+    fn report_unknown_path(&self, _: &str) {}
 }
 
-impl Webhooks for Told {
-    fn proof(&self, _: &str) -> Result<Proof, WebhookError> {
+impl SourceWebhooks for Told {
+    fn required_auth(&self, _: &str) -> Result<WebhookAuth, WebhookError> {
         Err(WebhookError::NoSource)
     }
 
-    fn take(&self, _: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>> {
+    fn receive(&self, _: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>> {
         unreachable!("there is no source here")
     }
 }
 
-impl Callbacks for Told {
+impl CallbackReceiver for Told {
     fn serves(&self, _: &str) -> bool {
         false
     }
 
-    fn take(&self, _: Callback) -> BoxFuture<'_, Result<Receipt, WebhookError>> {
+    fn receive(&self, _: CallbackRequest) -> BoxFuture<'_, Result<CallbackResponse, WebhookError>> {
         unreachable!("there is no provider here")
     }
 }
@@ -194,8 +198,8 @@ async fn looking_changes_nothing_and_asking_does() {
     assert_eq!(text, "Unsubscribed from Tea & <b>cake</b>.\n");
     let (_, page) = ask(at, "/unsubscribe/good", Some("shown=news&topic=news&wish=ticked")).await;
     assert!(page.contains("Your preferences have been saved</h1>"), "{page}");
-    let chosen = Wish::Choose([(TopicId::new("news").unwrap(), true)].into());
-    assert_eq!(*told.wishes.lock().unwrap(), [Wish::OneClick, chosen]);
+    let chosen = PreferenceChange::Choose([(TopicId::new("news").unwrap(), true)].into());
+    assert_eq!(*told.wishes.lock().unwrap(), [PreferenceChange::OneClick, chosen]);
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use axum::http::StatusCode;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use baton_ports::gatekeeper::Gatekeeper;
-use baton_ports::intake::Intake;
+use baton_ports::intake::AnalyticsIntake;
 
 use crate::answer::Refused;
 
@@ -19,7 +19,7 @@ const ROOTS: [&str; 2] = ["/v1/", "/api/s/"];
 /// What stands before the routes of the public listener.
 pub(crate) struct Paths {
     pub(crate) gatekeeper: Arc<dyn Gatekeeper>,
-    pub(crate) intake: Arc<dyn Intake>,
+    pub(crate) intake: Arc<dyn AnalyticsIntake>,
     /// The path of the public URL.
     pub(crate) prefix: String,
 }
@@ -49,7 +49,7 @@ async fn serve(State(paths): State<Arc<Paths>>, mut request: Request, next: Next
     if response.status() != StatusCode::NOT_FOUND {
         return response;
     }
-    paths.gatekeeper.count("no_call");
-    paths.intake.note_unknown_path(&path);
+    paths.gatekeeper.count_refusal("no_call");
+    paths.intake.report_unknown_path(&path);
     Refused::NoCall.tell(&*paths.gatekeeper).await
 }

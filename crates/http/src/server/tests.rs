@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::sync::Mutex;
 
-use baton_ports::readiness::Obstacle;
+use baton_ports::readiness::ReadinessBlocker;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinHandle;
@@ -12,10 +12,10 @@ use super::*;
 use crate::guard::tests::open;
 
 #[derive(Default)]
-struct Told(Mutex<Vec<Obstacle>>);
+struct Told(Mutex<Vec<ReadinessBlocker>>);
 
 impl Readiness for Told {
-    fn obstacles(&self) -> Vec<Obstacle> {
+    fn blockers(&self) -> Vec<ReadinessBlocker> {
         self.0.lock().unwrap().clone()
     }
 }
@@ -89,7 +89,7 @@ const METRICS: &str = baton_telemetry::METRICS_CONTENT_TYPE;
 #[tokio::test]
 async fn a_node_that_is_not_ready_says_everything_that_stands_in_the_way() {
     let node = start();
-    let obstacle = |reason, detail: &str| Obstacle { reason, detail: detail.to_owned() };
+    let obstacle = |reason, detail: &str| ReadinessBlocker { reason, detail: detail.to_owned() };
     *node.told.0.lock().unwrap() = vec![obstacle("no_leader", "shards 3, 4"), obstacle("disk", "12 \"MiB\" left")];
     let body = r#"{"ready":false,"reasons":[{"detail":"shards 3, 4","reason":"no_leader"},{"detail":"12 \"MiB\" left","reason":"disk"}]}"#;
     check(node.address, ("GET", "/readyz"), "503 Service Unavailable", "application/json", body).await;

@@ -18,8 +18,8 @@ use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{ChannelId, CustomerId};
 use baton_model::value::{EncodedFields, Fields, Value};
-use baton_ports::channel::{Note, Outcome, Rendered};
-use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::channel::{ProviderOutcome, RenderedMessage, ShortMessage};
+use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_provider_recipe::{Keyword, Reply};
 
 use super::{ProviderCallbacks, retry};
@@ -141,8 +141,8 @@ impl ProviderCallbacks {
         }
         let at = event.timestamp;
         match persist(&self.calls, &[&IngestEvent { customer: customer.clone(), event }]).await.pop() {
-            Some(EventAnswer::Accepted(_)) => {}
-            Some(EventAnswer::Duplicate | EventAnswer::Rejected { .. }) => return Ok(false),
+            Some(EventOutcome::Accepted(_)) => {}
+            Some(EventOutcome::Duplicate | EventOutcome::Rejected { .. }) => return Ok(false),
             _ => return Err(OwnCallError { reason: "a reply has not been accepted yet".to_owned() }),
         }
         if let Some(last) = last {
@@ -155,19 +155,19 @@ impl ProviderCallbacks {
     /// Answers a keyword, unless the provider has: one attempt, for which nobody waits, also to a number that has just stopped.
     fn confirm(&self, provider: &str, known: &RecipeAccount, reply: &Reply, keyword: Keyword) {
         let Some(text) = known.confirmation(keyword).filter(|_| !reply.is_confirmed) else { return };
-        let note = Note {
+        let note = ShortMessage {
             to: format!("+{}", reply.from.as_str()),
             title: None,
             body: text.to_owned(),
             data: Fields::new(),
-            held: None,
+            hosted_template: None,
         };
-        let delivery = standalone_delivery(Rendered::Note(note), &*self.providers.clock);
+        let delivery = standalone_delivery(RenderedMessage::Note(note), &*self.providers.clock);
         let courier = Arc::clone(&self.providers.courier);
         let names = [provider.to_owned()];
         tokio::spawn(async move {
             let outcome = courier.attempt(&delivery.channel.clone(), &names, delivery).await.outcome;
-            if !matches!(outcome, Outcome::Accepted { .. }) {
+            if !matches!(outcome, ProviderOutcome::Accepted { .. }) {
                 let answer = redact_provider_response(outcome.reason());
                 tracing::warn!(
                     provider = names[0],

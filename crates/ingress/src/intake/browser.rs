@@ -6,34 +6,34 @@ use baton_model::event::{CLASSIFIERS, EventWarning};
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::CustomerId;
 use baton_ports::events::IngestEvent;
-use baton_ports::intake::{Identity, Posted, Unreadable};
+use baton_ports::intake::{ClaimedIdentity, InvalidCall, PostedEvent};
 use jiff::Timestamp;
 use ring::hmac;
 
 /// The event as far as it can be believed, and what the site should know of it. That a visitor is not signed for is no news.
 pub(super) fn as_trusted(
     key: &ApiKey,
-    Posted { mut event, identity }: Posted,
+    PostedEvent { mut event, identity }: PostedEvent,
     taxonomy: &Taxonomy,
     now: Timestamp,
-) -> Result<(IngestEvent, Option<EventWarning>), Unreadable> {
+) -> Result<(IngestEvent, Option<EventWarning>), InvalidCall> {
     // Labels come from Baton or from a service.
     if event.event.context.contains(CLASSIFIERS) {
         let mut context = event.event.context.to_fields();
         context.remove(CLASSIFIERS);
         event.event.context = context.into();
     }
-    if let Identity::Signed(signature) = &identity
+    if let ClaimedIdentity::Signed(signature) = &identity
         && key.signing_secrets(now).any(|secret| signs(secret, &event.customer, signature))
     {
         return Ok((event, None));
     }
     let left_out = restrict_unsigned(&mut event.event, taxonomy)
-        .map_err(|rejection| Unreadable { field: Some(rejection.field), message: rejection.detail })?;
+        .map_err(|rejection| InvalidCall { field: Some(rejection.field), message: rejection.detail })?;
     let fault = match identity {
-        Identity::Anonymous if left_out.is_empty() => return Ok((event, None)),
-        Identity::Anonymous | Identity::Claimed => "is missing",
-        Identity::Signed(_) => "is not the HMAC-SHA256 of the user id in hex",
+        ClaimedIdentity::Anonymous if left_out.is_empty() => return Ok((event, None)),
+        ClaimedIdentity::Anonymous | ClaimedIdentity::Claimed => "is missing",
+        ClaimedIdentity::Signed(_) => "is not the HMAC-SHA256 of the user id in hex",
     };
     let loss = if left_out.is_empty() { String::new() } else { format!(" and loses {}", left_out.join(", ")) };
     let message = format!("{fault}, so this event from API key `{}` triggers nothing{loss}", key.name);

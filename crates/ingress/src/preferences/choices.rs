@@ -9,15 +9,20 @@ use baton_model::suppression::CanonicalAddress;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::TopicId;
 use baton_model::value::Fields;
-use baton_ports::preferences::{ChannelChoice, Choices, Recipient, TopicChoice};
+use baton_ports::preferences::{ChannelChoice, LinkRecipient, TopicChoice, TopicPreferences};
 
 use super::Statements;
 
-pub(super) fn choices(of_link: &TopicId, stated: &Statements, definitions: &Definitions) -> Choices {
+pub(super) fn choices(of_link: &TopicId, stated: &Statements, definitions: &Definitions) -> TopicPreferences {
     let listed = definitions.taxonomy.topics.keys().filter(|topic| !is_hidden(topic, definitions));
     let mut topics: Vec<_> = listed.map(|topic| choice(topic, stated, definitions)).collect();
     topics.sort_by_cached_key(|topic| topic.name.to_lowercase());
-    Choices { topic: choice(of_link, stated, definitions), topics, recipient: Recipient::default(), why: None }
+    TopicPreferences {
+        topic: choice(of_link, stated, definitions),
+        topics,
+        recipient: LinkRecipient::default(),
+        why: None,
+    }
 }
 
 pub(super) fn choice(topic: &TopicId, stated: &Statements, definitions: &Definitions) -> TopicChoice {
@@ -61,10 +66,10 @@ pub(super) fn gets(topic: &TopicId, stated: &Statements, default: Option<Subscri
     stated.get(topic).map(|known| known.value).or(default) == Some(Subscription::Subscribed)
 }
 
-pub(super) fn recipient(address: Option<&CanonicalAddress>, traits: &Fields) -> Recipient {
+pub(super) fn recipient(address: Option<&CanonicalAddress>, traits: &Fields) -> LinkRecipient {
     let language =
         ["language", "locale"].into_iter().find_map(|name| Language::from_locale(traits.get(name)?.as_str()?));
-    Recipient { masked_address: address.and_then(masked), language }
+    LinkRecipient { masked_address: address.and_then(masked), language }
 }
 
 fn masked(CanonicalAddress { kind, text }: &CanonicalAddress) -> Option<String> {

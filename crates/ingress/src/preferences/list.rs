@@ -13,7 +13,7 @@ use baton_model::suppression::{
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy, text_or_number};
 use baton_model::text_id::TopicId;
 use baton_model::value::{Fields, Value};
-use baton_ports::preferences::{PreferencesError, Wish};
+use baton_ports::preferences::{PreferenceChange, PreferencesError};
 
 use super::{CustomerPreferences, Statements, source, unavailable};
 
@@ -85,17 +85,19 @@ impl CustomerPreferences {
         &self,
         address: Option<CanonicalAddress>,
         named: &Named,
-        wish: &Wish,
+        wish: &PreferenceChange,
         differing: &[(TopicId, Subscription)],
         is_gone: bool,
     ) -> Result<(), PreferencesError> {
         let Some(address) = address else { return Ok(()) };
         let actions = match wish {
-            Wish::OneClick | Wish::Unsubscribe => vec![action(&(named.topic.clone(), Subscription::Unsubscribed))],
-            Wish::UnsubscribeFromAll => {
+            PreferenceChange::OneClick | PreferenceChange::Unsubscribe => {
+                vec![action(&(named.topic.clone(), Subscription::Unsubscribed))]
+            }
+            PreferenceChange::UnsubscribeFromAll => {
                 vec![SuppressionAction::Suppress(SuppressionCause::Unsubscribe, SuppressionScope::Marketing)]
             }
-            Wish::Choose(_) => {
+            PreferenceChange::Choose(_) => {
                 let library = self.definitions.newest();
                 let topics = &library.current().taxonomy.topics;
                 differing.iter().filter(|(id, _)| topics.contains_key(id)).map(action).collect()

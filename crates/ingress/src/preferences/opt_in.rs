@@ -6,9 +6,9 @@ use baton_model::confirmation::{CONFIRMATION_ID_PREFIX, Confirmation, proven_tra
 use baton_model::suppression::CanonicalAddress;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
-use baton_ports::events::{EventAnswer, IngestEvent};
-use baton_ports::preferences::{OptIn, PreferencesError};
-use baton_ports::surveys::Answered;
+use baton_ports::events::{EventOutcome, IngestEvent};
+use baton_ports::preferences::{PendingOptIn, PreferencesError};
+use baton_ports::surveys::SubmissionOutcome;
 use jiff::SignedDuration;
 
 use super::choices::{choice, recipient};
@@ -32,16 +32,16 @@ pub(super) struct Pending {
 }
 
 impl Pending {
-    pub(super) fn shown(&self, definitions: &Definitions) -> OptIn {
+    pub(super) fn shown(&self, definitions: &Definitions) -> PendingOptIn {
         let topic = self.asked.topic.as_ref().map(|topic| choice(topic, &self.subscriptions, definitions));
-        OptIn { recipient: recipient(Some(&self.address), &self.traits), topic }
+        PendingOptIn { recipient: recipient(Some(&self.address), &self.traits), topic }
     }
 }
 
 impl CustomerPreferences {
     /// `None` if the message is too old, or the customer no longer has its address: the link proves nothing about another one.
     pub(super) async fn pending(&self, link: &str) -> Result<Option<Pending>, PreferencesError> {
-        let (customer, send, address) = self.links.confirming(link).ok_or(PreferencesError::Link)?;
+        let (customer, send, address) = self.links.confirming(link).ok_or(PreferencesError::InvalidLink)?;
         let known = retry(|| self.calls.customer(&customer, CALL_MAX)).await.map_err(unavailable)?;
         if known.is_parked {
             return Err(unavailable("the customer is parked, so their address may be out of date"));
@@ -71,14 +71,18 @@ impl CustomerPreferences {
         }))
     }
 
-    pub(super) async fn record_consent(&self, link: String, statement: String) -> Result<Answered, PreferencesError> {
-        let Some(pending) = self.pending(&link).await? else { return Ok(Answered::TooLate) };
+    pub(super) async fn record_consent(
+        &self,
+        link: String,
+        statement: String,
+    ) -> Result<SubmissionOutcome, PreferencesError> {
+        let Some(pending) = self.pending(&link).await? else { return Ok(SubmissionOutcome::TooLate) };
         if !pending.customer.is_sign_up() {
             return self.grant(pending, statement).await;
         }
         // The address may belong to another customer by the next click, so the sign-up itself remembers its use.
         if pending.traits.contains_key(CONFIRMED) {
-            return Ok(Answered::Before);
+            return Ok(SubmissionOutcome::AlreadyRecorded);
         }
         let sign_up = pending.customer.clone();
         let customer = self.subscriber(&pending.address.text, pending.message.id).await?;
@@ -89,7 +93,7 @@ impl CustomerPreferences {
         Ok(answered)
     }
 
-    async fn grant(&self, pending: Pending, statement: String) -> Result<Answered, PreferencesError> {
+    async fn grant(&self, pending: Pending, statement: String) -> Result<SubmissionOutcome, PreferencesError> {
         let Pending { customer, subscriptions, address, message, asked, .. } = pending;
         let id = message.id.to_string();
         let sent_at = message.at.to_string();
@@ -122,9 +126,9 @@ impl CustomerPreferences {
         let events = subscription.chain([event(&format!("{CONFIRMATION_ID_PREFIX}{id}"), "Consent Changed", &proof)]);
         let events: Vec<_> = events.map(|event| IngestEvent { customer: customer.clone(), event }).collect();
         match persist(&self.calls, &events.iter().collect::<Vec<_>>()).await.pop() {
-            Some(EventAnswer::Accepted(_)) => Ok(Answered::Recorded),
-            Some(EventAnswer::Duplicate) => Ok(Answered::Before),
-            Some(EventAnswer::Rejected { .. }) => Ok(Answered::TooLate),
+            Some(EventOutcome::Accepted(_)) => Ok(SubmissionOutcome::Recorded),
+            Some(EventOutcome::Duplicate) => Ok(SubmissionOutcome::AlreadyRecorded),
+            Some(EventOutcome::Rejected { .. }) => Ok(SubmissionOutcome::TooLate),
             _ => Err(unavailable("a confirmation has not been accepted yet")),
         }
     }

@@ -16,7 +16,7 @@ use baton_model::profile::Subscription;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::{CustomerId, JourneyId, TopicId};
 use baton_model::value::{Fields, Value};
-use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::events::{EventOutcome, IngestEvent};
 use baton_ports::preferences::PreferencesError;
 
 use super::{CALL_MAX, CustomerPreferences, event, unavailable};
@@ -59,9 +59,12 @@ impl CustomerPreferences {
     }
 
     pub(super) async fn request_confirmation(&self, topic: &TopicId, email: &str) -> Result<(), PreferencesError> {
-        let journey = self.journey_of_form(topic).ok_or(PreferencesError::Link)?;
-        let address =
-            self.list.destination(ChannelKind::Email, email, &Fields::new()).ok_or(PreferencesError::Link)?.address;
+        let journey = self.journey_of_form(topic).ok_or(PreferencesError::InvalidLink)?;
+        let address = self
+            .list
+            .destination(ChannelKind::Email, email, &Fields::new())
+            .ok_or(PreferencesError::InvalidLink)?
+            .address;
         let now = self.clock.now();
         // Further submissions of the same day are duplicates, on every node.
         let id = format!("{topic} {}", now.strftime("%F"));
@@ -78,8 +81,8 @@ impl CustomerPreferences {
 
         let event = event(&id, JOURNEY_STARTED, &[(STARTED_JOURNEY, journey.as_str()), ("email", &address.text)]);
         match persist(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
-            Some(EventAnswer::Accepted(_)) => Ok(()),
-            Some(EventAnswer::Duplicate) => {
+            Some(EventOutcome::Accepted(_)) => Ok(()),
+            Some(EventOutcome::Duplicate) => {
                 self.sign_ups.give_back();
                 Ok(())
             }
@@ -132,8 +135,8 @@ impl CustomerPreferences {
         let traits = [(name.to_owned(), value)].into_iter().collect();
         let event = Event { kind: EventKind::Identify, traits, ..event(event_id, "identify", &[]) };
         match persist(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
-            Some(EventAnswer::Accepted(_) | EventAnswer::Duplicate) => Ok(true),
-            Some(EventAnswer::Rejected { .. }) => Ok(false),
+            Some(EventOutcome::Accepted(_) | EventOutcome::Duplicate) => Ok(true),
+            Some(EventOutcome::Rejected { .. }) => Ok(false),
             _ => Err(unavailable("a confirmation has not been accepted yet")),
         }
     }

@@ -39,14 +39,16 @@ fn stated(words: &str) -> Statements {
 #[test]
 fn only_what_is_missing_is_stated() {
     let choose = |words: &str| {
-        Wish::Choose(stated(words).into_iter().map(|(id, on)| (id, on.value == Subscription::Subscribed)).collect())
+        PreferenceChange::Choose(
+            stated(words).into_iter().map(|(id, on)| (id, on.value == Subscription::Subscribed)).collect(),
+        )
     };
     let table = [
-        ("", Wish::OneClick, "offers-"),
-        ("offers+", Wish::Unsubscribe, "offers-"),
-        ("offers-", Wish::OneClick, ""),
-        ("offers- news+", Wish::UnsubscribeFromAll, "cart_reminders- news-"),
-        ("offers- news- cart_reminders-", Wish::UnsubscribeFromAll, ""),
+        ("", PreferenceChange::OneClick, "offers-"),
+        ("offers+", PreferenceChange::Unsubscribe, "offers-"),
+        ("offers-", PreferenceChange::OneClick, ""),
+        ("offers- news+", PreferenceChange::UnsubscribeFromAll, "cart_reminders- news-"),
+        ("offers- news- cart_reminders-", PreferenceChange::UnsubscribeFromAll, ""),
         ("", choose("offers+ news-"), ""),
         ("", choose("offers- news+"), "news+ offers-"),
         ("offers-", choose("offers+ unpublished+"), "offers+"),
@@ -57,8 +59,12 @@ fn only_what_is_missing_is_stated() {
         let said: Vec<String> = missing.into_iter().map(|(id, value)| format!("{id}{}", sign(value))).collect();
         assert_eq!(said.join(" "), expected, "{before} {wish:?}");
     }
-    let gone =
-        missing(&topic("gone"), &Wish::UnsubscribeFromAll, &stated("offers- news- cart_reminders-"), &definitions());
+    let gone = missing(
+        &topic("gone"),
+        &PreferenceChange::UnsubscribeFromAll,
+        &stated("offers- news- cart_reminders-"),
+        &definitions(),
+    );
     assert_eq!(gone, [(topic("gone"), Subscription::Unsubscribed)], "a topic may be published again");
 }
 
@@ -80,11 +86,14 @@ fn the_same_wish_is_the_same_event_until_something_else_is_stated() {
             |second| StatedFact::new(Subscription::Subscribed, Timestamp::from_second(second).unwrap(), String::new());
         statement(&topic("offers"), Subscription::Unsubscribed, before.map(stated).as_ref(), &wish, "")
     };
-    let first = event(None, Wish::OneClick);
-    assert_eq!(first.message_id, event(None, Wish::OneClick).message_id);
-    assert_ne!(first.message_id, event(Some(1), Wish::OneClick).message_id);
-    assert_ne!(event(Some(1), Wish::OneClick).message_id, event(Some(2), Wish::OneClick).message_id);
+    let first = event(None, PreferenceChange::OneClick);
+    assert_eq!(first.message_id, event(None, PreferenceChange::OneClick).message_id);
+    assert_ne!(first.message_id, event(Some(1), PreferenceChange::OneClick).message_id);
+    assert_ne!(
+        event(Some(1), PreferenceChange::OneClick).message_id,
+        event(Some(2), PreferenceChange::OneClick).message_id
+    );
     let source = |event: Event| event.properties.text("source").map(str::to_owned);
     assert_eq!(source(first).as_deref(), Some("unsubscribe link"));
-    assert_eq!(source(event(None, Wish::Unsubscribe)).as_deref(), Some("preference page"));
+    assert_eq!(source(event(None, PreferenceChange::Unsubscribe)).as_deref(), Some("preference page"));
 }

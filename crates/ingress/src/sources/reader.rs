@@ -18,7 +18,7 @@ use baton_model::source::{
     PartitionId, PartitionProgress, PartitionWatermark, RecordLoss, RecordStamp, ReplayPin, ResolvedCustomers,
     SkippedItem, SourceCounts, SourcePayload,
 };
-use baton_ports::broker::{Partition, Reading};
+use baton_ports::broker::{BrokerPartition, ReaderSpec};
 use baton_ports::record_store::Records;
 use baton_source::{Origin, Source, Start};
 use baton_storage::records;
@@ -54,7 +54,7 @@ struct Rows {
 
 /// A partition that is open.
 struct Open {
-    partition: Box<dyn Partition>,
+    partition: Box<dyn BrokerPartition>,
     rows: Rows,
     stored: Rows,
     /// [`Reader::last_sweep`] when the leftovers were last known to be current.
@@ -126,7 +126,7 @@ impl Reader {
         }
         self.seen(|seen| seen.end = Some(extent.end));
 
-        let reading = Reading {
+        let reading = ReaderSpec {
             cluster: self.sources().short_cluster_id(),
             source: self.id.source.clone(),
             is_restored,
@@ -171,7 +171,7 @@ impl Reader {
     }
 
     async fn extent(&self) -> Result<Range<u64>, String> {
-        self.reading.broker.extent(&self.reading.topic.name, self.id.number).await.map_err(|error| error.0)
+        self.reading.broker.offset_range(&self.reading.topic.name, self.id.number).await.map_err(|error| error.0)
     }
 
     async fn sample(&self, from: u64) -> Result<Option<RecordStamp>, String> {

@@ -169,7 +169,7 @@ impl TopicReading {
                     *known = Some(Partitions { at_first: known.map_or(first, |known| known.at_first), now });
                 });
                 for number in seen.with(&self.source, |seen| seen.partitions.keys().copied().collect::<Vec<_>>()) {
-                    let end = self.broker.extent(&self.topic.name, number).await.ok().map(|extent| extent.end);
+                    let end = self.broker.offset_range(&self.topic.name, number).await.ok().map(|extent| extent.end);
                     seen.with(&self.source, |seen| seen.partitions.get_mut(&number).map(|seen| seen.end = end));
                 }
             }

@@ -5,24 +5,24 @@ use std::sync::Arc;
 
 use baton_api::sources::batch::Batch;
 use baton_model::source::{ResolvedCustomers, SkippedItem, SkippedItemKind, SourceCounts, SourcePayload};
-use baton_ports::webhooks::{Proof, WebhookError, WebhookReceipt, WebhookRequest, Webhooks};
+use baton_ports::webhooks::{SourceWebhooks, WebhookAuth, WebhookError, WebhookReceipt, WebhookRequest};
 use baton_source::{Origin, Scheme, Signature, Signed, Source};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
 use super::{SMALL_BYTES, Sources};
 
-impl Webhooks for Sources {
-    fn proof(&self, source: &str) -> Result<Proof, WebhookError> {
-        Ok(if signature(&*self.webhook(source)?).is_some() { Proof::Signature } else { Proof::Key })
+impl SourceWebhooks for Sources {
+    fn required_auth(&self, source: &str) -> Result<WebhookAuth, WebhookError> {
+        Ok(if signature(&*self.webhook(source)?).is_some() { WebhookAuth::Signature } else { WebhookAuth::Key })
     }
 
-    fn take(&self, request: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>> {
+    fn receive(&self, request: WebhookRequest) -> BoxFuture<'_, Result<WebhookReceipt, WebhookError>> {
         let take = async move {
             let source = self.webhook(&request.source)?;
             let name = self.believe(&source, &request)?;
             if source.is_paused {
-                return Err(WebhookError::NotYet("the source is paused".to_owned()));
+                return Err(WebhookError::Unavailable("the source is paused".to_owned()));
             }
             let has_id = Scheme::has_request_id(signature(&source).map(|signed| &signed.scheme), &request.headers);
             let payload =
@@ -30,17 +30,17 @@ impl Webhooks for Sources {
             let mapped = Arc::clone(&source);
             let format = self.customers.system.format();
             let map = self.aside(move || Batch::map(&mapped, &mut VecDeque::from([payload]), u64::MAX, format));
-            let mut batch = map.await.map_err(WebhookError::NotYet)?;
+            let mut batch = map.await.map_err(WebhookError::Unavailable)?;
             let large = u32::try_from(batch.weight.saturating_sub(SMALL_BYTES)).unwrap_or(u32::MAX);
-            let no_room = |_| WebhookError::NotYet("this node is handling too many large requests".to_owned());
+            let no_room = |_| WebhookError::Unavailable("this node is handling too many large requests".to_owned());
             let _held = self.held_bytes.try_acquire_many(large).map_err(no_room)?;
-            batch.address(&self.calls, &mut ResolvedCustomers::new()).await.map_err(WebhookError::NotYet)?;
+            batch.address(&self.calls, &mut ResolvedCustomers::new()).await.map_err(WebhookError::Unavailable)?;
             if !has_id {
                 batch.renew_opt_outs();
             }
-            self.send(&mut batch).await.map_err(WebhookError::NotYet)?;
+            self.send(&mut batch).await.map_err(WebhookError::Unavailable)?;
             let receipt = self.note(&source, &batch);
-            batch.unreadable.map_or(Ok(receipt), |reason| Err(WebhookError::Unreadable(reason)))
+            batch.unreadable.map_or(Ok(receipt), |reason| Err(WebhookError::Malformed(reason)))
         };
         take.boxed()
     }
@@ -56,19 +56,19 @@ impl Sources {
     fn believe(&self, source: &Source, request: &WebhookRequest) -> Result<String, WebhookError> {
         let signed = Signed { url: &request.url, headers: &request.headers, body: &request.body };
         let Some(signature) = signature(source) else {
-            let changed = || WebhookError::NotYet("the source has just changed".to_owned());
-            return (request.proof == Proof::Key).then(|| Scheme::name_of(None, signed)).ok_or_else(changed);
+            let changed = || WebhookError::Unavailable("the source has just changed".to_owned());
+            return (request.auth == WebhookAuth::Key).then(|| Scheme::name_of(None, signed)).ok_or_else(changed);
         };
-        let secrets = self.credentials.secrets(signature).map_err(WebhookError::NotYet)?;
+        let secrets = self.credentials.secrets(signature).map_err(WebhookError::Unavailable)?;
         let now = self.customers.clock.wall_now();
         let verify = |body| signature.scheme.verify(Signed { body, ..signed }, &secrets, now);
         // A sender may sign before it packs, or after.
-        let as_packed = |error| request.packed.as_deref().and_then(|packed| verify(packed).ok()).ok_or(error);
+        let as_packed = |error| request.compressed_body.as_deref().and_then(|packed| verify(packed).ok()).ok_or(error);
         let checked = verify(&request.body).or_else(as_packed);
         self.activity.with(&source.id, |seen| seen.note_signature(&checked, now));
         checked.map_err(|error| {
             self.metrics.sources.count(&source.id, SourceCounts::default(), 1);
-            WebhookError::Unsigned(error.to_string())
+            WebhookError::Unauthenticated(error.to_string())
         })?;
         Ok(Scheme::name_of(Some(&signature.scheme), signed))
     }

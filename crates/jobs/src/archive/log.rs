@@ -12,7 +12,7 @@ use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
 use baton_placement::observed::RaftGroup;
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::gate::EpochGate;
 use baton_storage::records::kinds::Kind;
 use baton_storage::records::{adoption, archive, offset_rows};
 use futures::future::join_all;
@@ -122,7 +122,7 @@ impl Archiver {
 
     async fn read_more(&self, tail: &mut Tail, round: &Round) -> Result<Vec<RowWrite>> {
         let Position { rebuild, index, epoch, seq, definitions_version, at } = tail.state.position;
-        let gate = Gate {
+        let gate = EpochGate {
             epoch: Epoch(epoch),
             seq: Seq(seq),
             definitions_version: DefinitionsVersion(definitions_version),
@@ -163,6 +163,6 @@ async fn push(file: &mut PartWriter, report: &mut Report, piece: LogPiece) -> Re
     Ok(())
 }
 
-fn position(rebuild: u64, index: u64, Gate { epoch, seq, definitions_version, at }: Gate) -> Position {
+fn position(rebuild: u64, index: u64, EpochGate { epoch, seq, definitions_version, at }: EpochGate) -> Position {
     Position { rebuild, index, epoch: epoch.0, seq: seq.0, definitions_version: definitions_version.0, at }
 }

@@ -2,7 +2,7 @@
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_model::feed::{FeedCursor, FeedCursorError, FeedOrigin, FeedPosition, PartitionCursor};
-use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_rpc::request::invalid_field;
 use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows};
@@ -63,7 +63,7 @@ impl Feed {
         let nonce = *hmac::sign(&nonce_key, &bytes).as_ref().first_chunk().expect("SHA-256 has 32 bytes");
         cipher
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut bytes)
-            .map_err(AskError::internal)?;
+            .map_err(QueryError::internal)?;
         bytes.extend(nonce);
         Ok(BASE64_URL_SAFE_NO_PAD.encode(bytes))
     }

@@ -11,7 +11,7 @@ use baton_consensus::group::GroupHandle;
 use baton_customer::FeedItem;
 use baton_model::feed::{FeedCursorError, FeedOrigin, FeedPosition, PartitionCursor};
 use baton_model::ids::Slot;
-use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_ports::record_store::Records;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
@@ -78,14 +78,14 @@ impl Feed {
             if page.is_expired {
                 return Err(RpcError::Feed(FeedCursorError::Expired));
             }
-            Ok((rows::decode_partition(&page.cursor).map_err(AskError::internal)?, page))
+            Ok((rows::decode_partition(&page.cursor).map_err(QueryError::internal)?, page))
         })
     }
 
     /// Answers a query about a partition that this node serves.
     pub fn read_here(&self, query: FeedQuery) -> BoxFuture<'_, Result<FeedPage, RpcError>> {
         Box::pin(async move {
-            let cursor = rows::decode_partition(&query.cursor).map_err(AskError::internal)?;
+            let cursor = rows::decode_partition(&query.cursor).map_err(QueryError::internal)?;
             let served = cursor.slots.as_ref().map(|slots| self.shard_with(slots)).transpose()?;
             if query.recovery != self.recovery() {
                 return Err(ClusterError::unavailable("a shard has just been restored or rebuilt").into());
@@ -104,7 +104,7 @@ impl Feed {
                 let page = self.read_page(served.as_deref(), cursor.clone(), query.clone()).await?;
                 let waits = query.wait && page.cursor == query.cursor;
                 if !waits || !matches!(tokio::time::timeout_at(deadline, applied.changed()).await, Ok(Ok(()))) {
-                    return Ok(without_links(&self.links, page).map_err(AskError::internal)?);
+                    return Ok(without_links(&self.links, page).map_err(QueryError::internal)?);
                 }
             }
         })
@@ -116,11 +116,11 @@ impl Feed {
         group.ok_or_else(|| ClusterError::unavailable("the suppression list has not started"))
     }
 
-    fn shard_with(&self, slots: &Range<Slot>) -> Result<Arc<ServedShard>, AskError> {
+    fn shard_with(&self, slots: &Range<Slot>) -> Result<Arc<ServedShard>, QueryError> {
         let topology = self.customers.system.topology();
         let shard = topology.slots.owner(slots.start);
         if topology.slots.slots(shard).as_ref() != Some(slots) {
-            return Err(AskError::unavailable(shard, "it has just been split"));
+            return Err(QueryError::unavailable(shard, "it has just been split"));
         }
         self.customers.served(shard)
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_model::feed::FeedPosition;
 use baton_model::ids::Epoch;
-use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_rpc::status::RpcError;
 use baton_shard_protocol::entry::RowWrite;
 use baton_storage::records::feed;
@@ -93,6 +93,6 @@ impl Feed {
         if writes.is_empty() || served.handle.write(epoch, writes).await {
             return Ok(());
         }
-        Err(AskError::unavailable(served.shard, "its leader is changing").into())
+        Err(QueryError::unavailable(served.shard, "its leader is changing").into())
     }
 }

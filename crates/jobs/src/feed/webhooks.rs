@@ -11,7 +11,7 @@ use baton_delivery::providers::standalone_delivery;
 use baton_model::feed::{FeedCursor, FeedCursorError};
 use baton_model::ids::SendId;
 use baton_model::redaction::redacted;
-use baton_ports::channel::{Delivery, FeedNotice, Outcome, Rendered};
+use baton_ports::channel::{DeliveryAttempt, FeedNotice, ProviderOutcome, RenderedMessage};
 use baton_rpc::status::RpcError;
 use baton_storage::records::feed::consumers::{self as rows, ConsumerSettings};
 use baton_wire::pb::peer::v1::{FeedMode, FeedQuery};
@@ -180,7 +180,7 @@ impl Webhook {
             if let Err(outcome) = sent {
                 retry = RETRY_MAX.min(retry * 2);
                 let requested =
-                    if let Outcome::RetryLater { after: Some(after), .. } = outcome { after } else { retry };
+                    if let ProviderOutcome::RetryLater { after: Some(after), .. } = outcome { after } else { retry };
                 sleep(requested.clamp(retry, REQUESTED_PAUSE_MAX)).await;
                 continue;
             }
@@ -194,7 +194,7 @@ impl Webhook {
     }
 
     /// Sends the changes whose ids are not among the `accepted` ones, and adds them there.
-    async fn send(&self, changes: &[pb::Change], accepted: &mut BTreeSet<String>) -> Result<(), Outcome> {
+    async fn send(&self, changes: &[pb::Change], accepted: &mut BTreeSet<String>) -> Result<(), ProviderOutcome> {
         let mut requests: Vec<(Vec<String>, Vec<Value>)> = Vec::new();
         let mut room = 0;
         for change in changes.iter().filter(|change| !accepted.contains(&change.id)) {
@@ -217,10 +217,10 @@ impl Webhook {
         Ok(())
     }
 
-    async fn post(&self, kind: &'static str, id: u128, data: &Value) -> Result<(), Outcome> {
+    async fn post(&self, kind: &'static str, id: u128, data: &Value) -> Result<(), ProviderOutcome> {
         let providers = &self.feed.providers;
         let provider = self.settings.provider.clone().unwrap_or_default();
-        let not_asked = |reason| Outcome::NotAsked { reason, after: None };
+        let not_asked = |reason| ProviderOutcome::NotAttempted { reason, after: None };
         self.feed.check_provider(&provider).map_err(|reason| not_asked(format!("provider {reason}")))?;
         let route = crate::background_route(provider);
         let mut slot = providers
@@ -230,13 +230,13 @@ impl Webhook {
             .pop()
             .ok_or_else(|| not_asked(providers.courier.obstacle(&route).reason))?;
         slot.pace().await;
-        let message = Rendered::Feed(FeedNotice { kind, data_json: data.to_string() });
+        let message = RenderedMessage::Feed(FeedNotice { kind, data_json: data.to_string() });
         match slot
-            .deliver(Delivery { send_id: SendId(id), ..standalone_delivery(message, &*providers.clock) })
+            .deliver(DeliveryAttempt { send_id: SendId(id), ..standalone_delivery(message, &*providers.clock) })
             .await
             .outcome
         {
-            Outcome::Accepted { .. } => Ok(()),
+            ProviderOutcome::Accepted { .. } => Ok(()),
             other => Err(other),
         }
     }

@@ -7,7 +7,7 @@ use baton_journey::recommender::Recommender;
 use baton_learning::recommender::{self, Basket, CUSTOMERS_MIN, LATEST_MAX};
 use baton_learning::{Fit, Table};
 use baton_model::text_id::RecommenderId;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
 use baton_rpc::forward::Forwarder;
@@ -88,7 +88,7 @@ impl Models {
     }
 
     /// The published recommender with that id.
-    pub fn recommender(&self, id: &str) -> Result<(RecommenderId, Arc<Recommender>), AskError> {
+    pub fn recommender(&self, id: &str) -> Result<(RecommenderId, Arc<Recommender>), QueryError> {
         let library = self.store().newest();
         let all = &library.current().recommenders;
         let known: Vec<_> = all.keys().map(RecommenderId::as_str).collect();

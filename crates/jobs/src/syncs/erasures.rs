@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::ShardId;
 use baton_model::sync::MemberResponse;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_ports::record_store::Records;
 use baton_rpc::method;
 use baton_rpc::status::RpcError;
@@ -109,6 +109,6 @@ impl Syncs {
         if writes.is_empty() || served.handle.write(epoch, writes).await {
             return Ok(peer::ErasureRequeueResponse {});
         }
-        Err(AskError::unavailable(served.shard, "its leader is changing").into())
+        Err(QueryError::unavailable(served.shard, "its leader is changing").into())
     }
 }

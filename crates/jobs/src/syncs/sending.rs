@@ -14,7 +14,7 @@ use baton_model::redaction::redacted;
 use baton_model::sync::{ExternalList, MemberRequest, MemberResponse};
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{ListChange, Outcome, Rendered};
+use baton_ports::channel::{ExternalListChange, ProviderOutcome, RenderedMessage};
 use baton_storage::records::syncs::{self as rows, holders};
 use tokio::time::{Instant, sleep};
 
@@ -156,15 +156,15 @@ impl Pass<'_> {
         while let Some(part) = parts.pop().filter(|_| Instant::now() < end && !self.waits(queue)) {
             match self.send(part).await? {
                 None => {}
-                Some(Outcome::Accepted { .. }) => {
+                Some(ProviderOutcome::Accepted { .. }) => {
                     has_accepted = true;
                     self.memory.back_offs.insert(queue, BackOff { follows_success: true, ..BackOff::default() });
                 }
-                Some(Outcome::Throttled { after, .. }) if Instant::now() + after < end => {
+                Some(ProviderOutcome::Throttled { after, .. }) if Instant::now() + after < end => {
                     sleep(after).await;
                     parts.push(part);
                 }
-                Some(Outcome::FailedForGood { reason }) => {
+                Some(ProviderOutcome::FailedPermanently { reason }) => {
                     self.service.progress.update(self.target(), |report| report.refusal = Some(redacted(&reason)));
                     if part.len() > 1 {
                         let (first, second) = part.split_at_mut(part.len() / 2);
@@ -180,7 +180,7 @@ impl Pass<'_> {
     }
 
     /// Makes one request; `None` if none of these members needs it any more.
-    async fn send(&mut self, changes: &mut [Change]) -> Result<Option<Outcome>, String> {
+    async fn send(&mut self, changes: &mut [Change]) -> Result<Option<ProviderOutcome>, String> {
         let Syncs { providers, system, .. } = self.service;
         let route = crate::background_route(self.target().provider.clone());
         let mut slot =
@@ -207,7 +207,7 @@ impl Pass<'_> {
         let announced: Vec<_> =
             included.iter().map(|(sent, change)| rows::member_write(self.target(), &change.key, Some(*sent))).collect();
         self.write(announced).await?;
-        let request = Rendered::List(ListChange {
+        let request = RenderedMessage::List(ExternalListChange {
             list: self.target().list.clone(),
             key,
             is_removal,
@@ -215,7 +215,7 @@ impl Pass<'_> {
         });
         let outcome = slot.deliver(standalone_delivery(request, &*providers.clock)).await.outcome;
         drop(slot);
-        if is_removal && matches!(outcome, Outcome::Accepted { .. }) {
+        if is_removal && matches!(outcome, ProviderOutcome::Accepted { .. }) {
             self.repeat_remaining_keys(included.iter().flat_map(|(_, change)| change.former_holders.clone()).collect())
                 .await?;
         }
@@ -223,7 +223,11 @@ impl Pass<'_> {
         Ok(Some(outcome))
     }
 
-    async fn record(&mut self, outcome: &Outcome, included: Vec<(MemberRequest, &mut Change)>) -> Result<(), String> {
+    async fn record(
+        &mut self,
+        outcome: &ProviderOutcome,
+        included: Vec<(MemberRequest, &mut Change)>,
+    ) -> Result<(), String> {
         let is_alone = included.len() == 1;
         let reason = redacted(outcome.reason());
         let has_refusals = self.service.feed.exists();
@@ -236,8 +240,8 @@ impl Pass<'_> {
             *self.counts.of(change) += 1;
             let response = change.sent.map(|sent| sent.response);
             let is_refused = match outcome {
-                Outcome::FailedForGood { .. } => response == Some(MemberResponse::Refused),
-                Outcome::Postponed { .. } => sent.state.is_none(),
+                ProviderOutcome::FailedPermanently { .. } => response == Some(MemberResponse::Refused),
+                ProviderOutcome::Postponed { .. } => sent.state.is_none(),
                 _ => false,
             };
             if has_refusals && (is_refused || (may_have_refusal && response == Some(MemberResponse::Accepted))) {
@@ -345,17 +349,17 @@ impl Pass<'_> {
 
 /// A member's record after a request, which was announced as `sent`.
 fn record_after(
-    outcome: &Outcome,
+    outcome: &ProviderOutcome,
     previous: Option<MemberRequest>,
     sent: MemberRequest,
     is_alone: bool,
 ) -> Option<MemberRequest> {
     match outcome {
-        Outcome::Accepted { .. } => Some(MemberRequest { response: MemberResponse::Accepted, ..sent }),
-        Outcome::FailedForGood { .. } => Some(sent.refused(previous, is_alone)),
+        ProviderOutcome::Accepted { .. } => Some(MemberRequest { response: MemberResponse::Accepted, ..sent }),
+        ProviderOutcome::FailedPermanently { .. } => Some(sent.refused(previous, is_alone)),
         // Additions to a mistyped list must leave nobody to remove. A removal is recorded, and so retried apart from the others.
-        Outcome::Postponed { .. } if sent.state.is_some() => previous,
-        Outcome::Throttled { .. } | Outcome::OurFault { .. } => previous,
+        ProviderOutcome::Postponed { .. } if sent.state.is_some() => previous,
+        ProviderOutcome::Throttled { .. } | ProviderOutcome::AccountProblem { .. } => previous,
         _ => Some(sent),
     }
 }

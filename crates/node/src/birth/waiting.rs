@@ -10,7 +10,7 @@ use baton_control::membership::identity::NodeIdentity;
 use baton_http::HttpServer;
 use baton_net::Certificates;
 use baton_ports::errors::MembershipError;
-use baton_ports::readiness::{Obstacle, Readiness};
+use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_rpc::server::bootstrap::{BootstrapServer, InitCluster};
 use baton_telemetry::NodeState;
 use tokio::sync::watch;
@@ -43,7 +43,7 @@ pub(super) async fn founded(config: &Config, guard: &Arc<NodeGatekeeper>) -> Res
     });
     let detail = "this node is not part of a cluster: run `baton cluster init`, or configure cluster.id, \
                   cluster.join_token and cluster.seeds";
-    let obstacle = Obstacle { reason: "no_cluster", detail: detail.to_owned() };
+    let obstacle = ReadinessBlocker { reason: "no_cluster", detail: detail.to_owned() };
     Box::pin(alive(config, guard, obstacle, async { server.run(was_founded).await.map_err(StartError::from) })).await?;
     let identity = birth.borrow_and_update().clone();
     identity.ok_or_else(|| StartError::Ended { reason: "the server stopped before cluster initialisation".to_owned() })
@@ -53,7 +53,7 @@ pub(super) async fn founded(config: &Config, guard: &Arc<NodeGatekeeper>) -> Res
 pub(super) async fn alive<T>(
     config: &Config,
     guard: &Arc<NodeGatekeeper>,
-    obstacle: Obstacle,
+    obstacle: ReadinessBlocker,
     waiting: impl Future<Output = Result<T, StartError>>,
 ) -> Result<T, StartError> {
     let metrics = Arc::clone(&guard.metrics);
@@ -84,7 +84,7 @@ fn found_once(config: Config, born: watch::Sender<Option<NodeIdentity>>) -> Init
     Arc::new(move |request| {
         let _founding = founding.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(cluster) = born.borrow().as_ref().and_then(NodeIdentity::cluster) {
-            return Err(MembershipError::Founded { cluster });
+            return Err(MembershipError::AlreadyInitialised { cluster });
         }
         let (identity, founded) = super::initialise(&config, &request)
             .map_err(|error| MembershipError::Unavailable { reason: error.to_string() })?;
@@ -94,10 +94,10 @@ fn found_once(config: Config, born: watch::Sender<Option<NodeIdentity>>) -> Init
 }
 
 /// Why a node without a cluster gets no traffic.
-struct Waiting(Obstacle);
+struct Waiting(ReadinessBlocker);
 
 impl Readiness for Waiting {
-    fn obstacles(&self) -> Vec<Obstacle> {
+    fn blockers(&self) -> Vec<ReadinessBlocker> {
         vec![self.0.clone()]
     }
 }

@@ -36,7 +36,7 @@ use baton_delivery::providers::Providers;
 use baton_jobs::archive::Target;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_net::Certificates;
-use baton_ports::broker::{Broker, BrokerError, Connection};
+use baton_ports::broker::{Broker, BrokerConnection, BrokerError};
 use baton_ports::clock::Clock;
 use baton_ports::routing::PeerNode;
 use baton_rpc::peer::channels::{PeerChannels, PeerIdentity};
@@ -138,7 +138,7 @@ pub(super) async fn start(mut config: Config, birth: Birth) -> Result<Node, Star
     })
 }
 
-fn broker_client(kind: BrokerKind, connection: Connection) -> Result<Arc<dyn Broker>, BrokerError> {
+fn broker_client(kind: BrokerKind, connection: BrokerConnection) -> Result<Arc<dyn Broker>, BrokerError> {
     match kind {
         BrokerKind::Kafka => baton_brokers::kafka(&connection),
         BrokerKind::Nats => Ok(baton_brokers::nats(connection)),

@@ -1,4 +1,5 @@
-//! The guarantees of `docs/internals/replication.md`, checked on generated clusters.
+//! Tests the placement planner on generated and fixed layouts. A plan must give each shard enough replicas on distinct
+//! nodes, spread them across zones, balance replicas and leaders, and leave nothing for a second plan to do.
 
 mod measured;
 
@@ -7,20 +8,23 @@ use std::collections::BTreeSet;
 use proptest::prelude::*;
 
 use super::*;
-use crate::layout::Place;
+use crate::layout::NodeSpec;
 
-fn place(zone: &str) -> Place {
-    Place { zone: zone.to_owned(), capacity: 1, takes_replicas: true, may_lead: true }
+fn node_in_zone(zone: &str) -> NodeSpec {
+    NodeSpec { zone: zone.to_owned(), capacity: 1, takes_replicas: true, may_lead: true }
 }
 
-fn cluster(zones: &[&str], shards: &[&[u64]]) -> Layout {
-    let nodes = zones.iter().enumerate().map(|(at, zone)| (NodeId(at as u64 + 1), place(zone)));
+/// Builds a layout with one node per entry of `zones`, numbered from 1. Each entry of `shards` lists the nodes of a
+/// shard's replicas, the preferred leader first.
+fn cluster(zones: &[&str], shards: &[&[u64]]) -> ClusterLayout {
+    let nodes = zones.iter().enumerate().map(|(index, zone)| (NodeId(index as u64 + 1), node_in_zone(zone)));
     let shards = (0..).map(ShardId).zip(shards.iter().map(|nodes| nodes.iter().copied().map(NodeId).collect()));
-    Layout { nodes: nodes.collect(), shards: shards.collect(), ..Layout::default() }
+    ClusterLayout { nodes: nodes.collect(), shards: shards.collect(), ..ClusterLayout::default() }
 }
 
-/// Any cluster: some nodes take no replicas or may not lead, some shards have too few replicas or share zones.
-fn any_cluster() -> impl Strategy<Value = Layout> {
+/// Generates layouts in which some nodes may not keep replicas or lead, and some shards have too few replicas or
+/// several in one zone.
+fn any_cluster() -> impl Strategy<Value = ClusterLayout> {
     let node =
         (0..4_u8, prop_oneof![2 => Just(1), 1 => 1..5_u32], prop::bool::weighted(0.85), prop::bool::weighted(0.85));
     let nodes = prop::collection::vec(node, 1..8);
@@ -30,24 +34,29 @@ fn any_cluster() -> impl Strategy<Value = Layout> {
         let shards = prop::collection::vec(replicas, 0..24);
         let pins = prop::collection::btree_map(0..24_u32, 1..=count, 0..4);
         (shards, pins).prop_map(move |(shards, pins)| {
-            let place = |(zone, capacity, takes_replicas, may_lead): &(u8, u32, bool, bool)| Place {
+            let spec = |(zone, capacity, takes_replicas, may_lead): &(u8, u32, bool, bool)| NodeSpec {
                 zone: if *zone == 0 { String::new() } else { format!("zone-{zone}") },
                 capacity: *capacity,
                 takes_replicas: *takes_replicas,
                 may_lead: *may_lead && *takes_replicas,
             };
-            let nodes = (1..).map(NodeId).zip(nodes.iter().map(place)).collect();
+            let nodes = (1..).map(NodeId).zip(nodes.iter().map(spec)).collect();
             let shards = shards.into_iter().map(|nodes| nodes.into_iter().map(NodeId).collect());
             let pinned = pins.into_iter().map(|(shard, node)| (ShardId(shard), NodeId(node))).collect();
-            Layout { nodes, shards: (0..).map(ShardId).zip(shards).collect(), pinned, ..Layout::default() }
+            ClusterLayout {
+                nodes,
+                shards: (0..).map(ShardId).zip(shards).collect(),
+                pinned,
+                ..ClusterLayout::default()
+            }
         })
     })
 }
 
-/// The cluster after the moves of a plan, one by one.
-fn carried_out(before: &Layout, plan: &Plan) -> Layout {
+/// Applies the plan's moves and leader changes one by one, independently of the planner's own code.
+fn apply_plan(before: &ClusterLayout, plan: &PlacementPlan) -> ClusterLayout {
     let mut layout = before.clone();
-    for Move { shard, from, to } in &plan.moves {
+    for ReplicaMove { shard, from, to } in &plan.moves {
         let nodes = layout.shards.get_mut(shard).unwrap();
         assert!(!nodes.contains(to), "two replicas of shard {shard} on node {to}");
         match from {
@@ -57,37 +66,38 @@ fn carried_out(before: &Layout, plan: &Plan) -> Layout {
     }
     for (shard, node) in &plan.leaders {
         let nodes = layout.shards.get_mut(shard).unwrap();
-        let at = nodes.iter().position(|other| other == node).unwrap();
-        nodes.swap(0, at);
+        let index = nodes.iter().position(|other| other == node).unwrap();
+        nodes.swap(0, index);
     }
     layout
 }
 
-fn sets(layout: &Layout) -> Vec<(Option<NodeId>, BTreeSet<NodeId>)> {
+/// Returns each shard's preferred leader and the set of its replicas' nodes.
+fn leaders_and_replicas(layout: &ClusterLayout) -> Vec<(Option<NodeId>, BTreeSet<NodeId>)> {
     layout.shards.values().map(|nodes| (nodes.first().copied(), nodes.iter().copied().collect())).collect()
 }
 
 proptest! {
     #[test]
-    fn a_plan_keeps_its_promises(before in any_cluster()) {
+    fn plans_are_safe_balanced_and_stable(before in any_cluster()) {
         let plan = plan(&before);
         let after = &plan.after;
-        prop_assert_eq!(sets(&carried_out(&before, &plan)), sets(after), "the moves lead there");
+        prop_assert_eq!(leaders_and_replicas(&apply_plan(&before, &plan)), leaders_and_replicas(after), "the moves lead there");
 
-        let open: Vec<NodeId> = after.open().collect();
-        let zones = after.spread(&open);
+        let open: Vec<NodeId> = after.eligible_nodes().collect();
+        let zones = after.zone_count(&open);
         for (shard, nodes) in &after.shards {
             let different: BTreeSet<_> = nodes.iter().collect();
             prop_assert_eq!(different.len(), nodes.len(), "shard {} has a node twice", shard);
             prop_assert!(nodes.len() >= REPLICAS.min(open.len()), "shard {} has too few replicas", shard);
-            if nodes.iter().all(|node| after.is_open(*node)) {
-                prop_assert!(after.spread(nodes) >= zones.min(nodes.len()), "shard {} could be in more zones", shard);
+            if nodes.iter().all(|node| after.is_eligible(*node)) {
+                prop_assert!(after.zone_count(nodes) >= zones.min(nodes.len()), "shard {} could be in more zones", shard);
             }
             let was = before.shards[shard].iter().filter(|node| nodes.contains(node)).count();
             let moves = plan.moves.iter().filter(|change| change.shard == *shard).count();
             prop_assert_eq!(nodes.len() - was, moves, "shard {} has a replica moved twice", shard);
         }
-        let replicas = after.replicas();
+        let replicas = after.replica_counts();
         for (one, other) in open.iter().flat_map(|one| open.iter().map(move |other| (one, other))) {
             let may_go = |nodes: &Vec<NodeId>| nodes.contains(one) && !nodes.contains(other);
             if after.zone(*one) == after.zone(*other) && after.shards.values().any(may_go) {
@@ -103,10 +113,10 @@ proptest! {
     }
 
     #[test]
-    fn nodes_that_are_left_end_empty_if_there_is_room(before in any_cluster()) {
+    fn leaving_nodes_are_emptied_if_there_is_room(before in any_cluster()) {
         let plan = plan(&before);
-        let open = before.open().count();
-        let closed: usize = plan.after.replicas().iter().filter(|(node, _)| !before.is_open(**node)).map(|(_, count)| count).sum();
+        let open = before.eligible_nodes().count();
+        let closed: usize = plan.after.replica_counts().iter().filter(|(node, _)| !before.is_eligible(**node)).map(|(_, count)| count).sum();
         prop_assert_eq!(closed, plan.stuck.len());
         if open >= REPLICAS {
             prop_assert_eq!(closed, 0, "{:?}", plan.stuck);
@@ -114,13 +124,13 @@ proptest! {
     }
 
     #[test]
-    fn without_zones_no_more_is_moved_than_must_be(shards in 1..60_u32, old in 3..7_u64, new in 1..4_u64) {
+    fn without_zones_adding_nodes_causes_minimal_moves(shards in 1..60_u32, old in 3..7_u64, new in 1..4_u64) {
         let mut before = cluster(&vec![""; usize::try_from(old).unwrap()], &[]);
         before.shards = (0..shards).map(|shard| (ShardId(shard), Vec::new())).collect();
         before = plan(&before).after;
-        before.nodes.extend((old + 1..=old + new).map(|node| (NodeId(node), place(""))));
+        before.nodes.extend((old + 1..=old + new).map(|node| (NodeId(node), node_in_zone(""))));
         let grown = plan(&before);
-        let counts = grown.after.replicas();
+        let counts = grown.after.replica_counts();
         let came: usize = (old + 1..=old + new).map(|node| counts[&NodeId(node)]).sum();
         prop_assert_eq!(grown.moves.len(), came, "only the new nodes get replicas");
         prop_assert!(counts.values().max().unwrap() - counts.values().min().unwrap() <= 1);
@@ -128,12 +138,12 @@ proptest! {
 }
 
 #[test]
-fn leadership_goes_over_others_to_a_node_that_leads_too_little() {
+fn leadership_is_balanced_through_intermediate_nodes() {
     // Node 1 leads three shards and shares none with node 3, which leads none.
     let before = cluster(&["", "", ""], &[&[1, 2], &[1, 2], &[1, 2], &[2, 3]]);
     let mut after = before;
     leaders::even_out_leaders(&mut after);
-    let mut led: Vec<usize> = after.led().into_values().collect();
+    let mut led: Vec<usize> = after.leader_counts().into_values().collect();
     led.sort_unstable();
     assert_eq!(led, [1, 1, 2]);
 }
@@ -143,90 +153,90 @@ fn a_cluster_of_one_that_grows_gets_three_replicas_of_everything() {
     let before = cluster(&["a", "b", "c"], &[&[1], &[1]]);
     let plan = plan(&before);
     assert!(plan.moves.iter().all(|change| change.from.is_none()), "nothing is taken off node 1: {:?}", plan.moves);
-    assert_eq!(plan.after.replicas().values().copied().collect::<Vec<_>>(), [2, 2, 2]);
+    assert_eq!(plan.after.replica_counts().values().copied().collect::<Vec<_>>(), [2, 2, 2]);
 }
 
 #[test]
-fn a_node_gets_as_much_as_it_takes_beside_others() {
+fn replicas_and_leaders_follow_node_capacity() {
     let mut before = cluster(&[""; 4], &[[1, 2, 3].as_slice(); 10]);
     before.nodes.get_mut(&NodeId(4)).unwrap().capacity = 2;
     let after = plan(&before).after;
-    assert_eq!(after.replicas().into_values().collect::<Vec<_>>(), [7, 7, 6, 10], "it has one of each shard");
-    assert_eq!(after.led().into_values().collect::<Vec<_>>(), [2, 2, 2, 4]);
+    assert_eq!(after.replica_counts().into_values().collect::<Vec<_>>(), [7, 7, 6, 10], "it has one of each shard");
+    assert_eq!(after.leader_counts().into_values().collect::<Vec<_>>(), [2, 2, 2, 4]);
 }
 
 #[test]
-fn a_node_that_may_not_lead_leaves_its_shards_to_those_that_lead_little() {
+fn replacement_leaders_are_the_nodes_that_lead_least() {
     let layout = cluster(&["", "", ""], &[&[1, 2, 3], &[1, 2, 3], &[2, 1, 3], &[1]]);
-    let instead = |layout: &Layout, led: &[u32]| -> Vec<(u32, Option<u64>)> {
+    let replacements = |layout: &ClusterLayout, led: &[u32]| -> Vec<(u32, Option<u64>)> {
         let led = led.iter().copied().map(ShardId).collect();
-        let leaders = leaders_instead(layout, NodeId(1), &led);
+        let leaders = replacement_leaders(layout, NodeId(1), &led);
         leaders.into_iter().map(|(shard, node)| (shard.0, node.map(|node| node.0))).collect()
     };
-    assert_eq!(instead(&layout, &[]), [(0, Some(3)), (1, Some(2)), (3, None)], "nobody else has shard 3");
-    assert_eq!(instead(&layout, &[2]), instead(&layout, &[]), "node 2 gets shard 2 back anyhow");
-    let layout = unreachable(layout, 2);
-    assert_eq!(instead(&layout, &[2]), [(0, Some(3)), (1, Some(3)), (2, Some(3)), (3, None)], "node 2 is away");
+    assert_eq!(replacements(&layout, &[]), [(0, Some(3)), (1, Some(2)), (3, None)], "nobody else has shard 3");
+    assert_eq!(replacements(&layout, &[2]), replacements(&layout, &[]), "node 2 gets shard 2 back anyhow");
+    let layout = with_unreachable(layout, 2);
+    assert_eq!(replacements(&layout, &[2]), [(0, Some(3)), (1, Some(3)), (2, Some(3)), (3, None)], "node 2 is away");
 }
 
 #[test]
-fn a_node_that_is_away_keeps_what_it_has_and_gets_nothing() {
-    let before = unreachable(cluster(&[""; 4], &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2], &[1, 2]]), 4);
-    let made = plan(&before);
-    assert_eq!(made.moves, [Move { shard: ShardId(3), from: None, to: NodeId(3) }]);
-    let alone = unreachable(cluster(&["", ""], &[&[1], &[1]]), 2);
+fn an_unreachable_node_keeps_its_replicas_and_gets_no_more() {
+    let before = with_unreachable(cluster(&[""; 4], &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2], &[1, 2]]), 4);
+    let planned = plan(&before);
+    assert_eq!(planned.moves, [ReplicaMove { shard: ShardId(3), from: None, to: NodeId(3) }]);
+    let alone = with_unreachable(cluster(&["", ""], &[&[1], &[1]]), 2);
     assert!(plan(&alone).is_empty());
-    let leader = unreachable(cluster(&["", "", ""], &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]), 3);
-    let made = plan(&leader);
-    assert!(made.moves.is_empty() && made.leaders.iter().all(|(_, node)| *node != NodeId(3)), "{made:?}");
-    assert_eq!(made.after.led()[&NodeId(3)], 0, "others lead meanwhile");
+    let leader = with_unreachable(cluster(&["", "", ""], &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2]]), 3);
+    let planned = plan(&leader);
+    assert!(planned.moves.is_empty() && planned.leaders.iter().all(|(_, node)| *node != NodeId(3)), "{planned:?}");
+    assert_eq!(planned.after.leader_counts()[&NodeId(3)], 0, "others lead meanwhile");
 }
 
 #[test]
-fn what_a_node_leads_others_take_over_evenly_while_it_is_away() {
+fn successors_are_spread_evenly() {
     let shards: Vec<&[u64]> = [&[1, 2, 3][..], &[2, 3, 1], &[3, 1, 2]].repeat(4);
     let layout = cluster(&["", "", ""], &shards);
     let successors = successors(&layout);
-    for away in 1..=3 {
-        let mut led = layout.led();
+    for failed_node in 1..=3 {
+        let mut led = layout.leader_counts();
         for (shard, node) in layout
             .shards
             .iter()
-            .filter(|(_, nodes)| nodes[0] == NodeId(away))
+            .filter(|(_, nodes)| nodes[0] == NodeId(failed_node))
             .map(|(shard, _)| (shard, successors[shard]))
         {
-            assert_ne!(node, NodeId(away), "{shard}");
+            assert_ne!(node, NodeId(failed_node), "{shard}");
             *led.entry(node).or_default() += 1;
         }
-        led.remove(&NodeId(away));
+        led.remove(&NodeId(failed_node));
         assert_eq!(led.into_values().collect::<Vec<_>>(), [6, 6]);
     }
 }
 
 #[test]
-fn what_has_no_other_place_is_told() {
+fn a_replica_without_a_target_is_reported_as_stuck() {
     let mut before = cluster(&["", "", ""], &[&[1, 2, 3]]);
     before.nodes.get_mut(&NodeId(2)).unwrap().takes_replicas = false;
     assert_eq!(plan(&before).stuck, [(ShardId(0), NodeId(2))]);
 }
 
 #[test]
-fn a_pinned_shard_is_led_as_somebody_chose() {
+fn a_pinned_shard_is_led_by_its_node_whenever_possible() {
     let mut layout = cluster(&["", "", ""], &[&[1, 2, 3], &[1, 2, 3], &[1, 2, 3]]);
     layout.pinned = [ShardId(0), ShardId(1)].map(|shard| (shard, NodeId(1))).into();
     let leaders = plan(&layout).leaders;
     assert_eq!(leaders.iter().map(|(shard, _)| shard.0).collect::<Vec<_>>(), [2]);
     layout.nodes.get_mut(&NodeId(1)).unwrap().may_lead = false;
     let after = plan(&layout).after;
-    assert_eq!(after.led()[&NodeId(1)], 0, "it cannot now");
+    assert_eq!(after.leader_counts()[&NodeId(1)], 0, "it cannot now");
     layout.nodes.get_mut(&NodeId(1)).unwrap().may_lead = true;
     layout.shards = after.shards;
-    assert_eq!(plan(&layout).after.led()[&NodeId(1)], 2, "but it is not forgotten");
+    assert_eq!(plan(&layout).after.leader_counts()[&NodeId(1)], 2, "but it is not forgotten");
     layout.pinned.clear();
-    assert_eq!(plan(&layout).after.led()[&NodeId(1)], 1);
+    assert_eq!(plan(&layout).after.leader_counts()[&NodeId(1)], 1);
 }
 
-fn unreachable(mut layout: Layout, node: u64) -> Layout {
+fn with_unreachable(mut layout: ClusterLayout, node: u64) -> ClusterLayout {
     layout.observed.unreachable.insert(NodeId(node));
     layout
 }
@@ -236,5 +246,5 @@ fn a_node_with_a_full_disk_gets_nothing() {
     let mut layout = cluster(&[""; 4], &[&[1, 2, 3], &[2, 3, 1], &[3, 1, 2], &[1, 2]]);
     assert!(plan(&layout).moves.iter().any(|change| change.to == NodeId(4)));
     layout.observed.statuses.insert(NodeId(4), crate::observed::NodeStatus::default());
-    assert_eq!(plan(&layout).moves, [Move { shard: ShardId(3), from: None, to: NodeId(3) }]);
+    assert_eq!(plan(&layout).moves, [ReplicaMove { shard: ShardId(3), from: None, to: NodeId(3) }]);
 }

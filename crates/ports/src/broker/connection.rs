@@ -2,41 +2,41 @@
 
 use std::path::PathBuf;
 
-/// One connection. It has no `Debug`, for the sake of its secrets.
+/// The settings of a connection to Kafka or NATS. It does not implement `Debug`, because it contains secrets.
 #[derive(Clone)]
-pub struct Connection {
-    /// As `host:port`. They tell of the others.
+pub struct BrokerConnection {
+    /// The bootstrap servers as `host:port`, from which the client discovers the others.
     pub servers: Vec<String>,
-    /// Without it everything goes in plain text.
-    pub tls: Option<Tls>,
-    /// Who asks.
-    pub login: Login,
-    /// Kafka: the consumer group that is named. It is never joined, and has no offsets.
+    /// The TLS settings, or `None` for plain text.
+    pub tls: Option<BrokerTls>,
+    /// The credentials.
+    pub login: BrokerLogin,
+    /// The Kafka consumer group id. Baton never joins the group, and commits no offsets to it.
     pub group: String,
 }
 
-/// Whom to trust, and what to show.
+/// The TLS settings of a broker connection.
 #[derive(Clone, Default)]
-pub struct Tls {
-    /// A file of PEM; without one, the authorities of the machine.
-    pub authority: Option<PathBuf>,
-    /// The files of a client's certificate and of its key.
+pub struct BrokerTls {
+    /// A PEM file of trusted CA certificates. `None` uses the system's trust store.
+    pub ca_file: Option<PathBuf>,
+    /// The files of the client certificate and its private key, in that order.
     pub identity: Option<(PathBuf, PathBuf)>,
 }
 
-/// How Baton logs in.
+/// How Baton authenticates to a broker.
 #[derive(Clone)]
-pub enum Login {
-    /// It does not.
+pub enum BrokerLogin {
+    /// No authentication.
     Anonymous,
-    /// As a user.
+    /// A user name and password.
     Password {
-        /// Who.
+        /// The user name.
         user: String,
-        /// With what.
+        /// The password.
         password: String,
-        /// Kafka: by which.
-        mechanism: Mechanism,
+        /// The SASL mechanism, for Kafka only.
+        mechanism: SaslMechanism,
     },
     /// NATS: with a token.
     Token(String),
@@ -44,9 +44,9 @@ pub enum Login {
     Credentials(PathBuf),
 }
 
-/// A mechanism of SASL.
+/// A SASL authentication mechanism.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, serde::Deserialize, serde::Serialize)]
-pub enum Mechanism {
+pub enum SaslMechanism {
     /// `FORMAT_PLAIN`.
     #[default]
     #[serde(rename = "plain")]

@@ -1,8 +1,8 @@
-//! One request to a consumer of the change feed.
+//! A request to a consumer of the change feed, which streams changes of customers to other systems.
 
 use std::fmt;
 
-/// The body of the request.
+/// The body of the request: a batch of changes, or a notice that the feed was interrupted.
 #[derive(Clone, PartialEq, Eq)]
 pub struct FeedNotice {
     /// `feed.changes` or `feed.interrupted`.

@@ -1,4 +1,4 @@
-//! One request of a sync.
+//! A request of a *sync*, which mirrors a segment of customers to a list in an external tool.
 
 use std::fmt;
 
@@ -6,25 +6,25 @@ use baton_model::value::Fields;
 
 /// Members to add to a list, or to remove from it.
 #[derive(Clone, PartialEq)]
-pub struct ListChange {
+pub struct ExternalListChange {
     /// The provider's id of the list.
     pub list: String,
     /// The name of the field that identifies members.
     pub key: String,
-    /// Otherwise the members are added or updated.
+    /// Whether the members are removed. Otherwise they are added or updated.
     pub is_removal: bool,
     /// The key and the fields of each member. A removal has no fields. A field that has lost its value is null.
     pub members: Vec<(String, Fields)>,
 }
 
-impl ListChange {
-    /// `add` or `remove`.
+impl ExternalListChange {
+    /// Returns `add` or `remove`.
     pub fn action(&self) -> &'static str {
         if self.is_removal { "remove" } else { "add" }
     }
 }
 
-impl fmt::Debug for ListChange {
+impl fmt::Debug for ExternalListChange {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("ListChange")
             .field("list", &self.list)

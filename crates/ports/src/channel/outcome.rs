@@ -1,4 +1,4 @@
-//! What a provider says of one attempt.
+//! The outcome of one attempt to deliver a message through a provider.
 
 use std::time::Duration;
 
@@ -6,104 +6,106 @@ use baton_model::value::Value;
 
 /// How one attempt ended.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Outcome {
-    /// The provider took the message over.
+pub enum ProviderOutcome {
+    /// The provider accepted the message.
     Accepted {
-        /// The provider's own name for it, or the answer in which that stands, if it gave one; for support requests and delivery reports.
+        /// The provider's id for the message, or the response that contains it. Used for support requests and delivery
+        /// reports.
         provider_message_id: Option<String>,
     },
-    /// This message can never be delivered this way: trying again would end alike.
-    FailedForGood {
-        /// What the provider said.
+    /// The message cannot be delivered, and a retry would fail in the same way.
+    FailedPermanently {
+        /// The provider's explanation.
         reason: String,
     },
-    /// The recipient's address leads nowhere: nothing can ever be delivered there.
-    NoAddress {
-        /// What the provider said.
+    /// The recipient's address can never receive messages.
+    InvalidAddress {
+        /// The provider's explanation.
         reason: String,
     },
-    /// The recipient has said that nothing is to be sent to this address.
+    /// The recipient has opted out of messages to this address.
     OptedOut {
-        /// Who knows that, and since when.
+        /// Where the opt-out is recorded, and since when.
         reason: String,
     },
-    /// The message was certainly not taken; the same attempt may succeed later.
+    /// The message was certainly not accepted, but a retry may succeed.
     RetryLater {
-        /// What the provider said, or what kept us from reaching it.
+        /// The provider's explanation, or the connection error.
         reason: String,
-        /// How long the provider asked us to wait at least.
+        /// The minimum delay that the provider requested.
         after: Option<Duration>,
     },
-    /// The provider works, and the message was certainly not taken: its recipient's side asks for patience, as with greylisting or a full
-    /// mailbox.
+    /// The provider is healthy, but the recipient's side rejected the message temporarily, as with greylisting or a
+    /// full mailbox.
     Postponed {
-        /// What the provider said.
+        /// The provider's explanation.
         reason: String,
     },
-    /// No provider could be asked: none is configured, or none is free or working. This says nothing about the message.
-    NotAsked {
-        /// What is missing.
+    /// No provider was called, because none is configured, free and healthy. The message is not at fault.
+    NotAttempted {
+        /// Why no provider was available.
         reason: String,
-        /// When asking again may help, if that is known.
+        /// The delay after which a retry may help, if known.
         after: Option<Duration>,
     },
-    /// The provider works and wants fewer requests. The message was not taken, and this was no attempt at it.
+    /// The provider rejected the request because of its rate limit. This does not count as an attempt.
     Throttled {
-        /// What the provider said.
+        /// The provider's explanation.
         reason: String,
-        /// For how long nothing is to be sent to it.
+        /// How long to pause all requests to the provider.
         after: Duration,
     },
-    /// The provider takes nothing until its account is mended: credentials, credit, sender. This was no attempt at the message.
-    OurFault {
-        /// What the provider said.
+    /// The provider rejects everything until the account's credentials, credit or sender are fixed. This does not count
+    /// as an attempt. Its public name is `our_fault`.
+    AccountProblem {
+        /// The provider's explanation.
         reason: String,
     },
-    /// The other side answered a [`Request`](super::Request), whatever it said.
-    Answered {
-        /// The status of the answer.
+    /// A service responded to a journey's HTTP call, with any status.
+    Responded {
+        /// The HTTP status.
         status: u16,
-        /// What was in it: JSON, else the text.
+        /// The body as parsed JSON, or else as a string.
         body: Value,
     },
-    /// The message may have been taken: contact was lost after it was sent and before the answer came.
+    /// The message may have been accepted: contact was lost between the request and the response.
     Unknown {
-        /// What happened.
+        /// How contact was lost.
         reason: String,
     },
 }
 
-impl Outcome {
-    /// Every [`Outcome::name`], for those who count by outcome.
+impl ProviderOutcome {
+    /// Every value of [`Self::name`], for metrics by outcome.
     pub const NAMES: [&'static str; 8] =
         ["accepted", "failed", "retry", "unknown", "not_asked", "answered", "throttled", "our_fault"];
 
-    /// The outcome's name in metrics and records.
+    /// Returns the outcome's name in metrics and records.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Accepted { .. } => Self::NAMES[0],
-            Self::FailedForGood { .. } | Self::NoAddress { .. } | Self::OptedOut { .. } => Self::NAMES[1],
+            Self::FailedPermanently { .. } | Self::InvalidAddress { .. } | Self::OptedOut { .. } => Self::NAMES[1],
             Self::RetryLater { .. } | Self::Postponed { .. } => Self::NAMES[2],
             Self::Unknown { .. } => Self::NAMES[3],
-            Self::NotAsked { .. } => Self::NAMES[4],
-            Self::Answered { .. } => Self::NAMES[5],
+            Self::NotAttempted { .. } => Self::NAMES[4],
+            Self::Responded { .. } => Self::NAMES[5],
             Self::Throttled { .. } => Self::NAMES[6],
-            Self::OurFault { .. } => Self::NAMES[7],
+            Self::AccountProblem { .. } => Self::NAMES[7],
         }
     }
 
-    /// What was said, if the message was not taken; else empty.
+    /// Returns the explanation of a failure, or an empty string on success.
     pub fn reason(&self) -> &str {
         match self {
-            Self::Accepted { .. } | Self::Answered { .. } => "",
-            Self::FailedForGood { reason }
-            | Self::NoAddress { reason }
+            Self::Accepted { .. } | Self::Responded { .. } => "",
+            Self::FailedPermanently { reason }
+            | Self::InvalidAddress { reason }
             | Self::OptedOut { reason }
             | Self::RetryLater { reason, .. }
             | Self::Postponed { reason }
-            | Self::NotAsked { reason, .. }
+            | Self::NotAttempted { reason, .. }
             | Self::Throttled { reason, .. }
-            | Self::OurFault { reason }
+            | Self::AccountProblem { reason }
             | Self::Unknown { reason } => reason,
         }
     }

@@ -1,9 +1,9 @@
-//! Ranges and names.
+//! Tests the key ranges and keyspace names of the key-value store.
 
 use super::*;
 
 #[test]
-fn a_prefix_is_a_range() {
+fn a_prefix_range_ends_at_the_first_key_without_the_prefix() {
     #[track_caller]
     fn check(prefix: &'static [u8], end: Option<&'static [u8]>) {
         let range = KeyRange::prefix(prefix);
@@ -36,7 +36,7 @@ fn an_inverted_range_is_empty() {
 }
 
 #[test]
-fn names_are_checked() {
+fn keyspace_names_are_validated() {
     #[track_caller]
     fn check(name: &str, valid: bool) {
         assert_eq!(KeyspaceName::new(name).is_ok(), valid, "{name}");

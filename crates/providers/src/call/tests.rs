@@ -47,7 +47,7 @@ async fn what_a_service_answers_comes_back_whatever_it_is() {
     ] {
         let (host, asked) = service(answer).await;
         let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/score"))).await;
-        let Outcome::Answered { status: said, body: told } = outcome else { panic!("{outcome:?}") };
+        let ProviderOutcome::Responded { status: said, body: told } = outcome else { panic!("{outcome:?}") };
         assert_eq!((said, told.to_string().as_str()), (status, body));
         let asked = asked.await.unwrap();
         let key = format!("idempotency-key: {}", testing::request("").send_id);
@@ -61,7 +61,10 @@ async fn what_a_service_answers_comes_back_whatever_it_is() {
 async fn a_service_that_is_busy_is_asked_again() {
     let (host, _) = service("HTTP/1.1 503 Busy\r\nretry-after: 3\r\ncontent-length: 0\r\n\r\n").await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;
-    assert_eq!(outcome, Outcome::RetryLater { reason: "answered 503".to_owned(), after: Some(Duration::from_secs(3)) });
+    assert_eq!(
+        outcome,
+        ProviderOutcome::RetryLater { reason: "answered 503".to_owned(), after: Some(Duration::from_secs(3)) }
+    );
 }
 
 #[tokio::test]
@@ -69,7 +72,7 @@ async fn a_login_that_is_not_known_is_ours_unless_the_journey_brought_it() {
     for (own, expected) in [(None, "retry"), (Some("Authorization"), "answered")] {
         let (host, _) = service("HTTP/1.1 401 Unauthorized\r\ncontent-length: 4\r\n\r\nwho?").await;
         let mut delivery = testing::request(&format!("http://{host}/"));
-        let Rendered::Request(request) = &mut delivery.message else { unreachable!() };
+        let RenderedMessage::Request(request) = &mut delivery.message else { unreachable!() };
         request.headers.extend(own.map(|name| (name.to_owned(), "Bearer of-a-customer".to_owned())));
         let outcome = provider(&host).deliver(delivery).await;
         assert_eq!(outcome.name(), expected, "{outcome:?}");
@@ -81,11 +84,11 @@ async fn a_login_that_is_not_known_is_ours_unless_the_journey_brought_it() {
 async fn half_an_answer_is_none_and_a_long_one_is_not_kept() {
     let (host, _) = service("HTTP/1.1 200 OK\r\ncontent-length: 12\r\n\r\n{\"sco").await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;
-    assert!(!matches!(outcome, Outcome::Answered { .. }), "{outcome:?}");
+    assert!(!matches!(outcome, ProviderOutcome::Responded { .. }), "{outcome:?}");
     let long = format!("HTTP/1.1 200 OK\r\ncontent-length: 20000\r\n\r\n{}", "a".repeat(20_000));
     let (host, _) = service(long.leak()).await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;
-    assert_eq!(outcome, Outcome::Answered { status: 200, body: Value::Null });
+    assert_eq!(outcome, ProviderOutcome::Responded { status: 200, body: Value::Null });
 }
 
 #[tokio::test]
@@ -105,9 +108,12 @@ async fn nobody_else_is_asked() {
         "http://api.example.com@127.0.0.1/",
     ] {
         let outcome = provider.deliver(testing::request(url)).await;
-        assert!(matches!(&outcome, Outcome::FailedForGood { reason } if reason.contains("`hosts`")), "{outcome:?}");
+        assert!(
+            matches!(&outcome, ProviderOutcome::FailedPermanently { reason } if reason.contains("`hosts`")),
+            "{outcome:?}"
+        );
     }
-    assert!(matches!(provider.deliver(testing::note(1, 1)).await, Outcome::FailedForGood { .. }));
+    assert!(matches!(provider.deliver(testing::note(1, 1)).await, ProviderOutcome::FailedPermanently { .. }));
 }
 
 #[tokio::test]
@@ -127,7 +133,7 @@ async fn loopback_is_asked_as_localhost_and_by_no_other_name() {
 fn a_link_local_address_is_refused_though_hosts_has_it() {
     let provider = provider("169.254.7.7");
     let delivery = testing::request("http://169.254.7.7/");
-    let Rendered::Request(request) = &delivery.message else { unreachable!() };
+    let RenderedMessage::Request(request) = &delivery.message else { unreachable!() };
     let reason = provider.prepare(&delivery, request).unwrap_err();
     assert!(reason.contains("link-local"), "{reason}");
     assert_eq!(provider.refused_calls(), Some(1));
@@ -139,5 +145,5 @@ async fn a_redirect_is_an_answer_and_is_not_followed() {
     let moved = format!("HTTP/1.1 307 Moved\r\nlocation: http://{elsewhere}/\r\ncontent-length: 0\r\n\r\n");
     let (host, _) = service(moved.leak()).await;
     let outcome = provider(&host).deliver(testing::request(&format!("http://{host}/"))).await;
-    assert!(matches!(outcome, Outcome::Answered { status: 307, .. }), "{outcome:?}");
+    assert!(matches!(outcome, ProviderOutcome::Responded { status: 307, .. }), "{outcome:?}");
 }

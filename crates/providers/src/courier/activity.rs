@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use baton_model::redaction::redact_provider_response;
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use jiff::Timestamp;
 
 /// How many of the latest durations and errors are kept.
@@ -31,11 +31,11 @@ impl Activity {
         sorted.get(sorted.len() / 2).copied().unwrap_or_default()
     }
 
-    pub(super) fn record(&mut self, at: Timestamp, took: Duration, outcome: &Outcome) {
+    pub(super) fn record(&mut self, at: Timestamp, took: Duration, outcome: &ProviderOutcome) {
         self.attempts += 1;
         self.durations.push_front(took);
         self.durations.truncate(DURATIONS_MAX);
-        if !matches!(outcome, Outcome::Accepted { .. } | Outcome::Answered { .. }) {
+        if !matches!(outcome, ProviderOutcome::Accepted { .. } | ProviderOutcome::Responded { .. }) {
             self.failures += 1;
             self.errors.push_front((at, outcome.name(), redact_provider_response(outcome.reason())));
             self.errors.truncate(ERRORS_MAX);

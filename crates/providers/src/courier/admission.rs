@@ -7,9 +7,9 @@ use std::time::Duration;
 use baton_model::printable::one_line;
 use baton_model::queue::DeliveryRoute;
 use baton_model::send::Category;
-use baton_ports::channel::{Delivery, Outcome};
+use baton_ports::channel::{DeliveryAttempt, ProviderOutcome};
 use baton_ports::clock::MachineTime;
-use baton_ports::courier::Attempted;
+use baton_ports::courier::AttemptReport;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout_at};
 
@@ -163,17 +163,20 @@ impl Slot {
     }
 
     /// Makes the request.
-    pub async fn deliver(&mut self, delivery: Delivery) -> Attempted {
+    pub async fn deliver(&mut self, delivery: DeliveryAttempt) -> AttemptReport {
         let Some(Permit { provider: place, pass }) = self.permit else {
             let channel = delivery.channel;
             let platform = delivery.device.map(|device| device.kind).unwrap_or_default();
             let reason =
                 format!("no provider of channel `{channel}` supports devices of type `{platform}`: check `platforms`");
-            return Attempted { provider: None, outcome: Outcome::FailedForGood { reason: one_line(&reason, 200) } };
+            return AttemptReport {
+                provider: None,
+                outcome: ProviderOutcome::FailedPermanently { reason: one_line(&reason, 200) },
+            };
         };
         if self.courier.is_isolated() {
             let reason = "a rehearsal of a restore uses no provider".to_owned();
-            return Attempted { provider: None, outcome: Outcome::FailedForGood { reason } };
+            return AttemptReport { provider: None, outcome: ProviderOutcome::FailedPermanently { reason } };
         }
         self.made_request = true;
         let Served { provider, secrets, activity, .. } = &self.courier.providers[place];
@@ -184,17 +187,17 @@ impl Slot {
         let sensitive: Vec<Secret> = delivery.sensitive.texts().into_iter().map(Secret::new).collect();
         let outcome = match secrets.clean(provider.deliver(delivery).await) {
             // Reports refer to the provider's id, which can contain a short code by chance.
-            accepted @ Outcome::Accepted { .. } => accepted,
+            accepted @ ProviderOutcome::Accepted { .. } => accepted,
             other => Secrets::new(&sensitive).clean(other),
         };
         let took = self.courier.clock.machine_now().since(began);
         activity.lock().unwrap_or_else(PoisonError::into_inner).record(at, took, &outcome);
         let is_refusal = match outcome {
-            Outcome::FailedForGood { .. } => true,
+            ProviderOutcome::FailedPermanently { .. } => true,
             // Push tokens end all the time.
-            Outcome::NoAddress { .. } => !is_to_device,
+            ProviderOutcome::InvalidAddress { .. } => !is_to_device,
             // One full mailbox is asked again and again.
-            Outcome::Postponed { .. } => is_first,
+            ProviderOutcome::Postponed { .. } => is_first,
             _ => false,
         };
         let mut gates = self.courier.gates();
@@ -203,7 +206,7 @@ impl Slot {
         if is_refusal {
             gates.of(place).count_refusal(outcome.reason(), now);
         }
-        Attempted { provider: Some(provider.name().to_owned()), outcome }
+        AttemptReport { provider: Some(provider.name().to_owned()), outcome }
     }
 }
 

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::prelude::{BASE64_STANDARD, BASE64_STANDARD_NO_PAD};
 use baton_model::printable::one_line;
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 
 use crate::Secret;
 
@@ -45,23 +45,35 @@ impl Secrets {
     }
 
     /// The outcome with all that a provider said made fit to be kept.
-    pub(crate) fn clean(&self, outcome: Outcome) -> Outcome {
+    pub(crate) fn clean(&self, outcome: ProviderOutcome) -> ProviderOutcome {
         match outcome {
-            Outcome::Accepted { provider_message_id } => {
+            ProviderOutcome::Accepted { provider_message_id } => {
                 let provider_message_id = provider_message_id.map(|id| self.hide(&id)).filter(|id| !id.is_empty());
-                Outcome::Accepted { provider_message_id }
+                ProviderOutcome::Accepted { provider_message_id }
             }
-            Outcome::FailedForGood { reason } => Outcome::FailedForGood { reason: self.hide(&reason) },
-            Outcome::RetryLater { reason, after } => Outcome::RetryLater { reason: self.hide(&reason), after },
-            Outcome::NoAddress { reason } => Outcome::NoAddress { reason: self.hide(&reason) },
-            Outcome::OptedOut { reason } => Outcome::OptedOut { reason: self.hide(&reason) },
-            Outcome::Throttled { reason, after } => Outcome::Throttled { reason: self.hide(&reason), after },
-            Outcome::OurFault { reason } => Outcome::OurFault { reason: self.hide(&reason) },
-            Outcome::Postponed { reason } => Outcome::Postponed { reason: self.hide(&reason) },
-            Outcome::NotAsked { reason, after } => Outcome::NotAsked { reason: self.hide(&reason), after },
-            Outcome::Unknown { reason } => Outcome::Unknown { reason: self.hide(&reason) },
+            ProviderOutcome::FailedPermanently { reason } => {
+                ProviderOutcome::FailedPermanently { reason: self.hide(&reason) }
+            }
+            ProviderOutcome::RetryLater { reason, after } => {
+                ProviderOutcome::RetryLater { reason: self.hide(&reason), after }
+            }
+            ProviderOutcome::InvalidAddress { reason } => {
+                ProviderOutcome::InvalidAddress { reason: self.hide(&reason) }
+            }
+            ProviderOutcome::OptedOut { reason } => ProviderOutcome::OptedOut { reason: self.hide(&reason) },
+            ProviderOutcome::Throttled { reason, after } => {
+                ProviderOutcome::Throttled { reason: self.hide(&reason), after }
+            }
+            ProviderOutcome::AccountProblem { reason } => {
+                ProviderOutcome::AccountProblem { reason: self.hide(&reason) }
+            }
+            ProviderOutcome::Postponed { reason } => ProviderOutcome::Postponed { reason: self.hide(&reason) },
+            ProviderOutcome::NotAttempted { reason, after } => {
+                ProviderOutcome::NotAttempted { reason: self.hide(&reason), after }
+            }
+            ProviderOutcome::Unknown { reason } => ProviderOutcome::Unknown { reason: self.hide(&reason) },
             // That is for the journey that asked.
-            answered @ Outcome::Answered { .. } => answered,
+            answered @ ProviderOutcome::Responded { .. } => answered,
         }
     }
 
@@ -103,11 +115,11 @@ mod tests {
             (cut.as_str(), kept.as_str()),
         ] {
             let reason = said.to_owned();
-            let cleaned = secrets.clean(Outcome::FailedForGood { reason });
-            assert_eq!(cleaned, Outcome::FailedForGood { reason: kept.to_owned() });
+            let cleaned = secrets.clean(ProviderOutcome::FailedPermanently { reason });
+            assert_eq!(cleaned, ProviderOutcome::FailedPermanently { reason: kept.to_owned() });
         }
-        let long = secrets.clean(Outcome::Unknown { reason: "x".repeat(100_000) });
-        let Outcome::Unknown { reason } = long else { panic!("{long:?}") };
+        let long = secrets.clean(ProviderOutcome::Unknown { reason: "x".repeat(100_000) });
+        let ProviderOutcome::Unknown { reason } = long else { panic!("{long:?}") };
         assert_eq!(reason.chars().count(), ANSWER_CHARS_MAX);
     }
 }

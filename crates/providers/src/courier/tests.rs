@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 use baton_model::send::Category;
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_ports::clock::MachineTime;
 use futures::future::BoxFuture;
 use jiff::Timestamp;
@@ -56,7 +56,7 @@ impl Clock for Skipping {
 struct Told {
     name: &'static str,
     takes: Duration,
-    answers: Mutex<VecDeque<Outcome>>,
+    answers: Mutex<VecDeque<ProviderOutcome>>,
 }
 
 impl Provider for Told {
@@ -64,17 +64,17 @@ impl Provider for Told {
         self.name
     }
 
-    fn deliver(&self, _delivery: Delivery) -> BoxFuture<'_, Outcome> {
+    fn deliver(&self, _delivery: DeliveryAttempt) -> BoxFuture<'_, ProviderOutcome> {
         Box::pin(async {
             sleep(self.takes).await;
-            let accepted = Outcome::Accepted { provider_message_id: Some(self.name.to_owned()) };
+            let accepted = ProviderOutcome::Accepted { provider_message_id: Some(self.name.to_owned()) };
             self.answers.lock().unwrap().pop_front().unwrap_or(accepted)
         })
     }
 }
 
-fn retry() -> Outcome {
-    Outcome::RetryLater { reason: "told to".to_owned(), after: None }
+fn retry() -> ProviderOutcome {
+    ProviderOutcome::RetryLater { reason: "told to".to_owned(), after: None }
 }
 
 const OPEN_FOR: Duration = Duration::from_mins(1);
@@ -107,9 +107,9 @@ fn courier(
 async fn attempt(courier: &Arc<ProviderCourier>, providers: &[&str]) -> String {
     let providers: Vec<String> = providers.iter().map(|name| (*name).to_owned()).collect();
     match courier.attempt(&email(), &providers, testing::email(1, 1)).await.outcome {
-        Outcome::Accepted { provider_message_id } => provider_message_id.unwrap(),
-        Outcome::RetryLater { reason, .. } => reason,
-        Outcome::NotAsked { reason, .. } => format!("not asked: {reason}"),
+        ProviderOutcome::Accepted { provider_message_id } => provider_message_id.unwrap(),
+        ProviderOutcome::RetryLater { reason, .. } => reason,
+        ProviderOutcome::NotAttempted { reason, .. } => format!("not asked: {reason}"),
         other => panic!("{other:?}"),
     }
 }
@@ -231,7 +231,7 @@ async fn a_transactional_message_gets_the_next_slot() {
     for category in [[Category::Marketing; 4].as_slice(), &[Category::Transactional]].concat() {
         let courier = Arc::clone(&courier);
         attempts.spawn(async move {
-            courier.attempt(&email(), &[], Delivery { category, ..testing::email(1, 1) }).await;
+            courier.attempt(&email(), &[], DeliveryAttempt { category, ..testing::email(1, 1) }).await;
             category
         });
     }
@@ -302,13 +302,13 @@ async fn a_successor_respects_the_rate_the_breaker_and_transactional_sends() {
 #[tokio::test]
 async fn a_relay_that_postpones_every_new_mail_counts_as_refusing() {
     for (attempt, is_refusing) in [(1, true), (2, false)] {
-        let postponed = Outcome::Postponed { reason: "451 try later".to_owned() };
+        let postponed = ProviderOutcome::Postponed { reason: "451 try later".to_owned() };
         let provider =
             Arc::new(Told { name: "a", takes: Duration::ZERO, answers: Mutex::new(vec![postponed; 10].into()) });
         let courier =
             courier(&Skipping::start(), [ProviderConfig { provider, ..config("a", 0, 0, 8, 1e6) }], &["a"]).unwrap();
         for _ in 0..10 {
-            courier.attempt(&email(), &[], Delivery { attempt, ..testing::email(1, 1) }).await;
+            courier.attempt(&email(), &[], DeliveryAttempt { attempt, ..testing::email(1, 1) }).await;
         }
         assert_eq!(!courier.refusing().is_empty(), is_refusing, "attempt {attempt}");
     }

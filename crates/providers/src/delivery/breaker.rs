@@ -12,7 +12,7 @@
 
 use std::time::Duration;
 
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_ports::clock::MachineTime;
 
 /// When a breaker opens and for how long.
@@ -86,12 +86,12 @@ impl Breaker {
     }
 
     /// Records how an attempt ended.
-    pub fn record(&mut self, pass: Pass, outcome: &Outcome, now: MachineTime) {
+    pub fn record(&mut self, pass: Pass, outcome: &ProviderOutcome, now: MachineTime) {
         if pass.state != self.number {
             return;
         }
         // A second attempt would be told the same.
-        let is_certain = matches!(outcome, Outcome::OurFault { .. });
+        let is_certain = matches!(outcome, ProviderOutcome::AccountProblem { .. });
         match (self.state, is_failure(outcome)) {
             (State::Closed { failures }, true) if !is_certain && failures + 1 < self.config.failures_max => {
                 self.state = State::Closed { failures: failures + 1 };
@@ -114,18 +114,19 @@ impl Breaker {
 }
 
 /// Whether an outcome speaks against the provider. A message that fails for good, or is to come again, says that the provider works.
-pub(super) fn is_failure(outcome: &Outcome) -> bool {
+pub(super) fn is_failure(outcome: &ProviderOutcome) -> bool {
     match outcome {
-        Outcome::Accepted { .. }
-        | Outcome::Answered { .. }
-        | Outcome::FailedForGood { .. }
-        | Outcome::NoAddress { .. }
-        | Outcome::OptedOut { .. }
-        | Outcome::Throttled { .. }
-        | Outcome::Postponed { .. } => false,
-        Outcome::OurFault { .. } | Outcome::RetryLater { .. } | Outcome::Unknown { .. } | Outcome::NotAsked { .. } => {
-            true
-        }
+        ProviderOutcome::Accepted { .. }
+        | ProviderOutcome::Responded { .. }
+        | ProviderOutcome::FailedPermanently { .. }
+        | ProviderOutcome::InvalidAddress { .. }
+        | ProviderOutcome::OptedOut { .. }
+        | ProviderOutcome::Throttled { .. }
+        | ProviderOutcome::Postponed { .. } => false,
+        ProviderOutcome::AccountProblem { .. }
+        | ProviderOutcome::RetryLater { .. }
+        | ProviderOutcome::Unknown { .. }
+        | ProviderOutcome::NotAttempted { .. } => true,
     }
 }
 
@@ -139,16 +140,16 @@ mod tests {
         MachineTime(Duration::from_secs(seconds))
     }
 
-    fn outcome(name: &str) -> Outcome {
+    fn outcome(name: &str) -> ProviderOutcome {
         let reason = String::new();
         match name {
-            "accepted" => Outcome::Accepted { provider_message_id: None },
-            "failed" => Outcome::FailedForGood { reason },
-            "retry" => Outcome::RetryLater { reason, after: None },
-            "unknown" => Outcome::Unknown { reason },
-            "throttled" => Outcome::Throttled { reason, after: Duration::ZERO },
-            "our_fault" => Outcome::OurFault { reason },
-            "postponed" => Outcome::Postponed { reason },
+            "accepted" => ProviderOutcome::Accepted { provider_message_id: None },
+            "failed" => ProviderOutcome::FailedPermanently { reason },
+            "retry" => ProviderOutcome::RetryLater { reason, after: None },
+            "unknown" => ProviderOutcome::Unknown { reason },
+            "throttled" => ProviderOutcome::Throttled { reason, after: Duration::ZERO },
+            "our_fault" => ProviderOutcome::AccountProblem { reason },
+            "postponed" => ProviderOutcome::Postponed { reason },
             _ => panic!("{name}"),
         }
     }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_ports::clock::MachineTime;
 
 use super::breaker::{Breaker, BreakerConfig, Pass};
@@ -114,10 +114,12 @@ impl Gate {
     }
 
     /// Records how an attempt ended.
-    pub fn record(&mut self, pass: Pass, outcome: &Outcome, now: MachineTime) {
+    pub fn record(&mut self, pass: Pass, outcome: &ProviderOutcome, now: MachineTime) {
         match outcome {
-            Outcome::Throttled { after, .. } => self.admissions.empty_until(MachineTime(now.0.saturating_add(*after))),
-            Outcome::Accepted { .. } | Outcome::Answered { .. } => self.refusing = None,
+            ProviderOutcome::Throttled { after, .. } => {
+                self.admissions.empty_until(MachineTime(now.0.saturating_add(*after)))
+            }
+            ProviderOutcome::Accepted { .. } | ProviderOutcome::Responded { .. } => self.refusing = None,
             _ => {}
         }
         self.breaker.record(pass, outcome, now);

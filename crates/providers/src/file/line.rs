@@ -6,7 +6,7 @@ use std::io::{self, BufRead, BufReader};
 use std::path::Path;
 
 use baton_model::ids::{Epoch, SendId};
-use baton_ports::channel::Delivery;
+use baton_ports::channel::DeliveryAttempt;
 use serde_json::Value as Json;
 
 use crate::payload;
@@ -52,7 +52,7 @@ pub fn read(path: &Path) -> io::Result<Attempts> {
     Ok(found)
 }
 
-pub(super) fn write(delivery: &Delivery) -> Vec<u8> {
+pub(super) fn write(delivery: &DeliveryAttempt) -> Vec<u8> {
     let mut json = payload::send(delivery);
     json["epoch"] = delivery.epoch.0.into();
     json["attempt"] = delivery.attempt.into();

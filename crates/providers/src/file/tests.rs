@@ -10,7 +10,7 @@ async fn every_accepted_attempt_is_one_line_and_a_retry_is_another_line_of_the_s
     let sink = FileSink::open("file", &path).unwrap();
     let attempts = (0..200).map(|i| sink.deliver(testing::note(i / 2, u32::try_from(1 + i % 2).unwrap())));
     for outcome in futures::future::join_all(attempts).await {
-        assert_eq!(outcome, Outcome::Accepted { provider_message_id: None });
+        assert_eq!(outcome, ProviderOutcome::Accepted { provider_message_id: None });
     }
     let found = read(&path).unwrap();
     assert_eq!((found.attempts.len(), found.send_ids().len(), found.torn), (200, 100, 0));
@@ -28,7 +28,7 @@ async fn a_torn_line_costs_no_other_line() {
     for torn_at in [1, whole.len() / 2, whole.len() - 2, whole.len() - 1] {
         std::fs::write(&path, [&whole, &whole[..torn_at]].concat()).unwrap();
         let sink = FileSink::open("file", &path).unwrap();
-        assert!(matches!(sink.deliver(testing::note(2, 1)).await, Outcome::Accepted { .. }));
+        assert!(matches!(sink.deliver(testing::note(2, 1)).await, ProviderOutcome::Accepted { .. }));
         let found = read(&path).unwrap();
         assert_eq!(found.send_ids().len(), 2, "torn at {torn_at}");
         // Only the newline was missing from the last one: the attempt is there.
@@ -39,7 +39,7 @@ async fn a_torn_line_costs_no_other_line() {
 #[tokio::test]
 async fn a_full_disk_is_never_an_acceptance() {
     let sink = FileSink::open("file", Path::new("/dev/full")).unwrap();
-    let Outcome::Unknown { reason } = sink.deliver(testing::note(1, 1)).await else {
+    let ProviderOutcome::Unknown { reason } = sink.deliver(testing::note(1, 1)).await else {
         panic!("a device cannot be cut back, so the outcome is unknown");
     };
     assert!(reason.starts_with("cannot write: "), "{reason}");

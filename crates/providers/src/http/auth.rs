@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use baton_model::value::Fields;
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_provider_recipe::{Account, AccountError, Auth};
 use jiff::{SignedDuration, Timestamp};
 use reqwest::header::{AUTHORIZATION, HeaderName, HeaderValue};
@@ -84,7 +84,7 @@ impl Authenticator {
         request: &mut Request,
         message: &Fields,
         now: Timestamp,
-    ) -> Result<Option<Arc<str>>, Outcome> {
+    ) -> Result<Option<Arc<str>>, ProviderOutcome> {
         let (token, text) = match self {
             Self::None => return Ok(None),
             Self::Header(name, value) => {
@@ -98,7 +98,8 @@ impl Authenticator {
             }
             Self::Vapid(vapid) => vapid.seal(request, message, now)?,
         };
-        let unfit = || Outcome::OurFault { reason: "the token is not a valid HTTP header value".to_owned() };
+        let unfit =
+            || ProviderOutcome::AccountProblem { reason: "the token is not a valid HTTP header value".to_owned() };
         request.headers_mut().insert(AUTHORIZATION, sensitive(&text).ok_or_else(unfit)?);
         Ok(Some(token))
     }

@@ -1,7 +1,7 @@
 //! The copies, custom headers and attachments of an email in the request of a recipe.
 
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Attachment, Extras};
+use baton_ports::channel::{EmailAttachment, EmailExtras};
 use baton_provider_recipe::Recipe;
 use lettre::message::header::{HeaderName, HeaderValue, Headers};
 use reqwest::Request;
@@ -11,7 +11,10 @@ use ring::rand::{SystemRandom, generate};
 use crate::payload::{attachment, media_type};
 
 /// The fields of the variable `extras`. Fails if the recipe would leave a part of the email out.
-pub(super) fn variable(Extras { cc, bcc, headers, attachments }: &Extras, recipe: &Recipe) -> Result<Fields, String> {
+pub(super) fn variable(
+    EmailExtras { cc, bcc, headers, attachments }: &EmailExtras,
+    recipe: &Recipe,
+) -> Result<Fields, String> {
     let mut fields = Fields::new();
     for (name, addresses) in [("cc", cc), ("bcc", bcc)].into_iter().filter(|(_, addresses)| !addresses.is_empty()) {
         fields.insert(name.to_owned(), Value::List(addresses.iter().map(|address| address.as_str().into()).collect()));
@@ -32,7 +35,7 @@ pub(super) fn variable(Extras { cc, bcc, headers, attachments }: &Extras, recipe
 }
 
 /// Turns the form of a request into a multipart form with files (RFC 7578), whose names are plain UTF-8.
-pub(super) fn add_files(request: &mut Request, field: &str, files: &[Attachment]) -> Option<()> {
+pub(super) fn add_files(request: &mut Request, field: &str, files: &[EmailAttachment]) -> Option<()> {
     let boundary = u128::from_be_bytes(generate(&SystemRandom::new()).ok()?.expose());
     let mut body = Vec::new();
     let mut add = |name: &str, more: &str, content: &[u8]| {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_provider_recipe::{Account, HttpAnswer, Meaning, Verdict};
 use jiff::Timestamp;
 use reqwest::header::HeaderMap;
@@ -28,7 +28,7 @@ impl Answer {
         account: &Account,
         message: &Fields,
         attempted_at: Timestamp,
-    ) -> Result<Outcome, String> {
+    ) -> Result<ProviderOutcome, String> {
         let Self { status, headers, body } = self;
         let texts =
             headers.iter().filter_map(|(name, text)| Some((name.to_string(), Value::from(text.to_str().ok()?))));
@@ -39,17 +39,17 @@ impl Answer {
         let reason = || reason(status, said.as_ref().unwrap_or(&body).as_bytes());
         let after = retry_after(&headers, attempted_at).or(after).map(|after| after.min(RETRY_AFTER_MAX));
         Ok(match meaning {
-            Meaning::Accepted => Outcome::Accepted { provider_message_id: said },
-            Meaning::Refused => Outcome::FailedForGood { reason: reason() },
-            Meaning::AddressIsBad => Outcome::NoAddress { reason: reason() },
-            Meaning::OptedOut => Outcome::OptedOut { reason: reason() },
-            Meaning::OurFault => Outcome::OurFault { reason: reason() },
+            Meaning::Accepted => ProviderOutcome::Accepted { provider_message_id: said },
+            Meaning::Refused => ProviderOutcome::FailedPermanently { reason: reason() },
+            Meaning::AddressIsBad => ProviderOutcome::InvalidAddress { reason: reason() },
+            Meaning::OptedOut => ProviderOutcome::OptedOut { reason: reason() },
+            Meaning::OurFault => ProviderOutcome::AccountProblem { reason: reason() },
             Meaning::Throttled => {
-                Outcome::Throttled { reason: reason(), after: after.unwrap_or_default().max(THROTTLED_FOR) }
+                ProviderOutcome::Throttled { reason: reason(), after: after.unwrap_or_default().max(THROTTLED_FOR) }
             }
-            Meaning::Postponed => Outcome::Postponed { reason: reason() },
-            Meaning::Retry => Outcome::RetryLater { reason: reason(), after },
-            Meaning::Unknown => Outcome::Unknown { reason: reason() },
+            Meaning::Postponed => ProviderOutcome::Postponed { reason: reason() },
+            Meaning::Retry => ProviderOutcome::RetryLater { reason: reason(), after },
+            Meaning::Unknown => ProviderOutcome::Unknown { reason: reason() },
         })
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_ports::channel::{Email, Note, Rendered};
+use baton_ports::channel::{EmailMessage, RenderedMessage, ShortMessage};
 use baton_provider_recipe::Recipe;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpListener;
@@ -100,7 +100,7 @@ async fn what_certainly_did_not_go_out_is_not_in_doubt() {
     assert_eq!(provider.deliver(testing::email(1, 1)).await.name(), "retry");
     assert_eq!(provider.deliver(testing::note(1, 1)).await.name(), "failed");
     let mut two = testing::email(1, 1);
-    let Rendered::Email(Email { to, .. }) = &mut two.message else { panic!("it is a mail") };
+    let RenderedMessage::Email(EmailMessage { to, .. }) = &mut two.message else { panic!("it is a mail") };
     *to = "ada@example.org, eve@example.org".to_owned();
     assert_eq!(
         provider.deliver(two).await.reason(),
@@ -154,9 +154,9 @@ fn built_in(name: &str, keys: &[&str]) -> Account {
     Account::new(Recipe::read(name, text).unwrap(), &given).unwrap()
 }
 
-fn note(change: impl FnOnce(&mut Note)) -> Delivery {
+fn note(change: impl FnOnce(&mut ShortMessage)) -> DeliveryAttempt {
     let mut delivery = testing::note(1, 1);
-    let Rendered::Note(note) = &mut delivery.message else { panic!("it is a note") };
+    let RenderedMessage::Note(note) = &mut delivery.message else { panic!("it is a note") };
     change(note);
     delivery
 }
@@ -173,7 +173,9 @@ fn a_national_number_is_not_sent_where_it_would_be_read_as_international() {
         assert_eq!(to("001 202 555 0123").unwrap().get("to").unwrap().as_str(), Some("+12025550123"));
         match to("(202) 555-0123") {
             Ok(message) => assert_eq!(message.get("to").unwrap().as_str(), national),
-            Err(Outcome::FailedForGood { reason }) => assert!(national.is_none() && reason.contains("default_country")),
+            Err(ProviderOutcome::FailedPermanently { reason }) => {
+                assert!(national.is_none() && reason.contains("default_country"))
+            }
             Err(other) => panic!("{other:?}"),
         }
     }
@@ -196,7 +198,7 @@ fn a_mail_has_a_valid_uuid_its_text_as_html_and_the_origin_of_its_sender() {
     let account = built_in("resend", &["api_key", "from"]);
     let of = |send, from: Option<&str>, name: &str| {
         let mut delivery = testing::email(send, 1);
-        let Rendered::Email(email) = &mut delivery.message else { panic!("it is a mail") };
+        let RenderedMessage::Email(email) = &mut delivery.message else { panic!("it is a mail") };
         email.from = from.map(str::to_owned);
         email.text = Some("<a> & b\r\nc".to_owned());
         variables::of(&delivery, &account, None).unwrap().get(name).unwrap().clone()
@@ -218,5 +220,5 @@ async fn a_host_that_is_down_does_not_count_against_the_other_hosts() {
     let mut provider = provider("sms", &format!("{{post: '{origin}'}}"), &[]).unwrap();
     provider.hosts = Some(vec![origin]);
     let outcome = provider.deliver(testing::note(1, 1)).await;
-    assert!(matches!(outcome, Outcome::Postponed { .. }), "{outcome:?}");
+    assert!(matches!(outcome, ProviderOutcome::Postponed { .. }), "{outcome:?}");
 }

@@ -6,7 +6,9 @@ use baton_model::profile::Device;
 use baton_model::send::Category;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Delivery, Email, HeldTemplate, ListChange, Note, Outcome, Rendered};
+use baton_ports::channel::{
+    DeliveryAttempt, EmailMessage, ExternalListChange, HostedTemplate, ProviderOutcome, RenderedMessage, ShortMessage,
+};
 use baton_provider_recipe::{Account, AccountError, Recipe};
 use bytes::Bytes;
 use lettre::message::header::{self, Headers};
@@ -29,7 +31,11 @@ pub(super) struct Reference {
 }
 
 /// The variables that have a value; the error is how an attempt at such a message ends.
-pub(super) fn of(delivery: &Delivery, account: &Account, reference: Option<Reference>) -> Result<Fields, Outcome> {
+pub(super) fn of(
+    delivery: &DeliveryAttempt,
+    account: &Account,
+    reference: Option<Reference>,
+) -> Result<Fields, ProviderOutcome> {
     let id = delivery.send_id.to_string();
     let category = match delivery.category {
         Category::Marketing => "marketing",
@@ -43,14 +49,14 @@ pub(super) fn of(delivery: &Delivery, account: &Account, reference: Option<Refer
         all.value("ref_parts", Value::List(parts.collect())).text("ref", text).text("callback", callback);
     }
     match (&delivery.message, account.recipe.channel) {
-        (Rendered::List(change), _) => all.list(change),
+        (RenderedMessage::List(change), _) => all.list(change),
         _ if account.recipe.list.is_some() => {
             return Err(for_good(
                 "the provider's recipe sends no messages: name the provider in a `Sync` document".to_owned(),
             ));
         }
-        (Rendered::Email(email), ChannelKind::Email) => all.mail(email, account)?,
-        (Rendered::Note(note), kind) if kind != ChannelKind::Email => {
+        (RenderedMessage::Email(email), ChannelKind::Email) => all.mail(email, account)?,
+        (RenderedMessage::Note(note), kind) if kind != ChannelKind::Email => {
             all.note(note, &account.recipe, delivery.device.as_ref())?;
         }
         _ => {
@@ -75,8 +81,8 @@ pub(super) fn check_sender(from: &str) -> Result<(), AccountError> {
 struct Variables(Fields);
 
 impl Variables {
-    fn mail(&mut self, email: &Email, account: &Account) -> Result<(), Outcome> {
-        let Email { from, reply_to, to, unsubscribe, subject, text, html, extras } = email.clone();
+    fn mail(&mut self, email: &EmailMessage, account: &Account) -> Result<(), ProviderOutcome> {
+        let EmailMessage { from, reply_to, to, unsubscribe, subject, text, html, extras } = email.clone();
         let extras = super::extras::variable(&extras, &account.recipe).map_err(for_good)?;
         if !extras.is_empty() {
             self.value("extras", Value::Map(extras));
@@ -103,13 +109,14 @@ impl Variables {
         Ok(())
     }
 
-    fn note(&mut self, note: &Note, recipe: &Recipe, device: Option<&Device>) -> Result<(), Outcome> {
-        let Note { mut to, title, body, data, held } = note.clone();
+    fn note(&mut self, note: &ShortMessage, recipe: &Recipe, device: Option<&Device>) -> Result<(), ProviderOutcome> {
+        let ShortMessage { mut to, title, body, data, hosted_template: held } = note.clone();
         let data: Fields = data.into_iter().filter(|(name, _)| !recipe.reserves(name)).collect();
         if matches!(recipe.channel, ChannelKind::Sms | ChannelKind::Whatsapp | ChannelKind::Voice) {
             let number = LookupAddress::new(AddressKind::Phone, &to);
-            let number =
-                number.ok_or_else(|| Outcome::NoAddress { reason: "the phone number has no digits".to_owned() })?;
+            let number = number.ok_or_else(|| ProviderOutcome::InvalidAddress {
+                reason: "the phone number has no digits".to_owned(),
+            })?;
             // Nobody knows the country of a number that is written for home.
             let is_international = to.contains('+') || to.trim_start().starts_with("00");
             if recipe.needs_country_code && !is_international {
@@ -121,7 +128,7 @@ impl Variables {
         if recipe.channel == ChannelKind::Push {
             self.value("device", Value::Map(device_fields(&to, device)));
         }
-        if let Some(HeldTemplate { name, language, parameters }) = held {
+        if let Some(HostedTemplate { name, language, parameters }) = held {
             let mut held = Self::default();
             held.text("name", name).text("language", language);
             let numbered =
@@ -140,8 +147,8 @@ impl Variables {
         Ok(())
     }
 
-    fn list(&mut self, change: &ListChange) {
-        let ListChange { list, key, is_removal, members } = change;
+    fn list(&mut self, change: &ExternalListChange) {
+        let ExternalListChange { list, key, is_removal, members } = change;
         let member = |(key, fields): &(String, Fields)| {
             let filled = crate::payload::with_values(fields);
             let flat = fields.iter().map(|(name, value)| (name.clone(), Value::String(flattened(value)))).collect();

@@ -6,7 +6,7 @@
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, TlsParameters};
 use lettre::transport::smtp::commands::Rset;
@@ -45,7 +45,7 @@ impl Connections {
     }
 
     /// A connection that is ready for a transaction, and whether it was idle before.
-    pub(super) async fn take(&self) -> Result<(AsyncSmtpConnection, bool), Outcome> {
+    pub(super) async fn take(&self) -> Result<(AsyncSmtpConnection, bool), ProviderOutcome> {
         if let Some(connection) = self.take_idle() {
             return Ok((connection, true));
         }
@@ -77,7 +77,7 @@ impl Connections {
     }
 
     /// No failure here is the message's, not even a 5xx.
-    async fn open(&self) -> Result<AsyncSmtpConnection, Outcome> {
+    async fn open(&self) -> Result<AsyncSmtpConnection, ProviderOutcome> {
         let mut connection = self.connect().await.map_err(retry)?;
         let Self { config, hello_name, tls, .. } = self;
         if let (Security::StartTls, Some(tls)) = (config.security, tls.clone()) {
@@ -87,7 +87,7 @@ impl Connections {
             let credentials = Credentials::new(user.clone(), password.expose().to_owned());
             connection.auth(DEFAULT_MECHANISMS, &credentials).await.map_err(|error| {
                 let reason = describe(&error);
-                if error.is_permanent() { Outcome::OurFault { reason } } else { retry(reason) }
+                if error.is_permanent() { ProviderOutcome::AccountProblem { reason } } else { retry(reason) }
             })?;
         }
         Ok(connection)
@@ -114,8 +114,8 @@ impl Connections {
     }
 }
 
-fn retry(reason: String) -> Outcome {
-    Outcome::RetryLater { reason, after: None }
+fn retry(reason: String) -> ProviderOutcome {
+    ProviderOutcome::RetryLater { reason, after: None }
 }
 
 /// The name of the machine, or the sender's domain for one that has none: relays turn away who says to be `localhost`.

@@ -5,7 +5,7 @@
 
 use std::time::SystemTime;
 
-use baton_ports::channel::{Attachment, Delivery, Email};
+use baton_ports::channel::{DeliveryAttempt, EmailAttachment, EmailMessage};
 use lettre::Message;
 use lettre::address::AddressError;
 use lettre::message::header::{ContentDisposition, ContentTransferEncoding, ContentType, HeaderName, HeaderValue};
@@ -33,7 +33,7 @@ pub(super) enum MailError {
     Build(#[from] lettre::error::Error),
 }
 
-pub(super) fn build(email: &Email, delivery: &Delivery, from: &Mailbox) -> Result<Message, MailError> {
+pub(super) fn build(email: &EmailMessage, delivery: &DeliveryAttempt, from: &Mailbox) -> Result<Message, MailError> {
     let from = match &email.from {
         Some(text) => mailbox("from", text)?,
         None => from.clone(),
@@ -76,7 +76,7 @@ pub(super) fn build(email: &Email, delivery: &Delivery, from: &Mailbox) -> Resul
 }
 
 /// The boundaries come from the send id, where lettre would draw random ones.
-fn with_body(builder: MessageBuilder, email: &Email, send: &str) -> Result<Message, MailError> {
+fn with_body(builder: MessageBuilder, email: &EmailMessage, send: &str) -> Result<Message, MailError> {
     let files = &email.extras.attachments;
     let mixed = MultiPart::mixed().boundary(format!("=_files_{send}"));
     let mixed = match (email.text.clone().map(SinglePart::plain), email.html.clone().map(SinglePart::html)) {
@@ -95,7 +95,7 @@ fn with_body(builder: MessageBuilder, email: &Email, send: &str) -> Result<Messa
 }
 
 /// Always in base64, because other encodings let relays change line endings.
-fn attached(file: &Attachment) -> SinglePart {
+fn attached(file: &EmailAttachment) -> SinglePart {
     SinglePart::builder()
         .header(ContentType::parse(media_type(file)).unwrap_or(ContentType::TEXT_PLAIN))
         .header(ContentDisposition::attachment(&file.name))

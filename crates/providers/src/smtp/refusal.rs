@@ -28,7 +28,7 @@
 //! * One that denies access to a single recipient is retried without counting against the relay. Postfix says the same to a client that
 //!   may not send at all, so the message does not fail at once.
 
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 
 /// Phrases with which relays refuse the sender, whichever command they answer: Postfix, Exim, `SendGrid`, Exchange, Resend.
 const SENDER_REFUSED: [&str; 7] = [
@@ -64,15 +64,16 @@ pub(super) enum Said {
 }
 
 /// What a refusal with `code` (4xx or 5xx) and `text` means for the attempt.
-pub(super) fn outcome(said: Said, code: u16, text: &str, sender: Sender<'_>, reason: String) -> Outcome {
+pub(super) fn outcome(said: Said, code: u16, text: &str, sender: Sender<'_>, reason: String) -> ProviderOutcome {
     let is_permanent = code >= 500;
     let text = text.to_lowercase();
     let finer = enhanced(if is_permanent { "5." } else { "4." }, &text);
     let has_any = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
-    let of_message =
-        |reason| if is_permanent { Outcome::FailedForGood { reason } } else { Outcome::Postponed { reason } };
+    let of_message = |reason| {
+        if is_permanent { ProviderOutcome::FailedPermanently { reason } } else { ProviderOutcome::Postponed { reason } }
+    };
     if matches!(code, 525 | 530 | 534 | 535 | 538) || (is_permanent && matches!(finer, Some((4, 5) | (7, 8 | 9)))) {
-        return Outcome::OurFault { reason };
+        return ProviderOutcome::AccountProblem { reason };
     }
     // Amazon SES lists the addresses that are not verified, which may be the recipient alone.
     let mut words = text.split([' ', ',', '<', '>']);
@@ -82,7 +83,7 @@ pub(super) fn outcome(said: Said, code: u16, text: &str, sender: Sender<'_>, rea
     let refuses_mail = is_permanent && said == Said::Sender && code != 555 && is_ours(said, code, &text);
     if sender.is_default {
         if is_permanent && (names_sender || refuses_mail) {
-            return Outcome::OurFault { reason };
+            return ProviderOutcome::AccountProblem { reason };
         }
     } else {
         // DKIM, SPF, DMARC and MX checks of the sender's domain.
@@ -94,9 +95,9 @@ pub(super) fn outcome(said: Said, code: u16, text: &str, sender: Sender<'_>, rea
         }
     }
     match is_ours(said, code, &text) {
-        true if is_permanent && text.contains("recipient address rejected") => Outcome::Postponed { reason },
-        true => Outcome::RetryLater { reason, after: None },
-        false if is_permanent && is_no_address(said, &text) => Outcome::NoAddress { reason },
+        true if is_permanent && text.contains("recipient address rejected") => ProviderOutcome::Postponed { reason },
+        true => ProviderOutcome::RetryLater { reason, after: None },
+        false if is_permanent && is_no_address(said, &text) => ProviderOutcome::InvalidAddress { reason },
         false => of_message(reason),
     }
 }

@@ -19,7 +19,7 @@ async fn a_repeated_attempt_is_the_same_mail() {
     for delivery in [testing::email(1, 1), testing::email(1, 2), testing::email(2, 1)] {
         assert_eq!(
             provider.deliver(delivery).await,
-            Outcome::Accepted { provider_message_id: Some("250 OK".to_owned()) }
+            ProviderOutcome::Accepted { provider_message_id: Some("250 OK".to_owned()) }
         );
     }
     let receipts = sink.receipts();
@@ -54,9 +54,9 @@ async fn many_attempts_at_once_all_arrive() {
 async fn what_cannot_be_a_mail_fails_for_good() {
     let sink = MailSink::start(LOOPBACK).await.unwrap();
     let provider = provider(sink.address());
-    let change = |change: fn(&mut baton_ports::channel::Email)| {
+    let change = |change: fn(&mut baton_ports::channel::EmailMessage)| {
         let mut delivery = testing::email(1, 1);
-        if let Rendered::Email(email) = &mut delivery.message {
+        if let RenderedMessage::Email(email) = &mut delivery.message {
             change(email);
         }
         delivery
@@ -71,7 +71,9 @@ async fn what_cannot_be_a_mail_fails_for_good() {
         (change(|email| email.to = "žofie@example.org".to_owned()), "SMTPUTF8"),
     ];
     for (delivery, expected) in table {
-        let Outcome::FailedForGood { reason } = provider.deliver(delivery).await else { panic!("{expected}") };
+        let ProviderOutcome::FailedPermanently { reason } = provider.deliver(delivery).await else {
+            panic!("{expected}")
+        };
         assert!(reason.contains(expected), "{reason}");
     }
     assert_eq!((sink.receipts().sends(), sink.receipts().rejected()), (0, 1));
@@ -81,7 +83,7 @@ async fn what_cannot_be_a_mail_fails_for_good() {
 async fn a_header_cannot_be_smuggled_in_by_the_subject() {
     let sink = MailSink::start(LOOPBACK).await.unwrap();
     let mut delivery = testing::email(1, 1);
-    let Rendered::Email(email) = &mut delivery.message else { unreachable!() };
+    let RenderedMessage::Email(email) = &mut delivery.message else { unreachable!() };
     email.subject = "hello\r\nX-Baton-Send-Id: 00000000000000000000000000000009".to_owned();
     assert_eq!(provider(sink.address()).deliver(delivery).await.name(), "accepted");
     assert_eq!(sink.receipts().send_ids(), [testing::email(1, 1).send_id]);
@@ -93,7 +95,7 @@ const HELLO: &str = "250 relay";
 async fn a_deferred_copy_is_waited_for_but_not_for_ever() {
     for (attempt, expected) in [(1, "retry"), (COPY_ATTEMPTS_MAX + 1, "accepted")] {
         let mut delivery = testing::email(1, attempt);
-        let Rendered::Email(email) = &mut delivery.message else { unreachable!() };
+        let RenderedMessage::Email(email) = &mut delivery.message else { unreachable!() };
         email.extras.cc.push("books@example.org".to_owned());
         let relay = relay(&["220 hi", HELLO, "250 ok", "250 ok", "450 greylisted", "354 go", "250 queued"]).await;
         assert_eq!(provider(relay).deliver(delivery).await.name(), expected);
@@ -104,7 +106,7 @@ async fn a_deferred_copy_is_waited_for_but_not_for_ever() {
 async fn an_internationalised_domain_needs_no_smtputf8() {
     let sink = MailSink::start(LOOPBACK).await.unwrap();
     let mut delivery = testing::email(1, 1);
-    let Rendered::Email(email) = &mut delivery.message else { unreachable!() };
+    let RenderedMessage::Email(email) = &mut delivery.message else { unreachable!() };
     email.to = "ada@bücher.example".to_owned();
     assert_eq!(provider(sink.address()).deliver(delivery).await.name(), "accepted");
 }
@@ -208,7 +210,7 @@ async fn who_is_asked_for_patience_knows_that_the_relay_works() {
     for (answer, is_postponed) in [("451 4.7.1 greylisted", true), ("451 4.3.0 lookup failure", false)] {
         let script: &'static [&'static str] = Vec::leak(vec!["220 hi", HELLO, "250 ok", answer]);
         let outcome = provider(relay(script).await).deliver(testing::email(1, 1)).await;
-        assert_eq!(matches!(outcome, Outcome::Postponed { .. }), is_postponed, "{outcome:?}");
+        assert_eq!(matches!(outcome, ProviderOutcome::Postponed { .. }), is_postponed, "{outcome:?}");
     }
 }
 

@@ -9,7 +9,7 @@
 
 use std::time::Duration;
 
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use jiff::{SignedDuration, Timestamp};
 use reqwest::header::{HeaderMap, RETRY_AFTER};
 
@@ -22,17 +22,17 @@ const REASON_CHARS_MAX: usize = 200;
 /// How much of a provider's message id is kept. Longer ids are not ids.
 const MESSAGE_ID_BYTES_MAX: usize = 256;
 
-pub(super) fn outcome(status: u16, headers: &HeaderMap, body: &[u8], attempted_at: Timestamp) -> Outcome {
+pub(super) fn outcome(status: u16, headers: &HeaderMap, body: &[u8], attempted_at: Timestamp) -> ProviderOutcome {
     match status {
-        200..=299 => Outcome::Accepted { provider_message_id: message_id(body) },
-        400 | 410 | 413 | 414 | 422 | 431 => Outcome::FailedForGood { reason: reason(status, body) },
+        200..=299 => ProviderOutcome::Accepted { provider_message_id: message_id(body) },
+        400 | 410 | 413 | 414 | 422 | 431 => ProviderOutcome::FailedPermanently { reason: reason(status, body) },
         _ => later(status, headers, body, attempted_at),
     }
 }
 
 /// Asked for later.
-pub(crate) fn later(status: u16, headers: &HeaderMap, body: &[u8], attempted_at: Timestamp) -> Outcome {
-    Outcome::RetryLater { reason: reason(status, body), after: retry_after(headers, attempted_at) }
+pub(crate) fn later(status: u16, headers: &HeaderMap, body: &[u8], attempted_at: Timestamp) -> ProviderOutcome {
+    ProviderOutcome::RetryLater { reason: reason(status, body), after: retry_after(headers, attempted_at) }
 }
 
 fn message_id(body: &[u8]) -> Option<String> {

@@ -26,13 +26,13 @@ fn provider(url: &str) -> WebhookProvider {
     WebhookProvider::new(config(url)).unwrap()
 }
 
-const ACCEPTED: Outcome = Outcome::Accepted { provider_message_id: None };
+const ACCEPTED: ProviderOutcome = ProviderOutcome::Accepted { provider_message_id: None };
 
 #[tokio::test]
 async fn a_repeated_attempt_is_the_same_send_with_the_same_body() {
     let sink = sink().await;
     let provider = provider(&sink.url());
-    let later = Delivery { epoch: baton_model::ids::Epoch(9), ..testing::note(1, 2) };
+    let later = DeliveryAttempt { epoch: baton_model::ids::Epoch(9), ..testing::note(1, 2) };
     for delivery in [testing::note(1, 1), later, testing::note(2, 1)] {
         assert_eq!(provider.deliver(delivery).await, ACCEPTED);
     }
@@ -51,7 +51,7 @@ async fn a_wrong_secret_is_turned_away_and_retried() {
     let sink = sink().await;
     let wrong = WebhookConfig { secret: Secret::new("whsec_AAAAsBQIhrscChlQIMV+b5sSYspob7oD"), ..config(&sink.url()) };
     let outcome = WebhookProvider::new(wrong).unwrap().deliver(testing::note(1, 1)).await;
-    assert_eq!(outcome, Outcome::RetryLater { reason: "answered 401".to_owned(), after: None });
+    assert_eq!(outcome, ProviderOutcome::RetryLater { reason: "answered 401".to_owned(), after: None });
     assert_eq!((sink.receipts().sends(), sink.receipts().rejected()), (0, 1));
 }
 
@@ -90,11 +90,14 @@ async fn a_receiver_in_trouble_is_understood() {
 async fn a_body_beyond_the_receivers_bound_is_turned_away() {
     let sink = sink().await;
     let mut delivery = testing::note(1, 1);
-    let Rendered::Note(note) = &mut delivery.message else { unreachable!() };
+    let RenderedMessage::Note(note) = &mut delivery.message else { unreachable!() };
     note.body = "x".repeat(2 * 1024 * 1024);
     let outcome = provider(&sink.url()).deliver(delivery).await;
     // The receiver answers without reading to the end; whether that answer arrives before the connection breaks is open.
-    assert!(matches!(outcome, Outcome::FailedForGood { .. } | Outcome::Unknown { .. }), "{outcome:?}");
+    assert!(
+        matches!(outcome, ProviderOutcome::FailedPermanently { .. } | ProviderOutcome::Unknown { .. }),
+        "{outcome:?}"
+    );
     assert_eq!((sink.receipts().sends(), sink.receipts().rejected()), (0, 1));
 }
 
@@ -104,7 +107,8 @@ async fn a_receiver_that_is_not_there_is_retried() {
         let listener = std::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         format!("http://{}/", listener.local_addr().unwrap())
     };
-    let Outcome::RetryLater { reason, after: None } = provider(&closed).deliver(testing::note(1, 1)).await else {
+    let ProviderOutcome::RetryLater { reason, after: None } = provider(&closed).deliver(testing::note(1, 1)).await
+    else {
         panic!("nothing was sent, so it is a retry");
     };
     assert!(reason.starts_with("no connection: "), "{reason}");

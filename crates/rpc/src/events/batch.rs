@@ -1,7 +1,7 @@
 //! Ingests one batch of events: rejects the invalid ones, routes the rest to the leaders of their shards, and returns
 //! the results in the original order.
 
-use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
 use baton_wire::event::{CustomerEvent, EventError};
 use baton_wire::pb::v1 as pb;
 
@@ -26,7 +26,7 @@ pub(super) fn to_ingest_event(CustomerEvent { customer, event }: CustomerEvent) 
 pub(super) async fn ingest(
     router: &EventRouter,
     batch: Vec<ParsedEvent>,
-    when_parked: WhenParked,
+    when_parked: ParkedEventPolicy,
     deadline: CallDeadline,
 ) -> BatchResults {
     let mut events = Vec::with_capacity(batch.len());
@@ -43,6 +43,6 @@ pub(super) async fn ingest(
     let BatchResults { results: routed, hints } = router.ingest(events, when_parked, deadline).await;
     let mut routed = routed.into_iter();
     let next_result =
-        |rejection: Option<EventAnswer>| rejection.or_else(|| routed.next()).unwrap_or(EventAnswer::Unknown);
+        |rejection: Option<EventOutcome>| rejection.or_else(|| routed.next()).unwrap_or(EventOutcome::Unknown);
     BatchResults { results: results.into_iter().map(next_result).collect(), hints }
 }

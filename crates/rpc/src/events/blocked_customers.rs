@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_ports::events::{EventAnswer, IngestEvent};
+use baton_ports::events::{EventOutcome, IngestEvent};
 
 /// The most blocked customers per stream. Beyond this the stream ends, because the client keeps sending to a cluster
 /// that accepts nothing. The client resends the unaccepted events on a new stream.
@@ -33,12 +33,12 @@ impl BlockedCustomers {
 
     /// Blocks the customer if this event must be resent. An already blocked customer keeps waiting for the earlier
     /// event.
-    pub(super) fn record_result(&mut self, customer: &CustomerId, message_id: &MessageId, result: &EventAnswer) {
+    pub(super) fn record_result(&mut self, customer: &CustomerId, message_id: &MessageId, result: &EventOutcome) {
         match result {
-            EventAnswer::Retry { .. } | EventAnswer::Unknown => {
+            EventOutcome::Retry { .. } | EventOutcome::Unknown => {
                 self.awaited.entry(customer.clone()).or_insert_with(|| message_id.clone());
             }
-            EventAnswer::Accepted(_) | EventAnswer::Duplicate | EventAnswer::Rejected { .. } => {}
+            EventOutcome::Accepted(_) | EventOutcome::Duplicate | EventOutcome::Rejected { .. } => {}
         }
     }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_model::ids::{Epoch, Seq, ShardId};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_ports::events::{Acceptance, EventAnswer, Position, RetryReason};
+use baton_ports::events::{DecisionPosition, EventAcceptance, EventOutcome, RetryReason};
 use baton_wire::event::EventError;
 use baton_wire::pb::google;
 use baton_wire::pb::v1 as pb;
@@ -14,60 +14,60 @@ use baton_wire::warning;
 
 use crate::observer::RpcObserver;
 
-pub(super) fn to_pb(answer: &EventAnswer) -> pb::EventResult {
+pub(super) fn to_pb(answer: &EventOutcome) -> pb::EventResult {
     let result = match answer {
-        EventAnswer::Accepted(Acceptance { position, warnings }) => Kind::Accepted(pb::Accepted {
+        EventOutcome::Accepted(EventAcceptance { position, warnings }) => Kind::Accepted(pb::Accepted {
             position: Some(position_to_pb(*position)),
             warnings: warnings.iter().map(warning::to_pb).collect(),
         }),
-        EventAnswer::Duplicate => Kind::Duplicate(pb::Duplicate {}),
-        EventAnswer::Rejected { reason, field } => Kind::Rejected(pb::Rejected {
+        EventOutcome::Duplicate => Kind::Duplicate(pb::Duplicate {}),
+        EventOutcome::Rejected { reason, field } => Kind::Rejected(pb::Rejected {
             reason: reason.code.as_str().to_owned(),
             field: field.clone().unwrap_or_default(),
             message: reason.detail.clone(),
         }),
-        EventAnswer::Retry { reason, after } => {
+        EventOutcome::Retry { reason, after } => {
             Kind::Retry(pb::Retry { reason: reason.as_str().to_owned(), after: Some(duration_to_pb(*after)) })
         }
-        EventAnswer::Unknown => Kind::Unknown(pb::Unknown {}),
+        EventOutcome::Unknown => Kind::Unknown(pb::Unknown {}),
     };
     pb::EventResult { result: Some(result) }
 }
 
 /// Decodes a result from another node, which may run another release. A rejection or retry with an unrecognised reason
 /// remains a rejection or retry. Any other unrecognised result becomes `Unknown`.
-pub(super) fn from_pb(result: pb::EventResult) -> EventAnswer {
+pub(super) fn from_pb(result: pb::EventResult) -> EventOutcome {
     match result.result {
         Some(Kind::Accepted(pb::Accepted { position: Some(position), warnings })) => {
-            EventAnswer::Accepted(Acceptance {
+            EventOutcome::Accepted(EventAcceptance {
                 position: position_from_pb(position),
                 warnings: warnings.into_iter().map(warning::from_pb).collect(),
             })
         }
-        Some(Kind::Duplicate(_)) => EventAnswer::Duplicate,
+        Some(Kind::Duplicate(_)) => EventOutcome::Duplicate,
         Some(Kind::Rejected(pb::Rejected { reason, field, message })) => {
             let code = reason.parse().unwrap_or(ReasonCode::InvalidEvent);
-            EventAnswer::Rejected { reason: Reason::new(code, message), field: (!field.is_empty()).then_some(field) }
+            EventOutcome::Rejected { reason: Reason::new(code, message), field: (!field.is_empty()).then_some(field) }
         }
         Some(Kind::Retry(pb::Retry { reason, after })) => {
             let known = RetryReason::ALL.into_iter().find(|known| known.as_str() == reason);
-            EventAnswer::Retry {
+            EventOutcome::Retry {
                 reason: known.unwrap_or(RetryReason::NoLeader),
                 after: after.and_then(|after| after.try_into().ok()).unwrap_or_default(),
             }
         }
-        Some(Kind::Accepted(pb::Accepted { position: None, .. }) | Kind::Unknown(_)) | None => EventAnswer::Unknown,
+        Some(Kind::Accepted(pb::Accepted { position: None, .. }) | Kind::Unknown(_)) | None => EventOutcome::Unknown,
     }
 }
 
 /// Returns the result for an event that failed to parse.
-pub(super) fn rejected(error: EventError) -> EventAnswer {
+pub(super) fn rejected(error: EventError) -> EventOutcome {
     let reason = Reason::new(ReasonCode::InvalidEvent, error.message);
-    EventAnswer::Rejected { reason, field: Some(error.field) }
+    EventOutcome::Rejected { reason, field: Some(error.field) }
 }
 
 /// Reports the number of results of each kind to `observer`.
-pub fn record_metrics(observer: &dyn RpcObserver, results: &[EventAnswer]) {
+pub fn record_metrics(observer: &dyn RpcObserver, results: &[EventOutcome]) {
     let mut counts = BTreeMap::<_, u64>::new();
     for answer in results {
         *counts.entry(metric_label(answer)).or_default() += 1;
@@ -77,23 +77,23 @@ pub fn record_metrics(observer: &dyn RpcObserver, results: &[EventAnswer]) {
     }
 }
 
-fn metric_label(answer: &EventAnswer) -> &'static str {
+fn metric_label(answer: &EventOutcome) -> &'static str {
     match answer {
-        EventAnswer::Accepted(_) => "accepted",
-        EventAnswer::Duplicate => "duplicate",
-        EventAnswer::Rejected { .. } => "rejected",
-        EventAnswer::Retry { .. } => "retry",
-        EventAnswer::Unknown => "unknown",
+        EventOutcome::Accepted(_) => "accepted",
+        EventOutcome::Duplicate => "duplicate",
+        EventOutcome::Rejected { .. } => "rejected",
+        EventOutcome::Retry { .. } => "retry",
+        EventOutcome::Unknown => "unknown",
     }
 }
 
-fn position_to_pb(position: Position) -> pb::ShardPosition {
+fn position_to_pb(position: DecisionPosition) -> pb::ShardPosition {
     pb::ShardPosition { shard: position.shard.0, epoch: position.epoch.0, seq: position.seq.0 }
 }
 
-fn position_from_pb(position: pb::ShardPosition) -> Position {
+fn position_from_pb(position: pb::ShardPosition) -> DecisionPosition {
     let pb::ShardPosition { shard, epoch, seq } = position;
-    Position { shard: ShardId(shard), epoch: Epoch(epoch), seq: Seq(seq) }
+    DecisionPosition { shard: ShardId(shard), epoch: Epoch(epoch), seq: Seq(seq) }
 }
 
 fn duration_to_pb(duration: Duration) -> google::Duration {
@@ -111,16 +111,17 @@ mod tests {
 
     #[test]
     fn every_result_round_trips_through_protobuf() {
-        let position = Position { shard: ShardId(3), epoch: Epoch(9), seq: Seq(27) };
-        let retries = RetryReason::ALL.map(|reason| EventAnswer::Retry { reason, after: Duration::from_millis(1_250) });
+        let position = DecisionPosition { shard: ShardId(3), epoch: Epoch(9), seq: Seq(27) };
+        let retries =
+            RetryReason::ALL.map(|reason| EventOutcome::Retry { reason, after: Duration::from_millis(1_250) });
         let rejections = ReasonCode::ALL.iter().flat_map(|&code| {
             [None, Some("timestamp".to_owned())]
-                .map(|field| EventAnswer::Rejected { reason: Reason::new(code, "why"), field })
+                .map(|field| EventOutcome::Rejected { reason: Reason::new(code, "why"), field })
         });
         let warnings = vec![EventWarning::new("not_published", "properties.topic", "there is no topic `x`".to_owned())];
         let accepted =
-            [EventAnswer::Accepted(position.into()), EventAnswer::Accepted(Acceptance { position, warnings })];
-        let others = [EventAnswer::Duplicate, EventAnswer::Unknown].into_iter().chain(accepted);
+            [EventOutcome::Accepted(position.into()), EventOutcome::Accepted(EventAcceptance { position, warnings })];
+        let others = [EventOutcome::Duplicate, EventOutcome::Unknown].into_iter().chain(accepted);
         for answer in others.chain(retries).chain(rejections) {
             assert_eq!(from_pb(to_pb(&answer)), answer);
         }
@@ -131,10 +132,10 @@ mod tests {
         let nothing = pb::EventResult { result: None };
         let nowhere = pb::EventResult { result: Some(Kind::Accepted(pb::Accepted::default())) };
         for result in [nothing, nowhere] {
-            assert_eq!(from_pb(result), EventAnswer::Unknown);
+            assert_eq!(from_pb(result), EventOutcome::Unknown);
         }
         let retry = pb::Retry { reason: "moon_phase".to_owned(), after: None };
         let retry = from_pb(pb::EventResult { result: Some(Kind::Retry(retry)) });
-        assert_eq!(retry, EventAnswer::Retry { reason: RetryReason::NoLeader, after: Duration::ZERO });
+        assert_eq!(retry, EventOutcome::Retry { reason: RetryReason::NoLeader, after: Duration::ZERO });
     }
 }

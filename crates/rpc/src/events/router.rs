@@ -13,8 +13,8 @@ use baton_model::identity::with_merged_from;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_ports::events::{EventAnswer, Events, IngestEvent, RetryReason, WhenParked};
-use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
+use baton_ports::events::{EventIngester, EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
+use baton_ports::routing::{LeaderRoute, PeerNode, RETRY_WITHOUT_LEADER};
 use baton_telemetry::trace::Trace;
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::v1 as pb;
@@ -30,7 +30,7 @@ use crate::method;
 /// Passes each event to the leader of its shard, on this node or another.
 pub struct EventRouter {
     /// Ingests events into the shards that this node leads.
-    pub local: Arc<dyn Events>,
+    pub local: Arc<dyn EventIngester>,
     /// Reaches the other leaders.
     pub forwarder: Forwarder,
 }
@@ -39,14 +39,14 @@ pub struct EventRouter {
 #[derive(Debug, Default)]
 pub struct BatchResults {
     /// One result per event, in the order of the batch.
-    pub results: Vec<EventAnswer>,
+    pub results: Vec<EventOutcome>,
     /// The leaders to which events were forwarded, so that the client can call them directly next time.
     pub(crate) hints: Vec<pb::RoutingHint>,
 }
 
 /// The events of a batch that have the same destination.
 struct SubBatch {
-    route: Route,
+    route: LeaderRoute,
     /// The index of each event in the original batch.
     indices: Vec<usize>,
     shards: BTreeSet<ShardId>,
@@ -69,7 +69,7 @@ impl EventRouter {
     pub async fn ingest(
         &self,
         events: Vec<IngestEvent>,
-        when_parked: WhenParked,
+        when_parked: ParkedEventPolicy,
         deadline: CallDeadline,
     ) -> BatchResults {
         if !self.forwarder.may_forward() {
@@ -77,7 +77,7 @@ impl EventRouter {
         }
         let mut batch = self.ingest_once(events.clone(), when_parked, deadline).await;
         for _ in 0..ALIAS_HOPS_MAX {
-            let redirect = |(index, (result, sent)): (usize, (&EventAnswer, &IngestEvent))| {
+            let redirect = |(index, (result, sent)): (usize, (&EventOutcome, &IngestEvent))| {
                 let customer = merged_into(result)?;
                 let context = with_merged_from(&sent.event.context, &sent.customer);
                 Some((index, IngestEvent { customer, event: Event { context, ..sent.event.clone() } }))
@@ -104,10 +104,10 @@ impl EventRouter {
     async fn ingest_once(
         &self,
         events: Vec<IngestEvent>,
-        when_parked: WhenParked,
+        when_parked: ParkedEventPolicy,
         deadline: CallDeadline,
     ) -> BatchResults {
-        let mut results = vec![EventAnswer::Unknown; events.len()];
+        let mut results = vec![EventOutcome::Unknown; events.len()];
         let mut hints = Vec::new();
         let calls = self.group_by_destination(events).into_iter().map(|sub_batch| async move {
             let SubBatch { route, indices, shards, events } = sub_batch;
@@ -130,11 +130,11 @@ impl EventRouter {
         let mut sub_batches = BTreeMap::new();
         for (index, event) in events.into_iter().enumerate() {
             let shard = self.forwarder.routing.shard_of(&event.customer);
-            let route: &Route = routes.entry(shard).or_insert_with(|| self.route(shard));
+            let route: &LeaderRoute = routes.entry(shard).or_insert_with(|| self.route(shard));
             let destination = match route {
-                Route::Here => Destination::Local,
-                Route::Peer(peer) => Destination::Node(peer.node),
-                Route::NoLeader { .. } => Destination::NoLeader(shard),
+                LeaderRoute::Local => Destination::Local,
+                LeaderRoute::Peer(peer) => Destination::Node(peer.node),
+                LeaderRoute::NoLeader { .. } => Destination::NoLeader(shard),
             };
             let sub_batch = sub_batches.entry(destination).or_insert_with(|| SubBatch {
                 route: route.clone(),
@@ -149,16 +149,16 @@ impl EventRouter {
         sub_batches.into_values().collect()
     }
 
-    fn route(&self, shard: ShardId) -> Route {
-        if self.forwarder.may_forward() { self.forwarder.routing.shard(shard) } else { Route::Here }
+    fn route(&self, shard: ShardId) -> LeaderRoute {
+        if self.forwarder.may_forward() { self.forwarder.routing.shard_leader(shard) } else { LeaderRoute::Local }
     }
 
     async fn ingest_sub_batch(
         &self,
-        route: Route,
+        route: LeaderRoute,
         shards: BTreeSet<ShardId>,
         events: Vec<IngestEvent>,
-        when_parked: WhenParked,
+        when_parked: ParkedEventPolicy,
         deadline: CallDeadline,
     ) -> BatchResults {
         // Wait briefly if there is no leader. A leaderless sub-batch always contains exactly one shard.
@@ -167,14 +167,14 @@ impl EventRouter {
             None => route,
         };
         match route {
-            Route::Here => {
+            LeaderRoute::Local => {
                 let count = events.len();
                 let results = deadline.run(self.local.ingest(events, when_parked)).await;
-                let results = results.unwrap_or_else(|_| vec![EventAnswer::Unknown; count]);
+                let results = results.unwrap_or_else(|_| vec![EventOutcome::Unknown; count]);
                 BatchResults { results, hints: Vec::new() }
             }
-            Route::Peer(node) => self.forward(node, &shards, events, when_parked, deadline).await,
-            Route::NoLeader { after, .. } => {
+            LeaderRoute::Peer(node) => self.forward(node, &shards, events, when_parked, deadline).await,
+            LeaderRoute::NoLeader { after, .. } => {
                 BatchResults { results: no_leader_results(&customer_ids(&events), after), hints: Vec::new() }
             }
         }
@@ -185,22 +185,22 @@ impl EventRouter {
         node: PeerNode,
         shards: &BTreeSet<ShardId>,
         events: Vec<IngestEvent>,
-        when_parked: WhenParked,
+        when_parked: ParkedEventPolicy,
         deadline: CallDeadline,
     ) -> BatchResults {
         let peer = self.forwarder.peer(node);
         let customers = customer_ids(&events);
         let events = events.into_iter().map(to_pb).collect();
-        let store_if_parked = when_parked == WhenParked::Store;
+        let store_if_parked = when_parked == ParkedEventPolicy::Store;
         let request = pb::IngestRequest { workspace: 0, events, store_if_parked };
         let reply = peer.call(deadline, request, method!(EventServiceClient::ingest)).await;
         let results = match reply {
             Ok(response) => {
                 let mut results: Vec<_> = response.results.into_iter().map(event_result::from_pb).collect();
-                results.resize(customers.len(), EventAnswer::Unknown);
+                results.resize(customers.len(), EventOutcome::Unknown);
                 return BatchResults { hints: routing_hints(&peer.node, shards, &results), results };
             }
-            Err(PeerError::OutcomeUnknown { .. }) => vec![EventAnswer::Unknown; customers.len()],
+            Err(PeerError::OutcomeUnknown { .. }) => vec![EventOutcome::Unknown; customers.len()],
             // `Ingest` returns an error only if it attempted no event, so none was accepted.
             Err(error @ (PeerError::Unreachable { .. } | PeerError::Remote(_) | PeerError::NoLeader { .. })) => {
                 tracing::debug!(%error, events = customers.len(), "failed to forward events");
@@ -211,17 +211,17 @@ impl EventRouter {
     }
 }
 
-fn reason_to_retry(result: &EventAnswer) -> Option<&'static str> {
+fn reason_to_retry(result: &EventOutcome) -> Option<&'static str> {
     match result {
-        EventAnswer::Retry { reason, .. } => Some(reason.as_str()),
-        EventAnswer::Unknown => Some("unknown"),
+        EventOutcome::Retry { reason, .. } => Some(reason.as_str()),
+        EventOutcome::Unknown => Some("unknown"),
         _ => None,
     }
 }
 
 /// Returns the primary customer if the event was rejected because its customer id is an alias.
-fn merged_into(result: &EventAnswer) -> Option<CustomerId> {
-    let EventAnswer::Rejected { reason, .. } = result else { return None };
+fn merged_into(result: &EventOutcome) -> Option<CustomerId> {
+    let EventOutcome::Rejected { reason, .. } = result else { return None };
     (reason.code == ReasonCode::Merged).then(|| CustomerId::new(&reason.detail).ok())?
 }
 
@@ -235,23 +235,23 @@ fn customer_ids(events: &[IngestEvent]) -> Vec<CustomerId> {
 
 /// Returns `Retry` results for events that certainly reached no leader. `customers` has one entry per event. A
 /// customer's first event gets the reason `NoLeader`, and their later ones `Predecessor`.
-fn no_leader_results(customers: &[CustomerId], after: Duration) -> Vec<EventAnswer> {
+fn no_leader_results(customers: &[CustomerId], after: Duration) -> Vec<EventOutcome> {
     let mut seen = BTreeSet::new();
     let result = |customer| {
         let first = seen.insert(customer);
         let reason = if first { RetryReason::NoLeader } else { RetryReason::Predecessor };
-        EventAnswer::Retry { reason, after }
+        EventOutcome::Retry { reason, after }
     };
     customers.iter().map(result).collect()
 }
 
 /// Returns hints that `node` leads `shards`. A hint's epoch, which identifies the period of leadership, comes from an
 /// accepted event of the shard, and is 0 if there is none.
-fn routing_hints(node: &PeerNode, shards: &BTreeSet<ShardId>, results: &[EventAnswer]) -> Vec<pb::RoutingHint> {
+fn routing_hints(node: &PeerNode, shards: &BTreeSet<ShardId>, results: &[EventOutcome]) -> Vec<pb::RoutingHint> {
     let epochs: BTreeMap<_, _> = results
         .iter()
         .filter_map(|result| match result {
-            EventAnswer::Accepted(acceptance) => Some((acceptance.position.shard, acceptance.position.epoch.0)),
+            EventOutcome::Accepted(acceptance) => Some((acceptance.position.shard, acceptance.position.epoch.0)),
             _ => None,
         })
         .collect();

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_ports::events::{EventAnswer, IngestEvent, RetryReason, WhenParked};
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
 use baton_telemetry::trace::Span;
 use baton_wire::limits::BATCH_EVENTS_MAX;
 use baton_wire::pb::v1 as pb;
@@ -94,7 +94,7 @@ struct RouterCall {
 /// One event of a [`RouterCall`].
 enum InFlightEvent {
     /// The event got this result without being routed.
-    Resolved(EventAnswer),
+    Resolved(EventOutcome),
     /// The event was passed to the router.
     Routed(CustomerId, MessageId),
 }
@@ -218,7 +218,8 @@ impl IngestSession {
         let events = batch.into_iter().map(|waiting| self.admit_event(waiting, &mut to_route)).collect();
         let router = Arc::clone(&self.router);
         let span = Span::server("baton.v1.EventService/IngestStream", &self.headers);
-        let results = async move { span.trace().scope(router.ingest(to_route, WhenParked::Retry, deadline)).await };
+        let results =
+            async move { span.trace().scope(router.ingest(to_route, ParkedEventPolicy::Retry, deadline)).await };
         RouterCall { events, results: Box::pin(results) }
     }
 
@@ -251,7 +252,7 @@ impl IngestSession {
             results.push(match event {
                 InFlightEvent::Resolved(result) => result,
                 InFlightEvent::Routed(customer, message) => {
-                    let result = routed.next().unwrap_or(EventAnswer::Unknown);
+                    let result = routed.next().unwrap_or(EventOutcome::Unknown);
                     self.blocked.record_result(&customer, &message, &result);
                     result
                 }
@@ -270,13 +271,13 @@ impl IngestSession {
 
     /// Builds the response that acknowledges the next events, one per result. It omits events accepted without
     /// warnings.
-    fn acknowledge(&mut self, results: &[EventAnswer], hints: Vec<pb::RoutingHint>) -> pb::IngestStreamResponse {
+    fn acknowledge(&mut self, results: &[EventOutcome], hints: Vec<pb::RoutingHint>) -> pb::IngestStreamResponse {
         let mut not_accepted = Vec::new();
         let mut warned = Vec::new();
         for (sequence, result) in (self.acknowledged + 1..).zip(results) {
             let list = match result {
-                EventAnswer::Accepted(acceptance) if acceptance.warnings.is_empty() => continue,
-                EventAnswer::Accepted(_) => &mut warned,
+                EventOutcome::Accepted(acceptance) if acceptance.warnings.is_empty() => continue,
+                EventOutcome::Accepted(_) => &mut warned,
                 _ => &mut not_accepted,
             };
             list.push(pb::SequencedResult { sequence, result: Some(event_result::to_pb(result)) });
@@ -303,8 +304,8 @@ impl IngestSession {
     }
 }
 
-fn retry(reason: RetryReason) -> EventAnswer {
-    EventAnswer::Retry { reason, after: RETRY_AFTER }
+fn retry(reason: RetryReason) -> EventOutcome {
+    EventOutcome::Retry { reason, after: RETRY_AFTER }
 }
 
 #[cfg(test)]

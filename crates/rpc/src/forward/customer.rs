@@ -7,7 +7,7 @@ use std::future::Future;
 
 use baton_model::ids::ShardId;
 use baton_model::text_id::CustomerId;
-use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
+use baton_ports::routing::{LeaderRoute, PeerNode, RETRY_WITHOUT_LEADER};
 use baton_wire::pb::v1 as pb;
 use tonic::metadata::AsciiMetadataValue;
 use tonic::transport::Channel;
@@ -105,8 +105,8 @@ impl Forwarder {
             return self.serve_on_customer_leader(customer, request, local, remote).await;
         }
         let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX).map_err(RpcError::from)?;
-        let replica_nodes = self.routing.holders(self.routing.shard_of(&customer));
-        if replica_nodes.contains(&self.routing.here()) {
+        let replica_nodes = self.routing.replica_nodes(self.routing.shard_of(&customer));
+        if replica_nodes.contains(&self.routing.local_node()) {
             return with_owner_header(
                 None,
                 run_with_deadline(deadline, Box::pin(local(request.into_inner(), customer))).await,
@@ -145,13 +145,13 @@ impl Forwarder {
     {
         let deadline = CallDeadline::from_metadata(request.metadata(), CALL_TIMEOUT_MAX).map_err(RpcError::from)?;
         let request = request.into_inner();
-        let route = if self.may_forward() { self.routing.shard(shard) } else { Route::Here };
+        let route = if self.may_forward() { self.routing.shard_leader(shard) } else { LeaderRoute::Local };
         let route = self.wait_for_leader(route, shard, deadline).await;
         let owner = self.owner_header(shard, &route);
         let result = match route {
-            Route::Here => run_with_deadline(deadline, Box::pin(local(request))).await,
-            Route::Peer(node) => self.peer(node).call(deadline, request, remote).await.map_err(RpcError::from),
-            Route::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
+            LeaderRoute::Local => run_with_deadline(deadline, Box::pin(local(request))).await,
+            LeaderRoute::Peer(node) => self.peer(node).call(deadline, request, remote).await.map_err(RpcError::from),
+            LeaderRoute::NoLeader { reason, after } => Err(PeerError::NoLeader { reason, after }.into()),
         };
         with_owner_header(owner, result)
     }
@@ -180,11 +180,11 @@ impl Forwarder {
 
     /// Returns the value of the [`OWNER_KEY`] header. Returns `None` if there is no leader, or if the caller is another
     /// node, which already knows the owner.
-    fn owner_header(&self, shard: ShardId, route: &Route) -> Option<AsciiMetadataValue> {
+    fn owner_header(&self, shard: ShardId, route: &LeaderRoute) -> Option<AsciiMetadataValue> {
         let node = match route {
-            Route::Here if self.may_forward() => &self.routing.here(),
-            Route::Peer(node) => node,
-            Route::Here | Route::NoLeader { .. } => return None,
+            LeaderRoute::Local if self.may_forward() => &self.routing.local_node(),
+            LeaderRoute::Peer(node) => node,
+            LeaderRoute::Local | LeaderRoute::NoLeader { .. } => return None,
         };
         let PeerNode { node, grpc_address, .. } = node;
         // An address that is not a valid header value could not be dialled either, so it is omitted.

@@ -9,8 +9,8 @@ use std::future::Future;
 use std::time::Duration;
 
 use baton_model::ids::{NodeId, ShardId};
-use baton_ports::errors::AskError;
-use baton_ports::routing::{PeerNode, RETRY_WITHOUT_LEADER, Route};
+use baton_ports::errors::QueryError;
+use baton_ports::routing::{LeaderRoute, PeerNode, RETRY_WITHOUT_LEADER};
 use futures::future::join_all;
 use tonic::metadata::MetadataMap;
 use tonic::transport::Channel;
@@ -39,9 +39,9 @@ struct NodeShards {
 
 impl Forwarder {
     /// Fails with a retryable error unless `is_searched` is true for every shard.
-    pub fn check_searched(&self, is_searched: impl Fn(ShardId) -> bool) -> Result<(), AskError> {
+    pub fn check_searched(&self, is_searched: impl Fn(ShardId) -> bool) -> Result<(), QueryError> {
         match self.routing.shards().into_iter().find(|shard| !is_searched(*shard)) {
-            Some(shard) => Err(AskError::Unavailable {
+            Some(shard) => Err(QueryError::Unavailable {
                 shard,
                 reason: "its leader is changing".to_owned(),
                 after: RETRY_WITHOUT_LEADER,
@@ -94,7 +94,7 @@ impl Forwarder {
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        let nodes = self.routing.peers().into_iter().chain([self.routing.here()]);
+        let nodes = self.routing.peers().into_iter().chain([self.routing.local_node()]);
         let nodes = nodes.map(|node| (node.node, NodeShards { node, shards: Vec::new() })).collect();
         self.query_nodes(nodes, deadline, request, Box::pin(local), remote)
     }
@@ -124,7 +124,7 @@ impl Forwarder {
     where
         P: Future<Output = Result<Response<A>, Status>>,
     {
-        let this = self.routing.here();
+        let this = self.routing.local_node();
         let includes_this_node = nodes.remove(&this.node).is_some();
         let remote = &remote;
         let outgoing = nodes.into_values().map(|NodeShards { node, shards }| async move {
@@ -142,7 +142,7 @@ impl Forwarder {
     }
 
     /// Returns the nodes that lead a shard, and an error for the first shard without a leader, if any.
-    fn leaders(&self) -> (BTreeMap<NodeId, NodeShards>, Result<(), AskError>) {
+    fn leaders(&self) -> (BTreeMap<NodeId, NodeShards>, Result<(), QueryError>) {
         let mut leader_check = Ok(());
         let mut leaders = BTreeMap::new();
         let mut add_shard = |node: PeerNode, shard| {
@@ -150,11 +150,11 @@ impl Forwarder {
             entry.shards.push(shard);
         };
         for shard in self.routing.shards() {
-            match self.routing.shard(shard) {
-                Route::Here => add_shard(self.routing.here(), shard),
-                Route::Peer(node) => add_shard(node, shard),
-                Route::NoLeader { reason, after } => {
-                    leader_check = leader_check.and(Err(AskError::Unavailable { shard, reason, after }));
+            match self.routing.shard_leader(shard) {
+                LeaderRoute::Local => add_shard(self.routing.local_node(), shard),
+                LeaderRoute::Peer(node) => add_shard(node, shard),
+                LeaderRoute::NoLeader { reason, after } => {
+                    leader_check = leader_check.and(Err(QueryError::Unavailable { shard, reason, after }));
                 }
             }
         }
@@ -170,9 +170,9 @@ impl Forwarder {
         };
         let shards = header.to_str().unwrap_or_default().split(',').filter_map(|shard| shard.parse().ok());
         for shard in shards.map(ShardId) {
-            if self.routing.shard(shard) != Route::Here {
-                let reason = format!("node {} is not its leader", self.routing.here().node);
-                return Err(AskError::Unavailable { shard, reason, after: RETRY_WITHOUT_LEADER }.into());
+            if self.routing.shard_leader(shard) != LeaderRoute::Local {
+                let reason = format!("node {} is not its leader", self.routing.local_node().node);
+                return Err(QueryError::Unavailable { shard, reason, after: RETRY_WITHOUT_LEADER }.into());
             }
         }
         Ok(deadline)

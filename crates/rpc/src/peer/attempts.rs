@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_model::ids::{Epoch, SendId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::attempts::{HeldAttempt, HeldEnd};
+use baton_ports::attempts::{UnsettledAttempt, UnsettledOutcome};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use tokio::time::timeout;
@@ -20,7 +20,7 @@ pub async fn fetch_unrecorded_attempts(
     address: &str,
     (shard, epoch): (ShardId, Epoch),
     time_limit: Duration,
-) -> Option<Vec<HeldAttempt>> {
+) -> Option<Vec<UnsettledAttempt>> {
     let channel = peers.channel(address).ok()?;
     let mut request = peers.request(pb::HeldAttemptsRequest { shard: shard.0, epoch: epoch.0 });
     request.set_timeout(time_limit);
@@ -33,7 +33,7 @@ pub async fn fetch_unrecorded_attempts(
 }
 
 /// Converts an attempt to protobuf, for the response to the new leader.
-pub fn to_pb(attempt: HeldAttempt) -> pb::HeldAttempt {
+pub fn to_pb(attempt: UnsettledAttempt) -> pb::HeldAttempt {
     let end = attempt.end.map(|end| pb::HeldEnd {
         customer_id: end.customer.as_str().to_owned(),
         epoch: end.epoch.0,
@@ -41,27 +41,27 @@ pub fn to_pb(attempt: HeldAttempt) -> pb::HeldAttempt {
         failed: end.failed,
         outcome: end.outcome,
         provider: end.provider,
-        answer: end.answer,
+        answer: end.response,
     });
     pb::HeldAttempt { send: attempt.send.0.to_be_bytes().to_vec().into(), end }
 }
 
 /// Returns `None` if the send id or customer id is malformed.
-fn from_pb(attempt: pb::HeldAttempt) -> Option<HeldAttempt> {
+fn from_pb(attempt: pb::HeldAttempt) -> Option<UnsettledAttempt> {
     let send = SendId(u128::from_be_bytes(attempt.send.as_ref().try_into().ok()?));
     let end = match attempt.end {
-        Some(end) => Some(HeldEnd {
+        Some(end) => Some(UnsettledOutcome {
             customer: CustomerId::new(&end.customer_id).ok()?,
             epoch: Epoch(end.epoch),
             number: end.number,
             failed: end.failed,
             outcome: end.outcome,
             provider: end.provider,
-            answer: end.answer,
+            response: end.answer,
         }),
         None => None,
     };
-    Some(HeldAttempt { send, end })
+    Some(UnsettledAttempt { send, end })
 }
 
 #[cfg(test)]
@@ -74,9 +74,10 @@ mod tests {
         let provider = "relay".to_owned();
         let answer = "250 OK".to_owned();
         let outcome = vec![1, 2].into();
-        let end = HeldEnd { customer, epoch: Epoch(9), number: 3, failed: 1, outcome, provider, answer };
+        let end =
+            UnsettledOutcome { customer, epoch: Epoch(9), number: 3, failed: 1, outcome, provider, response: answer };
         for end in [None, Some(end)] {
-            let attempt = HeldAttempt { send: SendId(u128::MAX - 7), end };
+            let attempt = UnsettledAttempt { send: SendId(u128::MAX - 7), end };
             assert_eq!(from_pb(to_pb(attempt.clone())), Some(attempt));
         }
     }

@@ -11,7 +11,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
 use baton_net::Origin;
 use baton_ports::errors::MembershipError;
-use baton_ports::routing::Route;
+use baton_ports::routing::LeaderRoute;
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use tokio::time::timeout;
@@ -125,13 +125,13 @@ pub async fn handle_join<F: Future<Output = Result<JoinResponse, MembershipError
         return Err(PeerRefusal::WrongCertificate.into());
     }
     let request = request.into_inner();
-    match forwarder.routing.system() {
-        Route::Peer(peer) if joining => {
+    match forwarder.routing.system_leader() {
+        LeaderRoute::Peer(peer) if joining => {
             let peer = forwarder.peer(peer);
             Ok(peer.call(deadline, request, method!(PeerServiceClient::join)).await?)
         }
         // The route may be stale, so try locally instead of refusing: the system group itself knows its leader.
-        Route::Here | Route::Peer(_) | Route::NoLeader { .. } => {
+        LeaderRoute::Local | LeaderRoute::Peer(_) | LeaderRoute::NoLeader { .. } => {
             let response = deadline.run(local(request_from_pb(request))).await?;
             Ok(response_to_pb(&response?))
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, NodeId, ReplicaId, ShardId};
-use baton_placement::operation::{Seat, Seen, Sending, Step};
+use baton_placement::operation::{GroupView, MembershipStep, ReplicaLocation, SnapshotProgress};
 use baton_wire::pb::peer::v1 as pb;
 use baton_wire::pb::peer::v1::peer_service_client::PeerServiceClient;
 use baton_wire::pb::peer::v1::steer_request::Step as PbStep;
@@ -26,7 +26,7 @@ pub struct ShardReplicaReport {
     /// The number of customers in the warm standby, a cache that the replica keeps in case it becomes the leader.
     pub standby_customers: u64,
     /// The state of the Raft group, if this replica leads it.
-    pub group: Option<Seen>,
+    pub group: Option<GroupView>,
     /// Whether the shard is the child of a split, and this replica has all but the newest writes of the parent shard.
     pub is_copied: bool,
     /// Whether the shard is the parent of a split, and has stopped accepting writes.
@@ -46,7 +46,7 @@ pub async fn request_step(
     peers: &PeerChannels,
     address: &str,
     shard: ShardId,
-    step: Step,
+    step: MembershipStep,
     time_limit: Duration,
 ) -> Result<ShardReplicaReport, MembershipStepError> {
     let failed = |reason: String| MembershipStepError { address: address.to_owned(), reason };
@@ -58,27 +58,30 @@ pub async fn request_step(
     Ok(report_from_pb(response.map_err(|status| failed(describe_status(&status)))?.into_inner()))
 }
 
-fn to_pb(shard: ShardId, step: Step) -> pb::SteerRequest {
+fn to_pb(shard: ShardId, step: MembershipStep) -> pb::SteerRequest {
     let step = match step {
-        Step::Look => None,
-        Step::Add(location) => Some(PbStep::Add(pb::Seat { replica: location.replica.0, node: location.node.0 })),
-        Step::Vote(voters) => Some(PbStep::Vote(pb::Voters { replicas: replica_ids_to_pb(voters) })),
-        Step::TransferLeadership => Some(PbStep::HandOver(pb::HandOver {})),
-        Step::Remove(replica) => Some(PbStep::Remove(replica.0)),
+        MembershipStep::Inspect => None,
+        MembershipStep::AddLearner(location) => {
+            Some(PbStep::Add(pb::Seat { replica: location.replica.0, node: location.node.0 }))
+        }
+        MembershipStep::SetVoters(voters) => Some(PbStep::Vote(pb::Voters { replicas: replica_ids_to_pb(voters) })),
+        MembershipStep::TransferLeadership => Some(PbStep::HandOver(pb::HandOver {})),
+        MembershipStep::Remove(replica) => Some(PbStep::Remove(replica.0)),
     };
     pb::SteerRequest { shard: shard.0, step }
 }
 
 /// Converts a request from protobuf.
-pub fn from_pb(request: pb::SteerRequest) -> (ShardId, Step) {
+pub fn from_pb(request: pb::SteerRequest) -> (ShardId, MembershipStep) {
     let step = match request.step {
-        None => Step::Look,
-        Some(PbStep::Add(location)) => {
-            Step::Add(Seat { replica: ReplicaId(location.replica), node: NodeId(location.node) })
-        }
-        Some(PbStep::Vote(voters)) => Step::Vote(replica_ids_from_pb(voters.replicas)),
-        Some(PbStep::HandOver(pb::HandOver {})) => Step::TransferLeadership,
-        Some(PbStep::Remove(replica)) => Step::Remove(ReplicaId(replica)),
+        None => MembershipStep::Inspect,
+        Some(PbStep::Add(location)) => MembershipStep::AddLearner(ReplicaLocation {
+            replica: ReplicaId(location.replica),
+            node: NodeId(location.node),
+        }),
+        Some(PbStep::Vote(voters)) => MembershipStep::SetVoters(replica_ids_from_pb(voters.replicas)),
+        Some(PbStep::HandOver(pb::HandOver {})) => MembershipStep::TransferLeadership,
+        Some(PbStep::Remove(replica)) => MembershipStep::Remove(ReplicaId(replica)),
     };
     (ShardId(request.shard), step)
 }
@@ -86,12 +89,13 @@ pub fn from_pb(request: pb::SteerRequest) -> (ShardId, Step) {
 /// Converts a report to its protobuf response.
 pub fn report_to_pb(report: ShardReplicaReport) -> pb::SteerResponse {
     let group = report.group.map(|view| {
-        let Seen { leader, term, members, voters, joint, last_index, matched, sending } = view;
+        let GroupView { leader, term, members, voters, joint, last_index, matched, snapshots: sending } = view;
         let matched = matched.into_iter().map(|(replica, index)| (replica.0, index)).collect();
         let members = replica_ids_to_pb(members);
         let voters = replica_ids_to_pb(voters);
-        let sending =
-            sending.into_iter().map(|(replica, Sending { sent, total })| (replica.0, pb::Sending { sent, total }));
+        let sending = sending
+            .into_iter()
+            .map(|(replica, SnapshotProgress { sent, total })| (replica.0, pb::Sending { sent, total }));
         pb::GroupView {
             leader: leader.0,
             term,
@@ -126,9 +130,18 @@ fn report_from_pb(response: pb::SteerResponse) -> ShardReplicaReport {
         let members = replica_ids_from_pb(members);
         let voters = replica_ids_from_pb(voters);
         let sending = sending.into_iter();
-        let sending =
-            sending.map(|(replica, pb::Sending { sent, total })| (ReplicaId(replica), Sending { sent, total }));
-        Seen { leader: NodeId(leader), term, members, voters, joint, last_index, matched, sending: sending.collect() }
+        let sending = sending
+            .map(|(replica, pb::Sending { sent, total })| (ReplicaId(replica), SnapshotProgress { sent, total }));
+        GroupView {
+            leader: NodeId(leader),
+            term,
+            members,
+            voters,
+            joint,
+            last_index,
+            matched,
+            snapshots: sending.collect(),
+        }
     });
     let replica = (response.replica != 0).then_some(ReplicaId(response.replica));
     let pb::SteerResponse {
@@ -165,21 +178,30 @@ mod tests {
 
     #[test]
     fn steps_and_reports_round_trip_through_protobuf() {
-        let location = Seat { replica: ReplicaId(9), node: NodeId(4) };
+        let location = ReplicaLocation { replica: ReplicaId(9), node: NodeId(4) };
         let voters = BTreeSet::from([ReplicaId(1), ReplicaId(9)]);
         for step in [
-            Step::Look,
-            Step::Add(location),
-            Step::Vote(voters.clone()),
-            Step::TransferLeadership,
-            Step::Remove(ReplicaId(3)),
+            MembershipStep::Inspect,
+            MembershipStep::AddLearner(location),
+            MembershipStep::SetVoters(voters.clone()),
+            MembershipStep::TransferLeadership,
+            MembershipStep::Remove(ReplicaId(3)),
         ] {
             assert_eq!(from_pb(to_pb(ShardId(7), step.clone())), (ShardId(7), step));
         }
         let matched = [(ReplicaId(1), 12), (ReplicaId(9), 0)].into();
         let members = voters.clone();
-        let sending = [(ReplicaId(9), Sending { sent: 5, total: 80 })].into();
-        let view = Seen { leader: NodeId(1), term: 6, members, voters, joint: true, last_index: 12, matched, sending };
+        let sending = [(ReplicaId(9), SnapshotProgress { sent: 5, total: 80 })].into();
+        let view = GroupView {
+            leader: NodeId(1),
+            term: 6,
+            members,
+            voters,
+            joint: true,
+            last_index: 12,
+            matched,
+            snapshots: sending,
+        };
         let replica = Some(ReplicaId(1));
         let definitions_version = DefinitionsVersion(3);
         let customers_to_read = 8_000;

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use baton_model::access::{AccessError, AccessRequirement, Principal, Role};
 use baton_model::text_id::KeyName;
-use baton_ports::gatekeeper::{Gatekeeper, Visit};
+use baton_ports::gatekeeper::{Gatekeeper, IncomingCall};
 use http_body::Frame;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::{Instant, Sleep, sleep, sleep_until};
@@ -28,7 +28,7 @@ const RECHECK_INTERVAL: Duration = Duration::from_millis(250);
 pub struct AdmittedCall {
     pub(super) gatekeeper: Arc<dyn Gatekeeper>,
     /// The method, credentials and connection details with which access is rechecked.
-    pub(super) visit: Visit,
+    pub(super) visit: IncomingCall,
     /// The authenticated caller.
     pub principal: Principal,
     /// How long the request of a unary call may take to arrive.
@@ -58,8 +58,8 @@ impl AdmittedCall {
 
     /// Waits until the caller's rate limit allows one more message on a stream.
     pub(crate) async fn wait_for_rate_limit(&self) {
-        while let Err(refusal @ AccessError::Rate { after, .. }) = self.gatekeeper.pace(&self.principal) {
-            self.gatekeeper.count(refusal.reason());
+        while let Err(refusal @ AccessError::Rate { after, .. }) = self.gatekeeper.check_rate_limit(&self.principal) {
+            self.gatekeeper.count_refusal(refusal.reason());
             sleep(after).await;
         }
     }
@@ -129,7 +129,7 @@ impl http_body::Body for WatchedBody {
         let this = self.get_mut();
         if let Err(refusal) = this.recheck() {
             this.body = None;
-            this.call.gatekeeper.count(refusal.reason());
+            this.call.gatekeeper.count_refusal(refusal.reason());
             return Poll::Ready(Some((this.last_frame)(RpcError::Access(refusal).into())));
         }
         let Some(body) = &mut this.body else { return Poll::Ready(None) };

@@ -6,7 +6,7 @@ use std::task::{Context, Poll};
 
 use baton_model::access::{AccessError, AccessRequirement, CallerTransport, Principal, Role};
 use baton_net::{Incoming, Origin};
-use baton_ports::gatekeeper::{FAILURE_DELAY, Visit};
+use baton_ports::gatekeeper::{FAILURE_DELAY, IncomingCall};
 
 use baton_wire::methods;
 use futures::future::{BoxFuture, ready};
@@ -102,7 +102,7 @@ impl Service<Request<Body>> for GuardedRoutes {
             }
             (Ok(call), Some(json_route)) => Box::pin(json_route.serve(self.routes.clone(), request, call).map(Ok)),
             (Err(refusal), json_route) => {
-                options.gatekeeper.count(refusal.reason());
+                options.gatekeeper.count_refusal(refusal.reason());
                 Box::pin(async move {
                     if refusal == AccessError::ManyFailures {
                         tokio::time::sleep(FAILURE_DELAY).await;
@@ -134,8 +134,8 @@ fn admit(
     }
     let gatekeeper = Arc::clone(&options.gatekeeper);
     let method = methods::by_path(request.uri().path());
-    let key = request.headers().get(AUTHORIZATION).and_then(|value| Visit::key_in(value.as_bytes()));
-    let visit = Visit {
+    let key = request.headers().get(AUTHORIZATION).and_then(|value| IncomingCall::parse_bearer_key(value.as_bytes()));
+    let visit = IncomingCall {
         method,
         transport: origin.transport,
         from: origin.address,
@@ -148,7 +148,7 @@ fn admit(
     if principal == Principal::Anonymous && request.headers().contains_key(ORIGIN) && !json::is_grpc(request) {
         return Err(AccessError::NoKey);
     }
-    gatekeeper.pace(&principal)?;
+    gatekeeper.check_rate_limit(&principal)?;
     // An admitted call protects its connection from eviction and, if it streams, takes a permit. That excludes methods
     // that anyone can call, with no key or a public write key, and the operator's Unix socket, which has no limits.
     let uses_capacity = !matches!(method.requirement, AccessRequirement::Nothing | AccessRequirement::WriteKey)
@@ -182,8 +182,8 @@ pub(super) fn call_admitted(
         let Ok(response) = future.await;
         // tonic itself refuses oversized and compressed requests with a clear message, so they are only counted here.
         match response.headers().get(Status::GRPC_STATUS).map(|code| Code::from_bytes(code.as_bytes())) {
-            Some(Code::OutOfRange) => call.gatekeeper.count("too_large"),
-            Some(Code::Unimplemented) if is_compressed => call.gatekeeper.count("compressed"),
+            Some(Code::OutOfRange) => call.gatekeeper.count_refusal("too_large"),
+            Some(Code::Unimplemented) if is_compressed => call.gatekeeper.count_refusal("compressed"),
             None if method.is_stream => return response.map(|body| call.watch_response(body)),
             _ => {}
         }

@@ -112,8 +112,8 @@ async fn to_grpc_request(
     let (mut head, body) = request.into_parts();
     let refuse = |error: JsonRequestError| {
         match error {
-            JsonRequestError::TooLarge => admitted.gatekeeper.count("too_large"),
-            JsonRequestError::Compressed => admitted.gatekeeper.count("compressed"),
+            JsonRequestError::TooLarge => admitted.gatekeeper.count_refusal("too_large"),
+            JsonRequestError::Compressed => admitted.gatekeeper.count_refusal("compressed"),
             _ => {}
         }
         Box::new(refusal_response(error))

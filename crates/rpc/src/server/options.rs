@@ -68,7 +68,7 @@ impl ServerOptions {
     ) -> Result<(Incoming, SocketAddr), RpcServerError> {
         let gatekeeper = Arc::clone(&self.gatekeeper);
         let certificates = self.certificates.clone();
-        let count = Arc::new(move |reason| gatekeeper.count(reason));
+        let count = Arc::new(move |reason| gatekeeper.count_refusal(reason));
         let listening =
             Listening { certificates, protocol, connections_max, greeting_max: self.request_timeout, count };
         listening.on(address).map_err(|cause| RpcServerError::Bind { address, cause })

@@ -1,7 +1,7 @@
 //! Puts the validation errors of documents (journeys, segments and so on) into a gRPC status. As many as fit are
 //! included, both as `BadRequest` violations and as a structured list.
 
-use baton_ports::errors::DocumentFault;
+use baton_ports::errors::DocumentDiagnostic;
 use baton_wire::document_faults;
 use baton_wire::pb::v1 as pb;
 use tonic::{Code, Status};
@@ -16,7 +16,7 @@ const ERROR_BYTES_MAX: usize = 2_048;
 const ERROR_OVERHEAD_BYTES: usize = 32;
 
 /// Builds the status that rejects a set of invalid documents.
-pub(super) fn status(code: Code, mut details: ErrorDetails, errors: &[DocumentFault]) -> Status {
+pub(super) fn status(code: Code, mut details: ErrorDetails, errors: &[DocumentDiagnostic]) -> Status {
     let mut bytes_left = ERROR_BYTES_MAX;
     let mut listed = Vec::new();
     for error in errors {
@@ -33,11 +33,11 @@ pub(super) fn status(code: Code, mut details: ErrorDetails, errors: &[DocumentFa
 }
 
 /// Formats the location of an error, such as `welcome.yaml:12:5 steps[2].next`.
-fn location(error: &DocumentFault) -> String {
+fn location(error: &DocumentDiagnostic) -> String {
     format!("{}:{}:{} {}", error.file, error.line, error.column, error.path)
 }
 
-fn message(errors: &[DocumentFault], listed: usize) -> String {
+fn message(errors: &[DocumentDiagnostic], listed: usize) -> String {
     let count = errors.len();
     let plural = if count == 1 { "error" } else { "errors" };
     let rest = if listed < count {
@@ -49,7 +49,7 @@ fn message(errors: &[DocumentFault], listed: usize) -> String {
 }
 
 /// Converts a validation error to protobuf.
-pub fn document_error_to_pb(error: &DocumentFault) -> pb::DocumentError {
-    let DocumentFault { code, file, line, column, path, message } = error.clone();
+pub fn document_error_to_pb(error: &DocumentDiagnostic) -> pb::DocumentError {
+    let DocumentDiagnostic { code, file, line, column, path, message } = error.clone();
     pb::DocumentError { code: code.as_str().to_owned(), file, line, column, path, message }
 }

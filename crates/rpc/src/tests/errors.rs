@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use baton_ports::errors::{DefinitionsError, DocumentFault};
+use baton_ports::errors::{DefinitionsError, DocumentDiagnostic};
 use baton_wire::document_faults;
 use baton_wire::pb::v1::GetCustomerRequest;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
@@ -96,7 +96,7 @@ async fn a_call_that_takes_too_long_ends_with_its_deadline() {
 
 /// Returns the status for a document with one validation error on each of `lines`.
 fn invalid_documents_status(lines: std::ops::RangeInclusive<u64>) -> Status {
-    let fault = |line| DocumentFault {
+    let fault = |line| DocumentDiagnostic {
         code: baton_model::diagnostic::DiagnosticCode::InvalidValue,
         file: "welcome.yaml".to_owned(),
         line,

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_model::access::{AccessError, Principal};
 use baton_model::ids::NodeId;
-use baton_ports::gatekeeper::{Gatekeeper, Listed, Visit};
+use baton_ports::gatekeeper::{Gatekeeper, IncomingCall, NodeListing};
 
 use crate::server::ServerOptions;
 
@@ -27,25 +27,25 @@ pub(super) fn server_options() -> ServerOptions {
 }
 
 impl Gatekeeper for AllowAll {
-    fn admit(&self, _: &Visit) -> Result<Principal, AccessError> {
+    fn admit(&self, _: &IncomingCall) -> Result<Principal, AccessError> {
         Ok(Principal::Anonymous)
     }
 
-    fn pace(&self, _: &Principal) -> Result<(), AccessError> {
+    fn check_rate_limit(&self, _: &Principal) -> Result<(), AccessError> {
         Ok(())
     }
 
-    fn count(&self, _: &'static str) {}
+    fn count_refusal(&self, _: &'static str) {}
 
-    fn is_closed(&self) -> bool {
+    fn is_secured(&self) -> bool {
         false
     }
 
-    fn knows_origin(&self, _: &str) -> bool {
+    fn allows_origin(&self, _: &str) -> bool {
         false
     }
 
-    fn node(&self, _: NodeId) -> Listed {
-        Listed::Unknown
+    fn node(&self, _: NodeId) -> NodeListing {
+        NodeListing::Unknown
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use baton_consensus::network::transport::{RaftInbox, TransportError};
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::routing::{PeerNode, Route, Routing};
+use baton_ports::routing::{LeaderRoute, PeerNode, Routing};
 use baton_wire::pb::peer::v1::snapshot_answer::Result as SnapshotResult;
 use baton_wire::pb::peer::v1::{RaftFrame, RaftMessage, SnapshotAnswer, SnapshotPart};
 use futures::future::{BoxFuture, ready};
@@ -22,10 +22,10 @@ pub(crate) const SHARD_COUNT: u32 = 4;
 pub(crate) struct FakeRouting {
     here: PeerNode,
     peers: Vec<PeerNode>,
-    shards: Mutex<BTreeMap<ShardId, Route>>,
+    shards: Mutex<BTreeMap<ShardId, LeaderRoute>>,
     /// The nodes with a replica of each shard. A shard without an entry is only on this node.
     holders: Mutex<BTreeMap<ShardId, Vec<PeerNode>>>,
-    system: Mutex<Route>,
+    system: Mutex<LeaderRoute>,
 }
 
 impl FakeRouting {
@@ -36,11 +36,17 @@ impl FakeRouting {
 
     /// Creates the routes of a node that has `peers`, and initially leads every group.
     pub(crate) fn new(here: PeerNode, peers: Vec<PeerNode>) -> Self {
-        let shards = (0..SHARD_COUNT).map(|shard| (ShardId(shard), Route::Here)).collect();
-        Self { here, peers, shards: Mutex::new(shards), holders: Mutex::default(), system: Mutex::new(Route::Here) }
+        let shards = (0..SHARD_COUNT).map(|shard| (ShardId(shard), LeaderRoute::Local)).collect();
+        Self {
+            here,
+            peers,
+            shards: Mutex::new(shards),
+            holders: Mutex::default(),
+            system: Mutex::new(LeaderRoute::Local),
+        }
     }
 
-    pub(crate) fn set_leader(&self, shard: u32, route: Route) {
+    pub(crate) fn set_leader(&self, shard: u32, route: LeaderRoute) {
         self.shards.lock().unwrap().insert(ShardId(shard), route);
     }
 
@@ -49,12 +55,12 @@ impl FakeRouting {
     }
 
     /// Returns the route to the leader of a shard.
-    pub(crate) fn route_of(&self, shard: u32) -> Route {
-        self.shard(ShardId(shard))
+    pub(crate) fn route_of(&self, shard: u32) -> LeaderRoute {
+        self.shard_leader(ShardId(shard))
     }
 
     /// Sets the route to the leader of the system group, the Raft group for cluster-wide state.
-    pub(crate) fn set_system_leader(&self, route: Route) {
+    pub(crate) fn set_system_leader(&self, route: LeaderRoute) {
         *self.system.lock().unwrap() = route;
     }
 }
@@ -69,8 +75,8 @@ pub(crate) fn peer_node(number: u64, peer_address: &str) -> PeerNode {
 }
 
 /// Returns the route of a group that is electing a leader.
-pub(crate) fn no_leader() -> Route {
-    Route::NoLeader { reason: "an election is in progress".to_owned(), after: Duration::from_millis(200) }
+pub(crate) fn no_leader() -> LeaderRoute {
+    LeaderRoute::NoLeader { reason: "an election is in progress".to_owned(), after: Duration::from_millis(200) }
 }
 
 impl Routing for FakeRouting {
@@ -83,28 +89,28 @@ impl Routing for FakeRouting {
         (0..SHARD_COUNT).map(ShardId).collect()
     }
 
-    fn shard(&self, shard: ShardId) -> Route {
+    fn shard_leader(&self, shard: ShardId) -> LeaderRoute {
         self.shards.lock().unwrap()[&shard].clone()
     }
 
-    fn shard_once_led(&self, shard: ShardId) -> BoxFuture<'_, Route> {
+    fn wait_for_shard_leader(&self, shard: ShardId) -> BoxFuture<'_, LeaderRoute> {
         Box::pin(async move {
-            while matches!(self.shard(shard), Route::NoLeader { .. }) {
+            while matches!(self.shard_leader(shard), LeaderRoute::NoLeader { .. }) {
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            self.shard(shard)
+            self.shard_leader(shard)
         })
     }
 
-    fn holders(&self, shard: ShardId) -> Vec<PeerNode> {
+    fn replica_nodes(&self, shard: ShardId) -> Vec<PeerNode> {
         self.holders.lock().unwrap().get(&shard).cloned().unwrap_or_else(|| vec![self.here.clone()])
     }
 
-    fn system(&self) -> Route {
+    fn system_leader(&self) -> LeaderRoute {
         self.system.lock().unwrap().clone()
     }
 
-    fn here(&self) -> PeerNode {
+    fn local_node(&self) -> PeerNode {
         self.here.clone()
     }
 

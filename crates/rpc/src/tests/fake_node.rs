@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use baton_model::ids::{Epoch, Seq, ShardId};
 use baton_model::reason::{Reason, ReasonCode};
-use baton_ports::events::{EventAnswer, Events, IngestEvent, Position, RetryReason, WhenParked};
-use baton_ports::readiness::{Obstacle, Readiness};
+use baton_ports::events::{DecisionPosition, EventIngester, EventOutcome, IngestEvent, ParkedEventPolicy, RetryReason};
+use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 
@@ -32,19 +32,19 @@ pub(crate) struct FakeNode {
     pub(super) not_ready: AtomicBool,
 }
 
-fn result_for(event: &IngestEvent) -> EventAnswer {
-    let retry = |reason| EventAnswer::Retry { reason, after: Duration::from_millis(250) };
+fn result_for(event: &IngestEvent) -> EventOutcome {
+    let retry = |reason| EventOutcome::Retry { reason, after: Duration::from_millis(250) };
     match event.event.name.as_str() {
-        "repeat" => EventAnswer::Duplicate,
-        "old" => EventAnswer::Rejected { reason: Reason::new(ReasonCode::TooOld, "400 d"), field: None },
+        "repeat" => EventOutcome::Duplicate,
+        "old" => EventOutcome::Rejected { reason: Reason::new(ReasonCode::TooOld, "400 d"), field: None },
         "busy" => retry(RetryReason::CustomerBusy),
-        "lost" => EventAnswer::Unknown,
-        _ => EventAnswer::Accepted(Position { shard: ShardId(3), epoch: Epoch(2), seq: Seq(1) }.into()),
+        "lost" => EventOutcome::Unknown,
+        _ => EventOutcome::Accepted(DecisionPosition { shard: ShardId(3), epoch: Epoch(2), seq: Seq(1) }.into()),
     }
 }
 
-impl Events for FakeNode {
-    fn ingest(&self, events: Vec<IngestEvent>, _: WhenParked) -> BoxFuture<'_, Vec<EventAnswer>> {
+impl EventIngester for FakeNode {
+    fn ingest(&self, events: Vec<IngestEvent>, _: ParkedEventPolicy) -> BoxFuture<'_, Vec<EventOutcome>> {
         let ids = events.iter().map(|event| event.event.message_id.to_string()).collect();
         self.batches.lock().unwrap().push(ids);
         async move {
@@ -58,8 +58,8 @@ impl Events for FakeNode {
 }
 
 impl Readiness for FakeNode {
-    fn obstacles(&self) -> Vec<Obstacle> {
-        let obstacle = Obstacle { reason: "shards_without_leader", detail: "shard 3".to_owned() };
+    fn blockers(&self) -> Vec<ReadinessBlocker> {
+        let obstacle = ReadinessBlocker { reason: "shards_without_leader", detail: "shard 3".to_owned() };
         if self.not_ready.load(Ordering::SeqCst) { vec![obstacle] } else { Vec::new() }
     }
 }

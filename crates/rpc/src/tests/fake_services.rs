@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use baton_model::ids::{NodeId, ReplicaId, ShardId};
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::{AskError, ClusterError, MembershipError};
+use baton_ports::errors::{ClusterError, MembershipError, QueryError};
 use baton_wire::pb::peer::v1 as peer;
 use baton_wire::pb::v1 as pb;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
@@ -105,7 +105,7 @@ impl FakeCustomerService {
             if self.node.not_ready.load(Ordering::SeqCst) {
                 return Err(ClusterError::unavailable("not ready").into());
             }
-            let id = self.forwarder.routing.here().node.to_string();
+            let id = self.forwarder.routing.local_node().node.to_string();
             Ok(pb::ListSegmentsResponse { segments: vec![pb::SegmentSize { id, ..Default::default() }] })
         };
         let merge = |parts: Vec<pb::ListSegmentsResponse>| {
@@ -117,18 +117,18 @@ impl FakeCustomerService {
 }
 
 /// Returns the error that a special customer id selects.
-fn canned_result(customer: &CustomerId) -> Result<(), AskError> {
+fn canned_result(customer: &CustomerId) -> Result<(), QueryError> {
     match customer.as_str() {
-        "ghost" => Err(AskError::NotFound { what: "customer", id: customer.to_string() }),
-        "wrong" => Err(AskError::Invalid { field: "until", message: "has passed: write a later instant".to_owned() }),
-        "elsewhere" => Err(AskError::Unavailable {
+        "ghost" => Err(QueryError::NotFound { what: "customer", id: customer.to_string() }),
+        "wrong" => Err(QueryError::Invalid { field: "until", message: "has passed: write a later instant".to_owned() }),
+        "elsewhere" => Err(QueryError::Unavailable {
             shard: ShardId(3),
             reason: "no leader".to_owned(),
             after: Duration::from_millis(300),
         }),
-        "busy" => Err(AskError::Exhausted { bound: "mailbox", after: Duration::from_millis(20) }),
-        "lost" => Err(AskError::Unknown),
-        "broken" => Err(AskError::Internal { detail: "secret row 7".to_owned() }),
+        "busy" => Err(QueryError::Exhausted { bound: "mailbox", after: Duration::from_millis(20) }),
+        "lost" => Err(QueryError::Unknown),
+        "broken" => Err(QueryError::Internal { detail: "secret row 7".to_owned() }),
         _ => Ok(()),
     }
 }
@@ -158,7 +158,7 @@ service! {
         }
 
         async fn read_clock(&self, request: Request<peer::ReadClockRequest>) -> Result<Response<peer::ReadClockResponse>, Status> {
-            let (removed, node) = (claimed_node_id(request.metadata()) == Some(REMOVED_NODE), self.forwarder.routing.here().node.0);
+            let (removed, node) = (claimed_node_id(request.metadata()) == Some(REMOVED_NODE), self.forwarder.routing.local_node().node.0);
             Ok(Response::new(peer::ReadClockResponse { unix_ms: 1_234, removed, node, ..Default::default() }))
         }
 

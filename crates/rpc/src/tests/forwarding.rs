@@ -7,7 +7,7 @@ mod fan_out;
 mod proxy;
 mod system;
 
-use baton_ports::routing::{PeerNode, Route};
+use baton_ports::routing::{LeaderRoute, PeerNode};
 
 use super::fake_cluster::{FakeRouting, peer_node};
 use super::fixture::Fixture;
@@ -32,8 +32,8 @@ impl TwoNodeCluster {
     async fn start_with(edit_routing: impl FnOnce(&FakeRouting)) -> Self {
         // Node 2's routes to node 1 are unreachable, so a call fails if it is wrongly forwarded a second time.
         let second_routing = FakeRouting::new(peer_node(2, "peer-2:7401"), Vec::new());
-        second_routing.set_leader(0, Route::Peer(peer_node(1, UNREACHABLE_ADDRESS)));
-        second_routing.set_system_leader(Route::Peer(peer_node(1, UNREACHABLE_ADDRESS)));
+        second_routing.set_leader(0, LeaderRoute::Peer(peer_node(1, UNREACHABLE_ADDRESS)));
+        second_routing.set_system_leader(LeaderRoute::Peer(peer_node(1, UNREACHABLE_ADDRESS)));
         let second = PeerFixture::with_routing(second_routing);
         let first = start_first_node(peer_node(2, &second.address.to_string()), edit_routing).await;
         Self { first, second }
@@ -48,7 +48,7 @@ impl TwoNodeCluster {
 /// Starts the public server of node 1. It routes shard 1 to `second`, unless `edit_routing` changes that.
 async fn start_first_node(second: PeerNode, edit_routing: impl FnOnce(&FakeRouting)) -> Fixture {
     let routing = FakeRouting::new(peer_node(1, "peer-1:7401"), vec![second.clone()]);
-    routing.set_leader(1, Route::Peer(second));
+    routing.set_leader(1, LeaderRoute::Peer(second));
     edit_routing(&routing);
     Fixture::with_routing(routing, channels(CLUSTER)).await
 }

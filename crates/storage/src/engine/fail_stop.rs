@@ -60,7 +60,7 @@ impl FailureLatch {
         }
         change().inspect_err(|error| match error {
             // These errors leave the disk untouched.
-            RecordError::KeyLength { .. } | RecordError::NoFiles => {}
+            RecordError::KeyLength { .. } | RecordError::TooManyOpenFiles => {}
             RecordError::Io { .. } | RecordError::Corrupt { .. } => self.record_failure(error),
         })
     }

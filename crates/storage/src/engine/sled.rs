@@ -93,7 +93,7 @@ impl RecordStore for SledStore {
         let mut files = self.files.lock().unwrap_or_else(PoisonError::into_inner);
         files.sync().map_err(|e| {
             if open_files::is_exhausted(&e) {
-                RecordError::NoFiles
+                RecordError::TooManyOpenFiles
             } else {
                 RecordError::Io { action, source: Box::new(e) }
             }

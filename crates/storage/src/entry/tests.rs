@@ -11,16 +11,16 @@ fn at(ms: i64) -> Timestamp {
     Timestamp::from_millisecond(ms).unwrap()
 }
 
-fn activate() -> Entry {
-    Entry::Activate(Activate { node: NodeId(300), at: at(1_700_000_000_123), above: Epoch(0) })
+fn activate() -> GroupEntry {
+    GroupEntry::Activate(Activate { node: NodeId(300), at: at(1_700_000_000_123), above: Epoch(0) })
 }
 
-fn activate_above() -> Entry {
-    Entry::Activate(Activate { node: NodeId(1), at: at(0), above: Epoch(300) })
+fn activate_above() -> GroupEntry {
+    GroupEntry::Activate(Activate { node: NodeId(1), at: at(0), above: Epoch(300) })
 }
 
-fn batch() -> Entry {
-    Entry::Batch(Batch {
+fn batch() -> GroupEntry {
+    GroupEntry::Batch(RowBatch {
         epoch: Epoch(7),
         seq: Seq(1),
         definitions_version: DefinitionsVersion(2),
@@ -33,7 +33,7 @@ fn batch() -> Entry {
 #[test]
 fn golden_bytes_of_version_1() {
     #[track_caller]
-    fn check(entry: &Entry, golden: &[u8]) {
+    fn check(entry: &GroupEntry, golden: &[u8]) {
         assert_eq!(encode(entry).as_ref(), golden);
         assert_eq!(&decode(&Bytes::copy_from_slice(golden)).unwrap(), entry);
     }
@@ -45,7 +45,7 @@ fn golden_bytes_of_version_1() {
 #[test]
 fn decoded_rows_share_the_memory_of_the_entry() {
     let bytes = encode(&batch());
-    let Entry::Batch(decoded) = decode(&bytes).unwrap() else { panic!("a batch was encoded") };
+    let GroupEntry::Batch(decoded) = decode(&bytes).unwrap() else { panic!("a batch was encoded") };
     let memory = bytes.as_ptr_range();
     assert!(memory.contains(&decoded.writes[0].key.as_ptr()));
 }

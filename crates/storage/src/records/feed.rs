@@ -14,7 +14,7 @@ use baton_model::feed::FeedPosition;
 use baton_model::ids::{Epoch, Seq};
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::gate::EpochGate;
 use bytes::Bytes;
 use jiff::Timestamp;
 
@@ -88,7 +88,7 @@ pub fn end(records: &dyn Records) -> Result<FeedPosition, ReadRowError> {
 
 /// Returns the position at which a new reader starts and, if the feed is off, the write that must first turn it on.
 /// `gate` identifies the last applied batch.
-pub fn open(records: &dyn Records, gate: Gate) -> Result<(FeedPosition, Option<RowWrite>), ReadRowError> {
+pub fn open(records: &dyn Records, gate: EpochGate) -> Result<(FeedPosition, Option<RowWrite>), ReadRowError> {
     let state = state(records)?;
     if state.is_on {
         return Ok((end(records)?, None));

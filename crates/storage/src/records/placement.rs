@@ -5,8 +5,8 @@
 //! node (u64); kind 0x47 alone for the balancer. A node without a 0x46 row is unrestricted. Values: layout version 1.
 
 use baton_model::ids::{NodeId, ShardId};
-use baton_placement::balancer::{Balancer, Pause};
-use baton_placement::operation::{Operation, OperationId, Seat, State};
+use baton_placement::balancer::{BalancerPause, BalancerSettings};
+use baton_placement::operation::{MoveOperation, MoveState, OperationId, ReplicaLocation};
 use baton_ports::record_store::Records;
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -17,8 +17,8 @@ use super::layout::{layout_enum, layout_newtypes, layout_struct};
 use super::{ReadRowError, key};
 
 layout_newtypes!(OperationId);
-layout_struct!(Seat { replica, node });
-layout_enum!(State {
+layout_struct!(ReplicaLocation { replica, node });
+layout_enum!(MoveState {
     1 => Pending,
     2 => LearnerAdded,
     3 => CatchingUp,
@@ -31,7 +31,7 @@ layout_enum!(State {
     10 => Failed,
     11 => Cancelled,
 });
-layout_struct!(Operation { id, shard, from, to, leads, state, cancelled, target_lost, by, begun_at, changed_at });
+layout_struct!(MoveOperation { id, shard, from, to, leads, state, cancelled, target_lost, by, begun_at, changed_at });
 
 /// The cluster-wide state of replica placement.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -87,8 +87,8 @@ pub struct NodeRestrictionRecord {
 
 layout_struct!(NodeRestrictionRecord { node, duty, by, reason, since });
 
-layout_struct!(Balancer { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second });
-layout_struct!(Pause { by, reason, until });
+layout_struct!(BalancerSettings { paused, patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second });
+layout_struct!(BalancerPause { by, reason, until });
 
 /// Returns the write that stores the placement state.
 pub fn placement_write(placement: &PlacementRecord) -> RowWrite {
@@ -96,7 +96,7 @@ pub fn placement_write(placement: &PlacementRecord) -> RowWrite {
 }
 
 /// Returns the write that stores an operation.
-pub fn operation_write(operation: &Operation) -> RowWrite {
+pub fn operation_write(operation: &MoveOperation) -> RowWrite {
     write(key::operation(operation.id.0), operation)
 }
 
@@ -114,7 +114,7 @@ pub fn node_restriction_write(node: NodeId, restriction: Option<&NodeRestriction
 }
 
 /// Returns the write that stores the balancer's settings.
-pub fn balancer_write(balancer: &Balancer) -> RowWrite {
+pub fn balancer_write(balancer: &BalancerSettings) -> RowWrite {
     write(key::prefix(key::Kind::Balancer).into(), balancer)
 }
 
@@ -128,7 +128,7 @@ pub fn placement(records: &dyn Records) -> Result<PlacementRecord, ReadRowError>
 }
 
 /// Reads all operations, oldest first.
-pub fn operations(records: &dyn Records) -> Result<Vec<Operation>, ReadRowError> {
+pub fn operations(records: &dyn Records) -> Result<Vec<MoveOperation>, ReadRowError> {
     read_all(records, key::Kind::Operation, "operation")
 }
 
@@ -138,6 +138,6 @@ pub fn node_restrictions(records: &dyn Records) -> Result<Vec<NodeRestrictionRec
 }
 
 /// Reads the settings of the balancer, which moves replicas automatically.
-pub fn balancer(records: &dyn Records) -> Result<Balancer, ReadRowError> {
+pub fn balancer(records: &dyn Records) -> Result<BalancerSettings, ReadRowError> {
     Ok(read_singleton(records, key::Kind::Balancer, "balancer")?.unwrap_or_default())
 }

@@ -10,7 +10,7 @@ use super::layout::layout_struct;
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::erasure::{ErasureId, Tombstone};
 use baton_model::ids::{ReplicaId, ShardId};
-use baton_placement::operation::Seat;
+use baton_placement::operation::ReplicaLocation;
 use baton_ports::record_store::{KeyRange, Records};
 use baton_shard_protocol::entry::RowWrite;
 use bytes::Bytes;
@@ -21,7 +21,7 @@ pub struct RebuildRecord {
     /// The shard.
     pub shard: ShardId,
     /// The replica whose data is kept.
-    pub survivor: Seat,
+    pub survivor: ReplicaLocation,
     /// The survivor's new replica id. All lower ids are fenced.
     pub replica: ReplicaId,
     /// The state of the shard's catch-up on missed events. `backup_at` is the time up to which the survivor's data was

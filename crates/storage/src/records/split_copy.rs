@@ -15,8 +15,8 @@ use std::ops::{Bound, Range};
 
 use baton_model::ids::{NodeId, Seq, Slot};
 use baton_ports::record_store::{KeyRange, Records, Row};
-use baton_shard_protocol::entry::{Activate, Batch, Changes, Entry, RowWrite};
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::entry::{Activate, AppliedChanges, GroupEntry, RowBatch, RowWrite};
+use baton_shard_protocol::gate::EpochGate;
 use bytes::Bytes;
 
 use super::ReadRowError;
@@ -32,13 +32,13 @@ pub struct CopyProgress {
     /// The parent's last entry that was replayed.
     pub index: u64,
     /// The parent's gate after that entry.
-    pub gate: Gate,
+    pub gate: EpochGate,
     /// The last key that was scanned. `None` once the scan is complete.
     cursor: Option<Vec<u8>>,
 }
 
 layout_newtypes!(Seq);
-layout_struct!(Gate { epoch, seq, definitions_version, at });
+layout_struct!(EpochGate { epoch, seq, definitions_version, at });
 layout_struct!(CopyProgress { index, gate, cursor });
 
 /// The state of a replica after it has applied a log entry.
@@ -49,7 +49,7 @@ pub struct ReplicaSnapshot<'a> {
     /// The index of the entry.
     pub index: u64,
     /// The replica's gate.
-    pub gate: Gate,
+    pub gate: EpochGate,
 }
 
 /// Computes the copy steps for one child.
@@ -80,10 +80,10 @@ impl CopyProgress {
 }
 
 /// Returns the entry that seals the parent, if both children are complete up to the same batch.
-pub fn seal([first, second]: &[Option<CopyProgress>; 2]) -> Option<Entry> {
+pub fn seal([first, second]: &[Option<CopyProgress>; 2]) -> Option<GroupEntry> {
     let (first, second) = first.as_ref().zip(second.as_ref())?;
     let is_complete = first.is_scanned() && second.is_scanned() && first.gate == second.gate;
-    is_complete.then_some(Entry::Seal { epoch: first.gate.epoch, seq: first.gate.seq })
+    is_complete.then_some(GroupEntry::Seal { epoch: first.gate.epoch, seq: first.gate.seq })
 }
 
 impl SplitCopier {
@@ -93,9 +93,9 @@ impl SplitCopier {
     pub fn step(
         &self,
         parent: ReplicaSnapshot<'_>,
-        log: Option<Changes>,
+        log: Option<AppliedChanges>,
         child: ReplicaSnapshot<'_>,
-    ) -> Result<Option<Entry>, ReadRowError> {
+    ) -> Result<Option<GroupEntry>, ReadRowError> {
         let stored = CopyProgress::read(child.rows)?;
         // After the seal, one of these conditions is true on every replica of the parent, so none can write to a child
         // that is in use.
@@ -106,7 +106,7 @@ impl SplitCopier {
         }
         // The rows name epochs of the parent, which the child must not use again.
         if child.gate.epoch <= parent.gate.epoch {
-            return Ok(Some(Entry::Activate(Activate {
+            return Ok(Some(GroupEntry::Activate(Activate {
                 node: self.node,
                 at: parent.gate.at,
                 above: parent.gate.epoch,
@@ -126,8 +126,8 @@ impl SplitCopier {
         let mut writes: Vec<_> = writes.into_iter().map(|(key, value)| RowWrite { key, value }).collect();
         writes.extend(count_members(child.rows, &writes)?);
         writes.push(write(key::prefix(Kind::CopyProgress).into(), &progress));
-        let Gate { definitions_version, at, .. } = progress.gate;
-        Ok(Some(Entry::Batch(Batch {
+        let EpochGate { definitions_version, at, .. } = progress.gate;
+        Ok(Some(GroupEntry::Batch(RowBatch {
             epoch: child.gate.epoch,
             seq: Seq(child.gate.seq.0 + 1),
             definitions_version,
@@ -136,7 +136,12 @@ impl SplitCopier {
         })))
     }
 
-    fn replay(&self, stored: CopyProgress, log: Changes, writes: &mut Writes) -> Result<CopyProgress, ReadRowError> {
+    fn replay(
+        &self,
+        stored: CopyProgress,
+        log: AppliedChanges,
+        writes: &mut Writes,
+    ) -> Result<CopyProgress, ReadRowError> {
         let is_scanned = |row: &RowWrite| stored.cursor.as_ref().is_none_or(|cursor| row.key[..] <= cursor[..]);
         for RowWrite { key, value } in log.rows.into_iter().filter(is_scanned) {
             // The key alone does not say whether this child had the row, and a merge can change its owner.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_journey::template::Texts;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Form, RenderRequest, Rendered, Variables};
+use baton_ports::channel::{MessageFormat, RenderRequest, RenderedMessage, TemplateVariables};
 use proptest::prelude::*;
 
 use super::*;
@@ -37,11 +37,11 @@ fn request(name: &str) -> RenderRequest {
     RenderRequest {
         version: DefinitionsVersion(1),
         template: "mail".parse().unwrap(),
-        form: Form::Email { from: None },
+        form: MessageFormat::Email { from: None },
         to: "ada@example.org".to_owned(),
         language: None,
         unsubscribe: None,
-        variables: Variables { customer, ..Variables::default() },
+        variables: TemplateVariables { customer, ..TemplateVariables::default() },
     }
 }
 
@@ -50,7 +50,7 @@ fn render(mjml: &str, name: &str) -> Result<String, String> {
     let set = compile(mjml);
     assert_eq!(set.errors(), [], "{mjml}");
     match set.render(&request(name)).map_err(|error| error.to_string())? {
-        Rendered::Email(email) => Ok(email.html.unwrap()),
+        RenderedMessage::Email(email) => Ok(email.html.unwrap()),
         other => panic!("a mail is asked for: {other:?}"),
     }
 }
@@ -207,7 +207,7 @@ fn a_message_fails_for_what_only_its_values_show() {
 fn a_preview_shows_the_mail_whatever_is_missing() {
     let mjml = "{% for item in customer.items %}<mj-divider/>{% endfor %}<mj-text>{{ customer.city }}</mj-text>";
     let preview = compile(&in_column(mjml)).preview(&request("Ada")).unwrap();
-    let holes: Vec<_> = preview.holes.iter().map(|hole| (&*hole.part, &*hole.variable)).collect();
+    let holes: Vec<_> = preview.problems.iter().map(|hole| (&*hole.part, &*hole.variable)).collect();
     assert_eq!(holes, [("mjml", "customer.items"), ("mjml", "customer.city")]);
     assert!(preview.html.unwrap().contains(">{{ customer.city }}<"));
 }

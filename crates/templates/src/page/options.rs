@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_journey::template::email::{EmailOptions, Utm};
-use baton_ports::channel::{Attachment, Extras};
+use baton_ports::channel::{EmailAttachment, EmailExtras};
 
 use crate::part::Part;
 use crate::utm::Tags;
@@ -13,8 +13,8 @@ pub(super) fn assemble<'a>(
     options: &'a EmailOptions,
     rendered: &BTreeMap<Part, String>,
     to: &str,
-) -> (Extras, Tags<'a>) {
-    let mut extras = Extras::default();
+) -> (EmailExtras, Tags<'a>) {
+    let mut extras = EmailExtras::default();
     let mut tags = Tags::default();
     let mut copied = BTreeSet::new();
     tags.domains = options.utm.as_ref().map_or(&[], |utm| &utm.domains);
@@ -29,11 +29,11 @@ pub(super) fn assemble<'a>(
             Part::Header(place) => {
                 extras.headers.extend(options.headers.keys().nth(place).map(|name| (name.clone(), text.clone())));
             }
-            Part::FileUrl(place) => extras.attachments.push(Attachment {
+            Part::FileUrl(place) => extras.attachments.push(EmailAttachment {
                 provider: options.attachments[place].provider.clone(),
                 url: text.clone(),
                 name: file_name(rendered.get(&Part::FileName(place)).map_or("", String::as_str)),
-                ..Attachment::default()
+                ..EmailAttachment::default()
             }),
             Part::Utm(place) => tags.parameters.push((Utm::NAMES[place], text.clone())),
             _ => {}

@@ -9,7 +9,7 @@ use baton_model::value::{Fields, Value as Plain};
 use super::*;
 use crate::set::TemplateSource;
 
-const EMAIL: Form = Form::Email { from: None };
+const EMAIL: MessageFormat = MessageFormat::Email { from: None };
 
 fn texts(from: &str, reply_to: &str, subject: &str, text: &str) -> Texts {
     let [from, reply_to, subject] =
@@ -36,7 +36,7 @@ fn request(customer: &[(&str, &str)], language: Option<&str>) -> RenderRequest {
         to: "ada@example.org".to_owned(),
         language: language.map(|tag| Language::new(tag).unwrap()),
         unsubscribe: None,
-        variables: Variables { customer, ..Variables::default() },
+        variables: TemplateVariables { customer, ..TemplateVariables::default() },
     }
 }
 
@@ -46,9 +46,9 @@ fn compile(sources: impl IntoIterator<Item = TemplateSource>) -> TemplateSet {
     set
 }
 
-fn mail(set: &TemplateSet, request: &RenderRequest) -> Result<Email, String> {
+fn mail(set: &TemplateSet, request: &RenderRequest) -> Result<EmailMessage, String> {
     match set.render(request).map_err(|error| error.to_string())? {
-        Rendered::Email(email) => Ok(email),
+        RenderedMessage::Email(email) => Ok(email),
         other => panic!("a mail is asked for: {other:?}"),
     }
 }
@@ -157,7 +157,7 @@ fn a_preview_shows_everything_that_is_missing_in_its_place() {
     let expected = "Hi <Ada>, {{ vars.code }}{{ event.properties.items }}{{ vars.code }}free{{ customer.x }}";
     assert_eq!(preview.text, some(expected));
     assert_eq!(preview.html, some("<a href=\"{{ customer.site }}\">&lt;Ada&gt;</a>"));
-    let holes: Vec<(&str, &str)> = preview.holes.iter().map(|hole| (&*hole.part, &*hole.variable)).collect();
+    let holes: Vec<(&str, &str)> = preview.problems.iter().map(|hole| (&*hole.part, &*hole.variable)).collect();
     let expected = [
         ("reply_to", "context.case"),
         ("subject", "customer.a"),
@@ -167,7 +167,7 @@ fn a_preview_shows_everything_that_is_missing_in_its_place() {
         ("html", "customer.site"),
     ];
     assert_eq!(holes, expected);
-    assert_eq!(preview.holes[0].reason, "has no value for customer `ada`");
+    assert_eq!(preview.problems[0].reason, "has no value for customer `ada`");
     // The message itself says the first of them.
     assert!(mail(&set, &request).unwrap_err().contains("`customer.a` has no value"));
 }
@@ -176,10 +176,10 @@ fn a_preview_shows_everything_that_is_missing_in_its_place() {
 fn a_preview_of_a_short_message_has_no_sender_and_one_of_a_mail_needs_a_subject() {
     let set = compile([template("hello", texts("a@shop.example", "", "", "{{ 1 | divided_by: customer.n }}"), &[])]);
     let request = request(&[("n", "0")], None);
-    let holes = |preview: Preview| -> Vec<String> {
-        preview.holes.iter().map(|hole| format!("{}: {}", hole.part, hole.reason)).collect()
+    let holes = |preview: MessagePreview| -> Vec<String> {
+        preview.problems.iter().map(|hole| format!("{}: {}", hole.part, hole.reason)).collect()
     };
-    let preview = set.preview(&RenderRequest { form: Form::Note, ..request.clone() }).unwrap();
+    let preview = set.preview(&RenderRequest { form: MessageFormat::Note, ..request.clone() }).unwrap();
     assert_eq!((preview.from.clone(), preview.text.clone(), holes(preview).len()), (None, None, 1));
     assert_eq!(
         holes(set.preview(&request).unwrap())[0],
@@ -201,10 +201,10 @@ fn a_held_template_gets_its_parameters_in_one_line_each() {
         template("footer", texts("", "", "", "Dein\nLaden"), &[]),
     ]);
     let check = |name: &str, language: Option<&str>, expected: &str| {
-        let request = RenderRequest { form: Form::Note, ..request(&[("name", name)], language) };
+        let request = RenderRequest { form: MessageFormat::Note, ..request(&[("name", name)], language) };
         let found = match set.render(&request) {
-            Ok(Rendered::Note(Note { held: Some(held), .. })) => {
-                assert_eq!(set.preview(&request).unwrap().held.as_ref(), Some(&held));
+            Ok(RenderedMessage::Note(ShortMessage { hosted_template: Some(held), .. })) => {
+                assert_eq!(set.preview(&request).unwrap().hosted_template.as_ref(), Some(&held));
                 format!("{} {} {}", held.name, held.language, held.parameters.join("|"))
             }
             other => other.unwrap_err().to_string(),
@@ -218,10 +218,10 @@ fn a_held_template_gets_its_parameters_in_one_line_each() {
 
     // A mail has no parameters, so it lacks none.
     let nameless = request(&[], None);
-    assert!(mail(&set, &nameless).is_ok() && set.preview(&nameless).unwrap().held.is_none());
-    let preview = set.preview(&RenderRequest { form: Form::Note, ..nameless }).unwrap();
-    assert_eq!(preview.held.unwrap().parameters, ["R&D", "{{ customer.name }}"]);
-    assert_eq!(preview.holes[0].part, "held.parameters[1]");
+    assert!(mail(&set, &nameless).is_ok() && set.preview(&nameless).unwrap().hosted_template.is_none());
+    let preview = set.preview(&RenderRequest { form: MessageFormat::Note, ..nameless }).unwrap();
+    assert_eq!(preview.hosted_template.unwrap().parameters, ["R&D", "{{ customer.name }}"]);
+    assert_eq!(preview.problems[0].part, "held.parameters[1]");
 }
 
 #[test]

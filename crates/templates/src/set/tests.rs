@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use baton_journey::template::Texts;
 use baton_model::text_id::TemplateId;
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Email, Form, Note, Variables};
+use baton_ports::channel::{EmailMessage, MessageFormat, ShortMessage, TemplateVariables};
 
 use super::*;
 
@@ -34,9 +34,9 @@ fn compiled(sources: impl IntoIterator<Item = TemplateSource>) -> TemplateSet {
     set
 }
 
-fn request(template: &str, form: Form) -> RenderRequest {
+fn request(template: &str, form: MessageFormat) -> RenderRequest {
     let fields = |name: &str, value: &str| Fields::from_iter([(name.to_owned(), Value::from(value))]);
-    let variables = Variables {
+    let variables = TemplateVariables {
         customer: fields("name", "Ada & co").into_iter().chain(fields("id", "ada")).collect(),
         event: fields("name", "Order Completed"),
         context: fields("cart", "c-1"),
@@ -54,7 +54,7 @@ fn request(template: &str, form: Form) -> RenderRequest {
     }
 }
 
-const EMAIL: Form = Form::Email { from: None };
+const EMAIL: MessageFormat = MessageFormat::Email { from: None };
 
 #[test]
 fn one_template_is_a_mail_and_a_note() {
@@ -65,7 +65,7 @@ fn one_template_is_a_mail_and_a_note() {
         text,
         Some("<p>{{ customer.name | escape }}</p>"),
     )]);
-    let email = Email {
+    let email = EmailMessage {
         from: None,
         reply_to: None,
         to: "ada@example.org".to_owned(),
@@ -75,15 +75,15 @@ fn one_template_is_a_mail_and_a_note() {
         html: Some("<p>Ada &amp; co</p>".to_owned()),
         extras: Box::default(),
     };
-    assert_eq!(set.render(&request("cart", EMAIL)).unwrap(), Rendered::Email(email));
-    let note = Note {
-        held: None,
+    assert_eq!(set.render(&request("cart", EMAIL)).unwrap(), RenderedMessage::Email(email));
+    let note = ShortMessage {
+        hosted_template: None,
         to: "ada@example.org".to_owned(),
         title: Some("Hi Ada & co".to_owned()),
         body: "Order Completed c-1 m-1".to_owned(),
         data: Fields::from_iter([("link".to_owned(), Value::from("shop://cart"))]),
     };
-    assert_eq!(set.render(&request("cart", Form::Note)).unwrap(), Rendered::Note(note));
+    assert_eq!(set.render(&request("cart", MessageFormat::Note)).unwrap(), RenderedMessage::Note(note));
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn what_cannot_be_rendered_is_named() {
         "subject of template `missing`: `customer.first_name` has no value for customer `ada`: give it one, or write `| default: …` or `{% if %}`",
     );
     check("none", "template `none` is not in definitions version 3");
-    assert!(set.render(&request("plain", Form::Note)).is_ok());
+    assert!(set.render(&request("plain", MessageFormat::Note)).is_ok());
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn in_html_the_markup_of_customers_is_text_and_that_of_documents_is_not() {
     let offer = Value::from("<b>10 % off</b>");
     request.variables.vars.insert("link".to_owned(), offer.clone());
     request.variables.vars.insert("list".to_owned(), Value::List(vec![offer, Value::from("<b>free</b>")]));
-    let Rendered::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
+    let RenderedMessage::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
     assert_eq!(email.subject, "<a href='//evil.example'>Ada</a> Bcc: all");
     assert_eq!(email.text.unwrap(), "<a href='//evil.example'>Ada</a>\r\nBcc: all");
     assert_eq!(
@@ -137,7 +137,7 @@ fn a_template_is_compiled_with_those_that_it_renders() {
     };
     let set = TemplateSet::for_template(&id("letter"), &with_footer(", bye"));
     let whole = compiled([source("letter", None, "hello, bye", None)]);
-    let request = request("letter", Form::Note);
+    let request = request("letter", MessageFormat::Note);
     assert_eq!(set.render(&request).unwrap(), whole.render(&request).unwrap());
     assert!(set.is_compiled_from(&with_footer(", bye")));
     assert!(!set.is_compiled_from(&with_footer(", farewell")));
@@ -156,8 +156,8 @@ fn every_fault_of_a_set_is_told_at_once() {
     assert!(errors[1].starts_with("text of template `bad`, line 2, column 20: "), "{errors:?}");
     assert!(errors[2].starts_with("html of template `bad`, line 1, column 6: "), "{errors:?}");
     // What is published already goes on, but for the template that cannot be read.
-    assert!(set.render(&request("good", Form::Note)).is_ok());
-    let error = set.render(&request("bad", Form::Note)).unwrap_err().to_string();
+    assert!(set.render(&request("good", MessageFormat::Note)).is_ok());
+    let error = set.render(&request("bad", MessageFormat::Note)).unwrap_err().to_string();
     assert!(error.starts_with("subject of template `bad`: "), "{error}");
 }
 
@@ -172,7 +172,7 @@ fn templates_render_shared_parts() {
     ]);
     let mut request = request("letter", EMAIL);
     request.variables.vars.insert("list".to_owned(), Value::List(vec![Value::from("a"), Value::from("<b>")]));
-    let Rendered::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
+    let RenderedMessage::Email(email) = set.render(&request).unwrap() else { panic!("a mail is asked for") };
     assert_eq!(email.text.unwrap(), "Hi-- shop://cart Ada & co 1a 2<b>");
     assert_eq!(email.html.unwrap(), "Hi<i>shop://cart</i> Ada &amp; coa&lt;b&gt;");
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use baton_customer::HistoryInput;
 use baton_model::ids::SendId;
 use baton_model::send::SendState;
-use baton_shard_protocol::entry::Applied;
+use baton_shard_protocol::entry::ApplyOutcome;
 
 use super::Summary;
 use super::cases::Cases;
@@ -50,7 +50,7 @@ pub(super) fn summary(world: &World) -> Summary {
     Summary {
         steps: world.steps,
         epochs: count(|judge| judge.openers.len()),
-        refused: count(|judge| judge.verdicts().filter(|verdict| *verdict == Applied::Refused).count()),
+        refused: count(|judge| judge.verdicts().filter(|verdict| *verdict == ApplyOutcome::Refused).count()),
         attempts: count(|judge| judge.attempts.len()),
         in_storm: 0,
         cases,

@@ -9,7 +9,7 @@ use baton_customer::{Customer, DecisionEnvironment, DecisionSettings, HistoryRow
 use baton_journey::library::Library;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_shard_protocol::entry::{Applied, Batch, Entry};
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowBatch};
 use baton_storage::records;
 use jiff::Timestamp;
 
@@ -22,7 +22,7 @@ use super::said::{Attempt, Fact, Said};
 pub(super) struct Judge {
     log: Vec<LogEntry>,
     /// What must have come of each entry, by its index; `None` for those of Raft itself.
-    verdicts: Vec<Option<Applied>>,
+    verdicts: Vec<Option<ApplyOutcome>>,
     pub rows: MemoryRows,
     pub portraits: BTreeMap<CustomerId, Portrait>,
     pub taken: BTreeSet<(Epoch, Seq)>,
@@ -72,8 +72,8 @@ impl Judge {
             self.log.push(entry.clone());
             let verdict = entry.entry.as_ref().map(|entry| self.verdict(entry));
             self.verdicts.push(verdict);
-            let Some(Entry::Batch(batch)) = entry.entry.as_deref() else { continue };
-            if verdict == Some(Applied::Taken) {
+            let Some(GroupEntry::Batch(batch)) = entry.entry.as_deref() else { continue };
+            if verdict == Some(ApplyOutcome::Accepted) {
                 self.take(batch, customers, library)?;
             }
         }
@@ -93,7 +93,7 @@ impl Judge {
     }
 
     /// What must come of the entry at an index.
-    pub fn verdict_at(&self, index: u64) -> Option<Applied> {
+    pub fn verdict_at(&self, index: u64) -> Option<ApplyOutcome> {
         self.verdicts.get(offset(index.checked_sub(1)?)).copied().flatten()
     }
 
@@ -103,38 +103,39 @@ impl Judge {
     }
 
     /// What must have come of all entries.
-    pub fn verdicts(&self) -> impl Iterator<Item = Applied> {
+    pub fn verdicts(&self) -> impl Iterator<Item = ApplyOutcome> {
         self.verdicts.iter().copied().flatten()
     }
 
-    fn verdict(&self, entry: &Entry) -> Applied {
+    fn verdict(&self, entry: &GroupEntry) -> ApplyOutcome {
         let batch = match entry {
-            Entry::Activate(_) => return Applied::Activated(Epoch(self.log.len() as u64)),
-            Entry::Batch(batch) => batch,
-            Entry::Seal { .. } | Entry::Unseal => unreachable!("splits are simulated together with merges"),
+            GroupEntry::Activate(_) => return ApplyOutcome::Activated(Epoch(self.log.len() as u64)),
+            GroupEntry::Batch(batch) => batch,
+            GroupEntry::Seal { .. } | GroupEntry::Unseal => unreachable!("splits are simulated together with merges"),
         };
-        let activated = |verdict: &Option<Applied>| match verdict {
-            Some(Applied::Activated(epoch)) => Some(*epoch),
+        let activated = |verdict: &Option<ApplyOutcome>| match verdict {
+            Some(ApplyOutcome::Activated(epoch)) => Some(*epoch),
             _ => None,
         };
         let current = self.verdicts.iter().rev().find_map(activated);
         let before = self.taken.range((batch.epoch, Seq(0))..=(batch.epoch, Seq(u64::MAX))).count() as u64;
         let fits =
             current == Some(batch.epoch) && batch.seq.0 == before + 1 && batch.definitions_version >= self.newest();
-        if fits { Applied::Taken } else { Applied::Refused }
+        if fits { ApplyOutcome::Accepted } else { ApplyOutcome::Refused }
     }
 
     /// The newest documents under which a taken batch was decided.
     fn newest(&self) -> DefinitionsVersion {
-        let taken = self.log.iter().zip(&self.verdicts).filter(|(_, verdict)| **verdict == Some(Applied::Taken));
+        let taken =
+            self.log.iter().zip(&self.verdicts).filter(|(_, verdict)| **verdict == Some(ApplyOutcome::Accepted));
         let versions = taken.filter_map(|(entry, _)| match entry.entry.as_deref() {
-            Some(Entry::Batch(batch)) => Some(batch.definitions_version),
+            Some(GroupEntry::Batch(batch)) => Some(batch.definitions_version),
             _ => None,
         });
         versions.max().unwrap_or_default()
     }
 
-    fn take(&mut self, batch: &Batch, customers: &[CustomerId], library: &Arc<Library>) -> Result<(), String> {
+    fn take(&mut self, batch: &RowBatch, customers: &[CustomerId], library: &Arc<Library>) -> Result<(), String> {
         self.taken.insert((batch.epoch, batch.seq));
         self.rows.write(&batch.writes);
         for customer in customers.iter().filter(|customer| touches(batch, customer)) {
@@ -200,7 +201,7 @@ impl Portrait {
 }
 
 /// Whether a row of the batch may be about that customer; their id stands in the keys of their rows.
-fn touches(batch: &Batch, customer: &CustomerId) -> bool {
+fn touches(batch: &RowBatch, customer: &CustomerId) -> bool {
     let id = customer.as_str().as_bytes();
     batch.writes.iter().any(|row| row.key.windows(id.len()).any(|part| part == id))
 }

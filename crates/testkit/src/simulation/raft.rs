@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use baton_shard_protocol::entry::Entry;
+use baton_shard_protocol::entry::GroupEntry;
 
 use crate::seeded::Seeded;
 
@@ -28,7 +28,7 @@ pub(super) const VOTERS: usize = 3;
 #[derive(Debug, Clone, PartialEq)]
 pub(super) struct LogEntry {
     pub term: u64,
-    pub entry: Option<Rc<Entry>>,
+    pub entry: Option<Rc<GroupEntry>>,
 }
 
 /// What replicas say to each other.
@@ -106,7 +106,7 @@ impl Raft {
     }
 
     /// Appends an entry, if this replica leads: its term and index.
-    pub fn propose(&mut self, entry: Rc<Entry>) -> Option<(u64, u64)> {
+    pub fn propose(&mut self, entry: Rc<GroupEntry>) -> Option<(u64, u64)> {
         let term = self.leads()?;
         self.log.push(LogEntry { term, entry: Some(entry) });
         self.heartbeat_at = 0;

@@ -4,9 +4,9 @@
 
 use std::rc::Rc;
 
-use baton_shard_protocol::entry::{Applied, Entry};
-use baton_shard_protocol::gate::Gate;
-use baton_shard_protocol::outcome::Outcome;
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry};
+use baton_shard_protocol::gate::EpochGate;
+use baton_shard_protocol::outcome::ProposalOutcome;
 
 use super::fault::Fault;
 use super::raft::{Raft, offset};
@@ -20,7 +20,7 @@ pub(super) type Ticket = u64;
 #[derive(Debug, Clone, Default)]
 pub(super) struct Standing {
     pub applied: u64,
-    pub gate: Gate,
+    pub gate: EpochGate,
     pub rows: MemoryRows,
 }
 
@@ -32,7 +32,7 @@ pub(super) struct Replica {
     /// Proposals of this process whose fate is open.
     pending: Vec<Pending>,
     /// Proposals whose fate is known and that were not heard of yet.
-    pub outcomes: Vec<(Ticket, Outcome)>,
+    pub outcomes: Vec<(Ticket, ProposalOutcome)>,
     /// The term in which this leader's last entry was not taken.
     refused_in: Option<u64>,
     /// How often the next one was.
@@ -64,13 +64,15 @@ impl Replica {
     }
 
     /// Hands an entry to the log. What came of it is among [`Replica::outcomes`] later. Its index, if it was appended.
-    pub fn propose(&mut self, ticket: Ticket, entry: Entry, busy: bool) -> Option<u64> {
+    pub fn propose(&mut self, ticket: Ticket, entry: GroupEntry, busy: bool) -> Option<u64> {
         let place = if busy { None } else { self.raft.propose(Rc::new(entry)) };
         let refused_in = std::mem::replace(&mut self.refused_in, self.raft.leads().filter(|_| place.is_none()));
         self.taken_after_refused += usize::from(refused_in.is_some() && refused_in == place.map(|(term, _)| term));
         match place {
             Some((term, index)) => self.pending.push(Pending { ticket, term, index }),
-            None => self.outcomes.push((ticket, Outcome::NotAppended { reason: "not the leader, or busy".to_owned() })),
+            None => self
+                .outcomes
+                .push((ticket, ProposalOutcome::NotAppended { reason: "not the leader, or busy".to_owned() })),
         }
         place.map(|(_, index)| index)
     }
@@ -81,7 +83,7 @@ impl Replica {
     }
 
     /// Applies the next committed entry: its index, and what came of it if it was one of the shard's.
-    pub fn apply(&mut self, fault: Option<Fault>) -> (u64, Option<Applied>) {
+    pub fn apply(&mut self, fault: Option<Fault>) -> (u64, Option<ApplyOutcome>) {
         let index = self.standing.applied + 1;
         let log_entry = &self.raft.log[offset(index - 1)];
         let term = log_entry.term;
@@ -91,7 +93,7 @@ impl Replica {
         self.pending = pending;
         for Pending { ticket, term: proposed_in, index: at } in ended {
             let own = at == index && proposed_in == term;
-            let outcome = if own { applied.map_or_else(discarded, Outcome::Applied) } else { discarded() };
+            let outcome = if own { applied.map_or_else(discarded, ProposalOutcome::Applied) } else { discarded() };
             self.outcomes.push((ticket, outcome));
         }
         (index, applied)
@@ -125,14 +127,14 @@ impl Replica {
     }
 }
 
-fn discarded() -> Outcome {
-    Outcome::Unknown { reason: "leadership was lost meanwhile".to_owned() }
+fn discarded() -> ProposalOutcome {
+    ProposalOutcome::Unknown { reason: "leadership was lost meanwhile".to_owned() }
 }
 
-fn take(standing: &mut Standing, index: u64, entry: &Entry, fault: Option<Fault>) -> Applied {
+fn take(standing: &mut Standing, index: u64, entry: &GroupEntry, fault: Option<Fault>) -> ApplyOutcome {
     match entry {
-        Entry::Activate(_) | Entry::Seal { .. } | Entry::Unseal => standing.gate.apply(index, entry),
-        Entry::Batch(batch) => {
+        GroupEntry::Activate(_) | GroupEntry::Seal { .. } | GroupEntry::Unseal => standing.gate.apply(index, entry),
+        GroupEntry::Batch(batch) => {
             let mut shown = batch.clone();
             if fault == Some(Fault::GateForgetsEpochs) {
                 shown.epoch = standing.gate.epoch;
@@ -142,7 +144,7 @@ fn take(standing: &mut Standing, index: u64, entry: &Entry, fault: Option<Fault>
                 shown.seq.0 = standing.gate.seq.0 + 1;
             }
             let applied = standing.gate.admit(&shown);
-            if applied == Applied::Taken {
+            if applied == ApplyOutcome::Accepted {
                 standing.rows.write(&batch.writes);
             }
             applied

@@ -2,7 +2,7 @@
 
 use baton_model::ids::{Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_shard_protocol::entry::Applied;
+use baton_shard_protocol::entry::ApplyOutcome;
 
 /// One thing that left a node, or that it did.
 #[derive(Debug, Clone)]
@@ -20,7 +20,7 @@ pub(super) enum Said {
     /// The node decides in an epoch.
     Opened { epoch: Epoch },
     /// An entry was applied.
-    Applied { index: u64, applied: Applied },
+    Applied { index: u64, applied: ApplyOutcome },
     /// The node noticed by itself that something is wrong.
     Wrong(String),
 }

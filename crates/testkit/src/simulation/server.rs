@@ -17,11 +17,11 @@ use baton_customer::{
 use baton_journey::library::Library;
 use baton_model::ids::{Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
-use baton_shard_protocol::attempts::Attempts;
-use baton_shard_protocol::chain::{Bounds, Chain};
-use baton_shard_protocol::course::{Course, Round};
-use baton_shard_protocol::entry::Batch;
-use baton_shard_protocol::past::Past;
+use baton_shard_protocol::attempts::AttemptTracker;
+use baton_shard_protocol::chain::{BatchChain, BatchLimits};
+use baton_shard_protocol::ended_chain::EndedChain;
+use baton_shard_protocol::entry::RowBatch;
+use baton_shard_protocol::leadership::{LeadershipState, PhaseGeneration};
 use jiff::Timestamp;
 
 use super::fault::Fault;
@@ -33,7 +33,7 @@ pub(super) use commands::events_of;
 use deliver::Ended;
 
 /// Small, so that everything is full now and then.
-const BOUNDS: Bounds = Bounds {
+const BOUNDS: BatchLimits = BatchLimits {
     in_flight_max: 4,
     decisions_max: 3,
     bytes_max: 1 << 16,
@@ -65,10 +65,10 @@ pub(super) struct Setting<'a> {
 /// The process of one shard on one node.
 #[derive(Default)]
 pub(super) struct Server {
-    course: Course<Epoch>,
+    course: LeadershipState<Epoch>,
     reign: Option<Reign>,
-    past: BTreeMap<Epoch, Past<Item>>,
-    attempts: Attempts<Ended>,
+    past: BTreeMap<Epoch, EndedChain<Item>>,
+    attempts: AttemptTracker<Ended>,
     commands: BTreeMap<u64, InFlight>,
     commands_begun: u64,
     proposals: BTreeMap<Ticket, Proposal>,
@@ -91,7 +91,7 @@ enum Heard {
 
 /// All that lives as long as one epoch.
 struct Reign {
-    chain: Chain<Item>,
+    chain: BatchChain<Item>,
     library: Arc<Library>,
     clock: Timestamp,
     active_customers: BTreeMap<CustomerId, ActiveCustomer>,
@@ -142,13 +142,13 @@ enum Purpose {
 }
 
 enum Proposal {
-    Activate(Round),
-    Batch(Batch),
+    Activate(PhaseGeneration),
+    Batch(RowBatch),
 }
 
 enum Alarm {
-    Again(Round),
-    Open(Round, Epoch),
+    Again(PhaseGeneration),
+    Open(PhaseGeneration, Epoch),
 }
 
 struct Read {
@@ -201,7 +201,7 @@ impl Server {
             }
             add(reign.timers.iter().any(|(due, who, _)| *due <= at && !reign.waking.contains(who)), Task::Wake);
             add(reign.outbox.values().any(|send| send.from.is_some_and(|from| from <= now)), Task::Deliver);
-            add(self.attempts.untold().next().is_some(), Task::Tell);
+            add(self.attempts.unreported().next().is_some(), Task::Tell);
             add(reign.is_overdue(now), Task::EndOverdue);
             add(restless && !reign.active_customers.is_empty(), Task::Evict);
             add(newest.current().version > reign.library.current().version, Task::Adopt);
@@ -223,7 +223,7 @@ impl Server {
     /// Whether nothing is on its way, and nothing comes before `until`.
     pub fn is_quiet(&self, until: Timestamp) -> bool {
         let later = |reign: &Reign| reign.timers.first().is_none_or(|(due, _, _)| *due > until);
-        let idle = |reign: &Reign| reign.chain.is_quiet() && reign.outbox.is_empty() && later(reign);
+        let idle = |reign: &Reign| reign.chain.is_idle() && reign.outbox.is_empty() && later(reign);
         // Whoever leads no more has nobody to tell how its attempts ended.
         let idle = |reign: &Reign| idle(reign) && self.attempts.is_empty();
         self.commands.is_empty() && self.reign.as_ref().is_none_or(idle)

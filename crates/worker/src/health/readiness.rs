@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
 use baton_control::clock::ClockVerdict;
-use baton_ports::readiness::{Obstacle, Readiness};
+use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_storage::log::RaftLog;
 use baton_storage::log::disk_guard::{DiskGuard, DiskSpace};
 use tokio::sync::watch;
@@ -134,29 +134,31 @@ async fn watch_disk(guard: Arc<DiskGuard>, looked: watch::Sender<DiskSpace>) {
 }
 
 impl Readiness for NodeReadiness {
-    fn obstacles(&self) -> Vec<Obstacle> {
+    fn blockers(&self) -> Vec<ReadinessBlocker> {
         let mut obstacles = Vec::new();
         if self.is_stopping() {
-            obstacles.push(Obstacle { reason: "stopping", detail: "the node is shutting down".to_owned() });
+            obstacles.push(ReadinessBlocker { reason: "stopping", detail: "the node is shutting down".to_owned() });
         }
         if let Some(failure) = self.log.failed().borrow().as_ref() {
             let detail = format!("the Raft log has failed: {failure}; free up disk space and restart the node");
-            obstacles.push(Obstacle { reason: "log_failed", detail });
+            obstacles.push(ReadinessBlocker { reason: "log_failed", detail });
         }
         if let DiskSpace::Low { free_bytes, missing_bytes } = *self.disk.borrow() {
-            obstacles.push(Obstacle { reason: "disk_full", detail: low_disk(free_bytes, missing_bytes) });
+            obstacles.push(ReadinessBlocker { reason: "disk_full", detail: low_disk(free_bytes, missing_bytes) });
         }
         if let Some(trouble) = self.trouble() {
             let detail =
                 format!("{trouble}; other nodes lead this node's shards until it has been healthy for a while");
-            obstacles.push(Obstacle { reason: "sick", detail });
+            obstacles.push(ReadinessBlocker { reason: "sick", detail });
         }
-        obstacles
-            .extend(self.certificate_fault.borrow().clone().map(|detail| Obstacle { reason: "certificate", detail }));
-        obstacles
-            .extend(self.jobs.stopped_essential().map(|job| Obstacle { reason: "job_failed", detail: job.problem() }));
+        obstacles.extend(
+            self.certificate_fault.borrow().clone().map(|detail| ReadinessBlocker { reason: "certificate", detail }),
+        );
+        obstacles.extend(
+            self.jobs.stopped_essential().map(|job| ReadinessBlocker { reason: "job_failed", detail: job.problem() }),
+        );
         match self.leadership.get() {
-            None => obstacles.push(Obstacle { reason: "starting", detail: "the node is starting".to_owned() }),
+            None => obstacles.push(ReadinessBlocker { reason: "starting", detail: "the node is starting".to_owned() }),
             Some(known) => {
                 obstacles.extend(clock_obstacle(known.clocks.borrow().verdict));
                 obstacles.extend(cluster::obstacles(known));
@@ -180,7 +182,7 @@ fn low_disk(free_bytes: u64, missing_bytes: u64) -> String {
 }
 
 /// What is wrong with the clock.
-fn clock_obstacle(verdict: ClockVerdict) -> Option<Obstacle> {
+fn clock_obstacle(verdict: ClockVerdict) -> Option<ReadinessBlocker> {
     let detail = match verdict {
         ClockVerdict::Agrees => return None,
         ClockVerdict::NotCompared => {
@@ -196,7 +198,7 @@ fn clock_obstacle(verdict: ClockVerdict) -> Option<Obstacle> {
             )
         }
     };
-    Some(Obstacle { reason: "clock", detail })
+    Some(ReadinessBlocker { reason: "clock", detail })
 }
 
 #[cfg(test)]

@@ -10,7 +10,7 @@ use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::peer_watch::{PeerHealth, PeerWatch};
 use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ReplicaId};
-use baton_placement::operation::State;
+use baton_placement::operation::MoveState;
 use baton_ports::clock::{Clock, MachineTime};
 use baton_ports::readiness::Readiness;
 use baton_storage::disk_size::DiskSize;
@@ -101,7 +101,7 @@ impl Vitals {
         let peers = others.filter_map(|node| Some((*node, peer(self.peers.get(*node)?, lags.get(node).copied()))));
         let (moves, move_age_seconds) = self.moves(&topology);
         NodeState {
-            obstacles: self.readiness.obstacles().into_iter().map(|obstacle| obstacle.reason).collect(),
+            obstacles: self.readiness.blockers().into_iter().map(|obstacle| obstacle.reason).collect(),
             disk: self.disk.borrow().map(|DiskSize { free_bytes, size_bytes }| DiskState {
                 free_bytes,
                 size_bytes,
@@ -131,11 +131,11 @@ impl Vitals {
 
     /// Replicas on their way by state, each state there from the start; and for how long the slowest is in its state.
     fn moves(&self, topology: &Topology) -> (BTreeMap<&'static str, u64>, f64) {
-        let states = State::ALL.into_iter().filter(|state| !state.is_over());
+        let states = MoveState::ALL.into_iter().filter(|state| !state.is_finished());
         let mut moves: BTreeMap<_, _> = states.map(|state| (state.as_str(), 0)).collect();
         let mut longest = 0.0_f64;
         let now = self.leadership.system.now();
-        for operation in topology.operations.values().filter(|operation| !operation.state.is_over()) {
+        for operation in topology.operations.values().filter(|operation| !operation.state.is_finished()) {
             *moves.entry(operation.state.as_str()).or_default() += 1;
             longest = longest.max(now.duration_since(operation.changed_at).as_secs_f64());
         }

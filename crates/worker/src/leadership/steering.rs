@@ -4,7 +4,7 @@ use baton_consensus::group::leadership::GroupLeadership;
 use baton_control::controller::operations::MembershipExecutor;
 use baton_control::system::reconcile::{raft_member, responsive_match_indices};
 use baton_model::ids::ShardId;
-use baton_placement::operation::{Seen, Sending, Step};
+use baton_placement::operation::{GroupView, MembershipStep, SnapshotProgress};
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::membership_step::ShardReplicaReport;
 use futures::FutureExt;
@@ -15,7 +15,11 @@ use crate::shards::ServedShard;
 use crate::split;
 
 impl MembershipExecutor for ShardLeadership {
-    fn execute_step(&self, shard: ShardId, step: Step) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>> {
+    fn execute_step(
+        &self,
+        shard: ShardId,
+        step: MembershipStep,
+    ) -> BoxFuture<'_, Result<ShardReplicaReport, ClusterError>> {
         let steer = async move {
             let Some(served) = self.shards.get(shard) else {
                 let Some(child) = self.shards.group(shard) else { return Ok(ShardReplicaReport::default()) };
@@ -25,7 +29,7 @@ impl MembershipExecutor for ShardLeadership {
                     ..ShardReplicaReport::default()
                 });
             };
-            if step != Step::Look {
+            if step != MembershipStep::Inspect {
                 self.step(&served, step).await?;
             }
             let status = served.handle.status();
@@ -44,12 +48,12 @@ impl MembershipExecutor for ShardLeadership {
 }
 
 impl ShardLeadership {
-    async fn step(&self, served: &ServedShard, step: Step) -> Result<(), ClusterError> {
+    async fn step(&self, served: &ServedShard, step: MembershipStep) -> Result<(), ClusterError> {
         let unavailable = |reason: String| ClusterError::Unavailable { reason };
         let group = &served.group;
         let changed = match step {
-            Step::Look => Ok(()),
-            Step::Add(seat) => {
+            MembershipStep::Inspect => Ok(()),
+            MembershipStep::AddLearner(seat) => {
                 let topology = self.system.topology();
                 // The controller may not know yet that the operation has ended, or this node not yet that it has begun.
                 let comes = topology.is_incoming(served.shard, seat);
@@ -59,9 +63,9 @@ impl ShardLeadership {
                 })?;
                 group.add_learner(seat.replica, member).await
             }
-            Step::Vote(voters) => group.change_voters(voters).await,
-            Step::Remove(replica) => group.remove_learner(replica).await,
-            Step::TransferLeadership => {
+            MembershipStep::SetVoters(voters) => group.change_voters(voters).await,
+            MembershipStep::Remove(replica) => group.remove_learner(replica).await,
+            MembershipStep::TransferLeadership => {
                 let transferred = self.transfer(served).await;
                 let nobody = || unavailable("no follower can take over leadership now".to_owned());
                 return transferred.then_some(()).ok_or_else(nobody);
@@ -71,7 +75,7 @@ impl ShardLeadership {
     }
 
     /// Nothing while the members are being written: the next leader might know other ones.
-    fn seen(&self, served: &ServedShard) -> Option<Seen> {
+    fn seen(&self, served: &ServedShard) -> Option<GroupView> {
         let group = &served.group;
         let members = group.members();
         let GroupLeadership::Leading { term } = *group.leadership().borrow() else { return None };
@@ -79,7 +83,7 @@ impl ShardLeadership {
             return None;
         }
 
-        Some(Seen {
+        Some(GroupView {
             leader: self.system.node(),
             term,
             members: members.all.into_keys().collect(),
@@ -87,10 +91,10 @@ impl ShardLeadership {
             joint: members.joint,
             last_index: group.status().last_log_index.unwrap_or(0),
             matched: responsive_match_indices(group),
-            sending: group
+            snapshots: group
                 .snapshot_progress()
                 .into_iter()
-                .map(|(replica, (sent, total))| (replica, Sending { sent, total }))
+                .map(|(replica, (sent, total))| (replica, SnapshotProgress { sent, total }))
                 .collect(),
         })
     }

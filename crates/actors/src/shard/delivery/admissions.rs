@@ -12,7 +12,7 @@ use baton_customer::DeliveryPlan;
 use baton_model::ids::SendId;
 use baton_model::queue::DeliveryRoute;
 use baton_ports::clock::MachineTime;
-use baton_ports::courier::{Admission, Courier};
+use baton_ports::courier::{Courier, ProviderAdmission};
 
 /// The admission state of each send, shared by a shard and its customers. It is `None` once the shard has stopped
 /// deciding, so that customers that are still being dropped hold no slots.
@@ -31,7 +31,7 @@ enum Stage {
 /// A send that has a provider slot, and so may get a permit.
 pub(crate) struct AdmittedSend {
     pub(crate) route: DeliveryRoute,
-    pub(crate) admission: Box<dyn Admission>,
+    pub(crate) admission: Box<dyn ProviderAdmission>,
     /// When the customer decided the permit.
     pub(crate) decided_at: MachineTime,
 }

@@ -99,14 +99,14 @@ impl ShardActor {
             AttemptOutcome::Failed(_) | AttemptOutcome::Unknown(_)
                 if self.clock_step.is_some() && waiting.permit.as_deref().is_some_and(may_repeat) =>
             {
-                self.deliveries.attempts.borrow_mut().give_up(waiting.send);
+                self.deliveries.attempts.borrow_mut().cancel(waiting.send);
                 self.retry_later(waiting, retry_after);
                 self.continue_clock_step(ctx);
                 return;
             }
             // Only the first failure to read the items is recorded in the customer's history.
             AttemptOutcome::NotAttempted(_) if attempt.number == 0 && waiting.not_attempted_streak > 1 => {
-                self.deliveries.attempts.borrow_mut().give_up(waiting.send);
+                self.deliveries.attempts.borrow_mut().cancel(waiting.send);
                 return self.retry_later(waiting, retry_after);
             }
             AttemptOutcome::Failed(reason) | AttemptOutcome::Unknown(reason) if is_last => {

@@ -15,7 +15,7 @@ use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, WrapFuture}
 use baton_customer::{AttemptId, ProviderReply};
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
-use baton_ports::attempts::{HeldAttempt, HeldElsewhere, HeldEnd};
+use baton_ports::attempts::{RemoteAttempts, UnsettledAttempt, UnsettledOutcome};
 use baton_ports::clock::MachineTime;
 use baton_storage::records;
 use tokio::sync::oneshot;
@@ -62,7 +62,7 @@ impl InheritedAttempts {
 #[rtype(result = "()")]
 pub(crate) struct ListUnsettledAttempts {
     pub(crate) epoch: Epoch,
-    pub(crate) done: oneshot::Sender<Vec<HeldAttempt>>,
+    pub(crate) done: oneshot::Sender<Vec<UnsettledAttempt>>,
 }
 
 impl Handler<ListUnsettledAttempts> for ShardActor {
@@ -73,16 +73,16 @@ impl Handler<ListUnsettledAttempts> for ShardActor {
             // Otherwise another attempt could begin here after the response.
             self.abort_epoch("a newer epoch was opened", ctx);
         }
-        let unsettled = |(send, end): (SendId, Option<&FinishedAttempt>)| HeldAttempt {
+        let unsettled = |(send, end): (SendId, Option<&FinishedAttempt>)| UnsettledAttempt {
             send,
-            end: end.map(|end| HeldEnd {
+            end: end.map(|end| UnsettledOutcome {
                 customer: end.waiting.customer.clone(),
                 epoch: end.attempt.epoch,
                 number: end.attempt.number,
                 failed: end.attempt.failed,
                 outcome: records::encode_outcome(&end.outcome),
                 provider: end.provider_reply.provider.clone(),
-                answer: end.provider_reply.response.clone(),
+                response: end.provider_reply.response.clone(),
             }),
         };
         // If the caller has given up, it polls again.
@@ -100,13 +100,13 @@ impl ShardActor {
     /// Forgets the remote attempts at the end of an epoch. The next epoch queries them again.
     pub(in crate::shard) fn clear_inherited_attempts(&mut self) {
         for send in std::mem::take(&mut self.deliveries.inherited).elsewhere.into_keys() {
-            self.deliveries.attempts.borrow_mut().give_up(send);
+            self.deliveries.attempts.borrow_mut().cancel(send);
         }
     }
 
     fn poll_remote_attempts(&mut self, context: &Rc<ShardContext>, since: MachineTime, ctx: &mut Context<Self>) {
         let unsettled =
-            self.ports.runtime.spawn(self.ports.other_replicas.held_attempts(context.epoch)).into_actor(self);
+            self.ports.runtime.spawn(self.ports.other_replicas.unsettled_attempts(context.epoch)).into_actor(self);
         let polled_in = Rc::clone(context);
         ctx.spawn(unsettled.map(move |unsettled, actor, ctx| {
             if !actor.is_current_epoch(&polled_in) {
@@ -114,7 +114,7 @@ impl ShardActor {
             }
             let unsettled = unsettled.unwrap_or_default();
             let waited = polled_in.machine_now().since(since);
-            if unsettled.is_all || actor.deliveries.inherited.is_known() || waited >= RESPONSE_WAIT_MAX {
+            if unsettled.is_complete || actor.deliveries.inherited.is_known() || waited >= RESPONSE_WAIT_MAX {
                 actor.merge_remote_attempts(&polled_in, unsettled, ctx);
             }
             if !actor.deliveries.inherited.is_known() || !actor.deliveries.inherited.elsewhere.is_empty() {
@@ -129,8 +129,13 @@ impl ShardActor {
 
     /// Processes the replicas' responses: waits for their attempts in flight, and takes over the outcomes of finished
     /// ones.
-    fn merge_remote_attempts(&mut self, context: &Rc<ShardContext>, unsettled: HeldElsewhere, ctx: &mut Context<Self>) {
-        let HeldElsewhere { attempts, is_all } = unsettled;
+    fn merge_remote_attempts(
+        &mut self,
+        context: &Rc<ShardContext>,
+        unsettled: RemoteAttempts,
+        ctx: &mut Context<Self>,
+    ) {
+        let RemoteAttempts { attempts, is_complete: is_all } = unsettled;
         let now = context.machine_now();
         let in_flight =
             attempts.iter().filter(|unsettled| unsettled.end.is_none()).map(|unsettled| (unsettled.send, now));
@@ -148,7 +153,7 @@ impl ShardActor {
                 // The node that reported this attempt may be the one that did not respond, so keep waiting.
                 self.deliveries.inherited.elsewhere.insert(send, reported_at);
             } else {
-                self.deliveries.attempts.borrow_mut().give_up(send);
+                self.deliveries.attempts.borrow_mut().cancel(send);
                 self.deliveries.outbox.forget(send, true);
             }
         }
@@ -170,20 +175,20 @@ impl ShardActor {
     fn supersedes_local_attempt(&self, send: SendId, end: &FinishedAttempt) -> bool {
         let mut attempts = self.deliveries.attempts.borrow_mut();
         attempts.begin(send, QueueId::Unnamed)
-            || attempts.untold().any(|(known, own)| known == send && own.rank() < end.rank())
+            || attempts.unreported().any(|(known, own)| known == send && own.rank() < end.rank())
     }
 
     /// Returns the highest-ranking outcome of each send that no other node is still attempting. Several nodes may
     /// report the same send.
     fn best_finished_attempts(
         &self,
-        attempts: Vec<HeldAttempt>,
+        attempts: Vec<UnsettledAttempt>,
         now: MachineTime,
     ) -> BTreeMap<SendId, FinishedAttempt> {
         let mut newest = BTreeMap::<SendId, FinishedAttempt>::new();
-        for HeldAttempt { send, end } in attempts {
+        for UnsettledAttempt { send, end } in attempts {
             let Some(end) = end.filter(|_| !self.deliveries.inherited.is_attempted_elsewhere(send)) else { continue };
-            let HeldEnd { customer, epoch, number, failed, outcome, provider, answer } = end;
+            let UnsettledOutcome { customer, epoch, number, failed, outcome, provider, response: answer } = end;
             match records::decode_outcome(&outcome) {
                 Ok(outcome) => {
                     let waiting = WaitingSend::new(send, customer, now);

@@ -10,7 +10,7 @@ use std::time::Duration;
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_model::ids::SendId;
 use baton_model::queue::{DeliveryRoute, QueueId};
-use baton_ports::courier::Admission;
+use baton_ports::courier::ProviderAdmission;
 
 use super::admissions::AdmittedSend;
 use crate::ports::WaitingSendGroup;
@@ -25,7 +25,7 @@ const ADMISSION_WAIT_MAX: Duration = Duration::from_hours(2);
 const RETRY_AFTER: Duration = Duration::from_millis(250);
 
 /// A lane, and the slot that a finished attempt passes on to its first send.
-type Successor = (QueueId, DeliveryRoute, Box<dyn Admission>);
+type Successor = (QueueId, DeliveryRoute, Box<dyn ProviderAdmission>);
 
 impl ShardActor {
     /// Requests permits for the sends that a provider admits immediately, and makes the other lanes wait for admission.
@@ -68,7 +68,7 @@ impl ShardActor {
         let queue = QueueId::Named(route.category, route.channel.clone());
         let is_wanted =
             self.clock_step.is_none() && self.deciding_context().is_some() && self.startable_sends(&queue, route) > 0;
-        Some((queue, route.clone(), is_wanted.then(|| admission.successor(route))??))
+        Some((queue, route.clone(), is_wanted.then(|| admission.admit_next(route))??))
     }
 
     fn use_successor(&mut self, context: &Rc<ShardContext>, next: Option<Successor>, ctx: &mut Context<Self>) {
@@ -80,7 +80,7 @@ impl ShardActor {
     /// Returns the sends that wait for providers, for health checks and metrics.
     pub(in crate::shard) fn waiting_sends(&self) -> Vec<WaitingSendGroup> {
         let now = self.ports.clock.machine_now();
-        self.deliveries.outbox.waiting_groups(now, |route| self.ports.courier.obstacle(route))
+        self.deliveries.outbox.waiting_groups(now, |route| self.ports.courier.blocker(route))
     }
 
     /// Returns how many sends of a lane could begin an attempt now.
@@ -117,7 +117,7 @@ impl ShardActor {
         &mut self,
         context: &Rc<ShardContext>,
         (queue, route): (&QueueId, &DeliveryRoute),
-        admission: Box<dyn Admission>,
+        admission: Box<dyn ProviderAdmission>,
         ctx: &mut Context<Self>,
     ) {
         let Some(waiting) = self.deliveries.outbox.pop_from_lane(queue, route) else { return };

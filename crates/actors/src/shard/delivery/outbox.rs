@@ -17,7 +17,7 @@ use baton_model::queue::{DeliveryRoute, QueueId, QueueSet};
 use baton_model::send::Category;
 use baton_model::text_id::CustomerId;
 use baton_ports::clock::MachineTime;
-use baton_ports::courier::Obstacle;
+use baton_ports::courier::AdmissionBlocker;
 use baton_storage::records::QueuedSends;
 use baton_telemetry::trace::Trace;
 use jiff::Timestamp;
@@ -212,7 +212,7 @@ impl Outbox {
     pub(crate) fn waiting_groups(
         &self,
         now: MachineTime,
-        obstacle: impl Fn(&DeliveryRoute) -> Obstacle,
+        obstacle: impl Fn(&DeliveryRoute) -> AdmissionBlocker,
     ) -> Vec<WaitingSendGroup> {
         let mut all = Vec::new();
         for (id, queue) in &self.queues {
@@ -238,7 +238,7 @@ impl Outbox {
                 Category::Service
             };
             all.extend(retries.into_iter().map(|(provider, (sends, since))| {
-                let obstacle = Obstacle { provider: Some(provider.to_owned()), reason: String::new() };
+                let obstacle = AdmissionBlocker { provider: Some(provider.to_owned()), reason: String::new() };
                 WaitingSendGroup { obstacle, channel: None, category, sends, longest_wait: now.since(since) }
             }));
         }

@@ -28,7 +28,7 @@ impl ShardActor {
         ctx: &mut Context<Self>,
     ) {
         let send = waiting.send;
-        let is_attempted = self.deliveries.attempts.borrow().has(send);
+        let is_attempted = self.deliveries.attempts.borrow().contains(send);
         match context.admissions.take_plan(send).filter(|_| !is_attempted) {
             Some(plan) => self.deliveries.outbox.release_to_lane(queue, waiting.clone(), plan),
             None => self.deliveries.outbox.release(queue, waiting.clone(), is_attempted),
@@ -64,7 +64,7 @@ impl ShardActor {
         let plan = context.admissions.take_plan(send);
         let admitted = context.admissions.take_admitted(send);
         if let Some(plan) = plan.filter(|_| leads) {
-            self.deliveries.attempts.borrow_mut().give_up(send);
+            self.deliveries.attempts.borrow_mut().cancel(send);
             return self.deliveries.outbox.join_lane(waiting, plan);
         }
         match result {
@@ -84,7 +84,7 @@ impl ShardActor {
                 self.settle_attempt(end, ctx);
             }
             result => {
-                self.deliveries.attempts.borrow_mut().give_up(send);
+                self.deliveries.attempts.borrow_mut().cancel(send);
                 match result {
                     // Attempt 0 would only have read catalog items, so there is no permit to return.
                     CommandOutcome::Applied(CommandResponse::Permit(PermitResponse::Given(_)), _) => {

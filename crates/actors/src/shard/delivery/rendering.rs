@@ -6,7 +6,7 @@ use baton_model::form_link::FormLink;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::{Form, RenderRequest, Variables};
+use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
 
 /// Returns the request to render a message for a channel of type `kind`. `form_link` returns the URLs of the message's
 /// forms.
@@ -38,11 +38,11 @@ pub fn render_request(
     RenderRequest {
         version: permitted.version,
         template: permitted.template,
-        form: if kind == Some(ChannelKind::Email) { Form::Email { from: None } } else { Form::Note },
+        form: if kind == Some(ChannelKind::Email) { MessageFormat::Email { from: None } } else { MessageFormat::Note },
         to: permitted.address,
         language: permitted.language,
         unsubscribe: None,
-        variables: Variables {
+        variables: TemplateVariables {
             customer: customer_fields,
             event: permitted.event,
             context: permitted.context,

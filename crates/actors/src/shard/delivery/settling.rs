@@ -14,7 +14,7 @@ use baton_governance::AttemptOutcome;
 use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
 use baton_ports::events::RetryReason;
-use baton_shard_protocol::attempts::Attempts;
+use baton_shard_protocol::attempts::AttemptTracker;
 
 use super::outbox::WaitingSend;
 use crate::shard::ShardActor;
@@ -30,7 +30,7 @@ const REPORT_RETRY_WAIT_MAX: Duration = Duration::from_secs(10);
 const FAILED_REPORTS_MAX: u32 = 8;
 
 /// This node's unsettled attempts for one shard.
-pub(crate) type ShardAttempts = Rc<RefCell<Attempts<FinishedAttempt>>>;
+pub(crate) type ShardAttempts = Rc<RefCell<AttemptTracker<FinishedAttempt>>>;
 
 /// A finished attempt whose outcome is not applied yet.
 #[derive(Debug, Clone)]
@@ -104,7 +104,7 @@ impl ShardActor {
             .deliveries
             .attempts
             .borrow()
-            .untold()
+            .unreported()
             .map(|(send, finished)| (finished.waiting.customer.clone(), send))
             .collect();
         unreported.sort();
@@ -123,7 +123,7 @@ impl ShardActor {
     }
 
     fn report_outcome(&mut self, context: &Rc<ShardContext>, send: SendId, ctx: &mut Context<Self>) {
-        let Some(finished) = self.deliveries.attempts.borrow_mut().tell(send) else { return };
+        let Some(finished) = self.deliveries.attempts.borrow_mut().begin_report(send) else { return };
         let FinishedAttempt { attempt, outcome, provider_reply, waiting, updates_send_only, .. } = finished;
         let attempt = Some(attempt);
         let command = if updates_send_only {
@@ -141,7 +141,7 @@ impl ShardActor {
             context.admissions.forget(send);
         }
         if let CommandOutcome::Applied(answer, _) = result {
-            let finished = self.deliveries.attempts.borrow_mut().applied(send);
+            let finished = self.deliveries.attempts.borrow_mut().report_applied(send);
             match finished {
                 // This outcome was of an earlier attempt. Keep tracking the one in flight on another node.
                 _ if self.deliveries.inherited.is_attempted_elsewhere(send) => {
@@ -161,7 +161,10 @@ impl ShardActor {
             return;
         }
         let mut wait = REPORT_RETRY_WAIT;
-        self.deliveries.attempts.borrow_mut().not_taken(send, |finished| wait = finished.count_failed_report(result));
+        self.deliveries
+            .attempts
+            .borrow_mut()
+            .report_failed(send, |finished| wait = finished.count_failed_report(result));
         ctx.run_later(wait, move |actor, ctx| actor.report_if_possible(send, ctx));
     }
 }

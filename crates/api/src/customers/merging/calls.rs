@@ -5,8 +5,8 @@ use std::sync::Arc;
 use baton_customer::{CommandResponse, CustomerCommand, MergeClaim, MergeStep};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::AskError;
-use baton_ports::events::EventAnswer;
+use baton_ports::errors::QueryError;
+use baton_ports::events::EventOutcome;
 use baton_ports::record_store::Records;
 use baton_rpc::forward::PeerError;
 use baton_rpc::method;
@@ -29,7 +29,7 @@ impl CustomerService {
         let there = method!(PeerServiceClient::merge);
         let reply = self.forwarder.for_new_call().serve_on_customer_leader(id.clone(), request, here, there).await;
         let reply = reply.map_err(|status| PeerError::Remote(Box::new(status)))?;
-        Ok(MergeReply::decode(&reply.get_ref().reply).map_err(AskError::internal)?)
+        Ok(MergeReply::decode(&reply.get_ref().reply).map_err(QueryError::internal)?)
     }
 
     pub(crate) async fn answer_call(&self, request: pb::MergeCall) -> Result<pb::MergeReply, RpcError> {
@@ -39,7 +39,7 @@ impl CustomerService {
             MergeCall::Seal { claim: None, from, .. } => self.read_unsealed(id, from).await?,
             MergeCall::OptOuts => self.events.opt_outs_here(id).await?,
             MergeCall::Repair(step) => match self.customers.command(id, CustomerCommand::Merge(Box::new(step))).await {
-                Ok(_) | Err(AskError::Merged { .. }) => MergeReply::Done,
+                Ok(_) | Err(QueryError::Merged { .. }) => MergeReply::Done,
                 Err(error) => return Err(error.into()),
             },
             MergeCall::Confirm => {
@@ -63,13 +63,13 @@ impl CustomerService {
         into: CustomerId,
         claim: MergeClaim,
         from: Option<MergeCursor>,
-    ) -> Result<MergeReply, AskError> {
+    ) -> Result<MergeReply, QueryError> {
         if self.primary_of(&id).await?.as_ref() != Some(&into) {
             let visitors = Some(id.clone()).into_iter().filter(CustomerId::is_visitor).collect();
             match self.events.inherit_from_plain_ids(&*self.customers.shard_with(&id)?, visitors).await.remove(&id) {
-                Some(EventAnswer::Rejected { reason, .. }) => return Ok(MergeReply::Refused(reason.code)),
+                Some(EventOutcome::Rejected { reason, .. }) => return Ok(MergeReply::Refused(reason.code)),
                 Some(_) => {
-                    return Err(AskError::NotYet {
+                    return Err(QueryError::FailedPrecondition {
                         reason: "the visitor's earlier opt-outs cannot be read".to_owned(),
                     });
                 }
@@ -79,9 +79,9 @@ impl CustomerService {
                 CustomerCommand::Merge(Box::new(MergeStep::Seal { into: into.clone(), claim, is_forced: false }));
             match self.customers.command(id.clone(), seal).await {
                 Ok(CommandResponse::NotMerged(reason)) => return Ok(MergeReply::Refused(reason)),
-                Err(AskError::Exhausted { .. }) => {
+                Err(QueryError::Exhausted { .. }) => {
                     let reason = "the other customer has a message in flight or events waiting, or is parked";
-                    return Err(AskError::NotYet { reason: reason.to_owned() });
+                    return Err(QueryError::FailedPrecondition { reason: reason.to_owned() });
                 }
                 answer => drop(answer?),
             }
@@ -92,11 +92,11 @@ impl CustomerService {
             let seal = identity_of(records, &id)?.seal.filter(|seal| seal.into == into);
             seal.map(|seal| merges::read_piece(records, &id, seal.state.unwrap_or_default(), from)).transpose()
         };
-        served.read(read).await?.ok_or(AskError::Unknown)
+        served.read(read).await?.ok_or(QueryError::Unknown)
     }
 
     /// The piece that the customer would give if it were sealed now.
-    async fn read_unsealed(&self, id: CustomerId, from: Option<MergeCursor>) -> Result<MergeReply, AskError> {
+    async fn read_unsealed(&self, id: CustomerId, from: Option<MergeCursor>) -> Result<MergeReply, QueryError> {
         let served = self.customers.shard_with(&id)?;
         let now = self.clock.now();
         let missing = no_customer(&id);
@@ -108,7 +108,7 @@ impl CustomerService {
         served.read(read).await?.ok_or(missing)
     }
 
-    async fn primary_of(&self, id: &CustomerId) -> Result<Option<CustomerId>, AskError> {
+    async fn primary_of(&self, id: &CustomerId) -> Result<Option<CustomerId>, QueryError> {
         let served = self.customers.shard_with(id)?;
         let id = id.clone();
         Ok(served.read(move |records| merged_into(records, &id)).await?.map(|(primary, _)| primary))

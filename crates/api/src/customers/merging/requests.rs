@@ -13,7 +13,7 @@ use baton_jobs::rebuilds::copy_tombstone;
 use baton_model::event::EventWarning;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_ports::errors::{AskError, ClusterError};
+use baton_ports::errors::{ClusterError, QueryError};
 use baton_rpc::status::RpcError;
 use baton_storage::records::merges::{MergeCall, MergeReply};
 use baton_telemetry::Metrics;
@@ -63,7 +63,7 @@ impl Merger {
                 let step = MergeStep::Claim { secondary: other.clone(), cause: claim.cause.clone() };
                 match self.decide(customer, step).await {
                     // The primary was absorbed later, together with this alias.
-                    Ok(_) | Err(AskError::Merged { .. }) => self.merge(customer, claim).await,
+                    Ok(_) | Err(QueryError::Merged { .. }) => self.merge(customer, claim).await,
                     Err(error) => Err(error.into()),
                 }
             }
@@ -78,7 +78,7 @@ impl Merger {
                 };
                 self.service.call(other, &call).await.map(drop)
             }
-            CrossCustomerTask::Seal(_) => Err(AskError::internal("a shard seals its own customers").into()),
+            CrossCustomerTask::Seal(_) => Err(QueryError::internal("a shard seals its own customers").into()),
         }
     }
 
@@ -94,7 +94,7 @@ impl Merger {
                     return Ok(self.decide(primary, step).await.map(drop)?);
                 }
                 MergeReply::Done | MergeReply::OptOuts(_) => {
-                    return Err(AskError::internal("a seal gave no piece").into());
+                    return Err(QueryError::internal("a seal gave no piece").into());
                 }
             };
             if let Some(state) = &piece.state {
@@ -111,7 +111,7 @@ impl Merger {
         }
     }
 
-    async fn decide(&self, customer: &CustomerId, step: MergeStep) -> Result<CommandResponse, AskError> {
+    async fn decide(&self, customer: &CustomerId, step: MergeStep) -> Result<CommandResponse, QueryError> {
         self.service.customers.command(customer.clone(), CustomerCommand::Merge(Box::new(step))).await
     }
 

@@ -6,7 +6,7 @@ use std::ops::Range;
 use baton_model::budget::Budget;
 use baton_model::money::Money;
 use baton_model::reason::ReasonCode;
-use baton_ports::errors::AskError;
+use baton_ports::errors::QueryError;
 use baton_rpc::deadline::{CALL_TIMEOUT_MAX, CallDeadline};
 use baton_rpc::status::RpcError;
 use baton_storage::records::budgets::drawn_amount;
@@ -81,7 +81,7 @@ impl JourneyService {
         let current = budget.account(id, world.at, zone);
         let account = current.clone();
         let spent =
-            self.system.read(move |records| drawn_amount(records, &account)).await.map_err(AskError::internal)?;
+            self.system.read(move |records| drawn_amount(records, &account)).await.map_err(QueryError::internal)?;
         let available = |start| {
             let left =
                 if budget.account(id, start, zone) == current { budget.amount.minus(spent) } else { budget.amount };

@@ -15,8 +15,8 @@ use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, R
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{CustomerId, StepId, TemplateId};
-use baton_ports::channel::{RenderRequest, Rendered};
-use baton_ports::errors::AskError;
+use baton_ports::channel::{RenderRequest, RenderedMessage};
+use baton_ports::errors::QueryError;
 use baton_ports::items::ItemsError;
 use baton_ports::record_store::Records;
 use baton_storage::records::{CustomerScan, ScanDetail};
@@ -60,7 +60,7 @@ impl JourneyService {
         mut world: World,
         journey: Arc<Journey>,
         step: Option<StepId>,
-    ) -> Result<AudiencePage, AskError> {
+    ) -> Result<AudiencePage, QueryError> {
         // The author of a correction wants to know what resuming would send.
         let hold = journey.entry.broadcast().and_then(|_| world.settings.journey_pauses.remove(&journey.id));
         let is_paused = hold.is_some_and(|hold| hold.until.is_none_or(|until| world.at < until));
@@ -99,7 +99,7 @@ impl JourneyService {
                     self.list.addresses_of(&sender.channel(&it.attempt), it.forecast.customer().sections().profile)
                 })
                 .collect();
-            let listed = self.list.listed(addresses).await.map_err(|error| AskError::unavailable(shard, error))?;
+            let listed = self.list.listed(addresses).await.map_err(|error| QueryError::unavailable(shard, error))?;
             let lookups: Vec<_> = pending.iter().map(|it| self.prepare(library, &it.attempt)).collect();
             let prepared = join_all(lookups).await;
             let round = move || {
@@ -119,7 +119,7 @@ impl JourneyService {
         let documents = library.version(attempt.version).filter(|_| attempt.lacks_items)?;
         Some(match self.items.read(documents, &attempt.template, &attempt.vars).await {
             Ok(items) => AttemptOutcome::ItemsFetched(items.into()),
-            Err(ItemsError::Unfit(detail)) => AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, detail)),
+            Err(ItemsError::Permanent(detail)) => AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, detail)),
             Err(ItemsError::Unavailable(detail)) => AttemptOutcome::Refused(Reason::new(ReasonCode::Provider, detail)),
         })
     }
@@ -201,7 +201,7 @@ impl Sender {
         }
         if let Some(charge) = attempt.charge.as_ref().filter(|_| !forecast.is_at_other_message()) {
             let extra_parts = match rendered {
-                Some(Rendered::Note(note)) if channel.kind == ChannelKind::Sms && channel.is_cost_per_part => {
+                Some(RenderedMessage::Note(note)) if channel.kind == ChannelKind::Sms && channel.is_cost_per_part => {
                     baton_model::sms::parts(&note.body).saturating_sub(1)
                 }
                 _ => 0,
@@ -222,7 +222,7 @@ impl Sender {
         customer: &CustomerId,
         attempt: &DeliveryPermit,
         kind: ChannelKind,
-    ) -> Result<Option<Rendered>, Vec<String>> {
+    ) -> Result<Option<RenderedMessage>, Vec<String>> {
         let library = &self.world.library;
         let templates = self.templates.entry((attempt.version, attempt.template.clone())).or_insert_with(|| {
             TemplateSet::for_template(&attempt.template, &|id| template_source(library.version(attempt.version)?, id))
@@ -237,7 +237,7 @@ impl Sender {
             return Ok(Some(rendered));
         }
         let has_event = CustomerForecast::is_simulated(&self.journey);
-        let holes = templates.preview(&request).unwrap_or_default().holes.into_iter();
+        let holes = templates.preview(&request).unwrap_or_default().problems.into_iter();
         let certain = holes.filter(|hole| has_event || is_known_before_entry(&self.journey, &hole.variable));
         let names: Vec<_> =
             certain.map(|hole| if hole.variable.is_empty() { hole.part } else { hole.variable }).collect();

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, ReplicaId, Seq};
 use baton_ports::record_store::{KeyRange, RecordStore, Records};
-use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, RowWrite};
 use baton_storage::engine::StorageEngine;
 use baton_storage::log::RaftLog;
 use baton_storage::log::config::RaftLogConfig;
@@ -146,14 +146,14 @@ impl LeaderWriter {
     }
 
     /// Builds the next batch of the epoch, which writes one row.
-    pub(super) fn next_batch(&mut self, key: &str, value: &str) -> Entry {
+    pub(super) fn next_batch(&mut self, key: &str, value: &str) -> GroupEntry {
         self.seq += 1;
         batch(self.epoch, self.seq, &[(key, Some(value))])
     }
 
     pub(super) async fn put(&mut self, key: &str, value: &str) {
         let entry = self.next_batch(key, value);
-        assert_eq!(self.group.propose(&entry).await, Ok(Applied::Taken));
+        assert_eq!(self.group.propose(&entry).await, Ok(ApplyOutcome::Accepted));
     }
 }
 
@@ -178,11 +178,11 @@ pub(super) fn activation() -> Activate {
     Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) }
 }
 
-pub(super) fn batch(epoch: Epoch, seq: u64, rows: &[(&str, Option<&str>)]) -> Entry {
+pub(super) fn batch(epoch: Epoch, seq: u64, rows: &[(&str, Option<&str>)]) -> GroupEntry {
     let copied = |text: &str| Bytes::copy_from_slice(text.as_bytes());
     let writes = rows.iter().map(|(key, value)| RowWrite { key: copied(key), value: value.map(copied) }).collect();
     let definitions_version = DefinitionsVersion(0);
-    Entry::Batch(Batch { epoch, seq: Seq(seq), definitions_version, at: Timestamp::UNIX_EPOCH, writes })
+    GroupEntry::Batch(RowBatch { epoch, seq: Seq(seq), definitions_version, at: Timestamp::UNIX_EPOCH, writes })
 }
 
 /// Returns the group's rows as space-separated `key=value` pairs, without the rows reserved for consensus.

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use baton_model::ids::Seq;
-use baton_ports::replica::{self, Replica, read_rows};
-use baton_shard_protocol::entry::{Applied, Entry, RowWrite};
+use baton_ports::replica::{self, ReplicaPort, read_rows};
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowWrite};
 use baton_storage::engine::StorageEngine;
 use bytes::Bytes;
 use futures::StreamExt;
@@ -41,7 +41,11 @@ async fn pipelined_proposals_keep_their_order() {
         proposals.push(writer.group.submit(&entry).unwrap());
     }
     for proposal in proposals {
-        assert_eq!(proposal.await, Ok(Applied::Taken), "the gate takes dense seqs only, so each came in its turn");
+        assert_eq!(
+            proposal.await,
+            Ok(ApplyOutcome::Accepted),
+            "the gate takes dense seqs only, so each came in its turn"
+        );
     }
     assert_eq!(rows(&writer.group).await, "last=499");
     node.shutdown().await;
@@ -56,10 +60,13 @@ async fn a_batch_of_an_older_epoch_is_refused() {
     let late = writer.next_batch("a", "late");
     let epoch = writer.group.activate(&activation()).await.unwrap();
     assert!(epoch > writer.epoch, "an epoch is named once");
-    assert_eq!(writer.group.propose(&late).await, Ok(Applied::Refused));
-    assert_eq!(writer.group.propose(&batch(epoch, 2, &[("a", Some("gap"))])).await, Ok(Applied::Refused));
+    assert_eq!(writer.group.propose(&late).await, Ok(ApplyOutcome::Refused));
+    assert_eq!(writer.group.propose(&batch(epoch, 2, &[("a", Some("gap"))])).await, Ok(ApplyOutcome::Refused));
     assert_eq!(rows(&writer.group).await, "a=old");
-    assert_eq!(writer.group.propose(&batch(epoch, 1, &[("a", None), ("b", Some("new"))])).await, Ok(Applied::Taken));
+    assert_eq!(
+        writer.group.propose(&batch(epoch, 1, &[("a", None), ("b", Some("new"))])).await,
+        Ok(ApplyOutcome::Accepted)
+    );
     assert_eq!(rows(&writer.group).await, "b=new");
     node.shutdown().await;
 }
@@ -71,9 +78,9 @@ async fn a_reserved_key_is_rejected_before_it_is_appended() {
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
     let before = writer.group.status().last_log_index;
     for key in [&b""[..], b"\0", b"\0\x01"] {
-        let Entry::Batch(mut batch) = writer.next_batch("a", "1") else { panic!("next makes a batch") };
+        let GroupEntry::Batch(mut batch) = writer.next_batch("a", "1") else { panic!("next makes a batch") };
         batch.writes.push(RowWrite { key: Bytes::copy_from_slice(key), value: None });
-        let refused = writer.group.propose(&Entry::Batch(batch)).await.unwrap_err();
+        let refused = writer.group.propose(&GroupEntry::Batch(batch)).await.unwrap_err();
         assert_eq!(refused, GroupProposeError::ReservedKey { key: Bytes::copy_from_slice(key) });
         assert!(refused.is_certainly_not_applied());
     }
@@ -130,22 +137,22 @@ async fn the_port_keeps_the_order_of_calls() {
     let disks = TestDisks::new(StorageEngine::Fjall);
     let node = disks.start();
     let mut writer = LeaderWriter::new(node.start_group(1).await).await;
-    let port: Arc<dyn Replica> = Arc::new(writer.group.clone());
+    let port: Arc<dyn ReplicaPort> = Arc::new(writer.group.clone());
     let mut proposals: Vec<_> =
         (0..50).map(|number| port.propose(writer.next_batch("last", &number.to_string()))).collect();
     proposals.reverse();
     for proposal in proposals {
-        assert_eq!(proposal.await, Ok(Applied::Taken));
+        assert_eq!(proposal.await, Ok(ApplyOutcome::Accepted));
     }
     port.confirm_leadership().await.unwrap();
     let found = read_rows(port.clone(), |records| records.get(b"last").unwrap()).await.unwrap();
     assert_eq!(found.as_deref(), Some(&b"49"[..]));
     assert_eq!((port.gate().epoch, port.gate().seq), (writer.epoch, Seq(50)));
     let mut leadership = port.leadership();
-    assert!(matches!(leadership.next().await, Some(replica::Leadership::Leading { .. })));
+    assert!(matches!(leadership.next().await, Some(replica::ReplicaLeadership::Leading { .. })));
     node.shutdown().await;
     let last = leadership.collect::<Vec<_>>().await.pop();
-    assert_eq!(last, Some(replica::Leadership::Following { leader: None }), "and then it ends");
+    assert_eq!(last, Some(replica::ReplicaLeadership::Following { leader: None }), "and then it ends");
     let refused = port.propose(writer.next_batch("late", "x")).await;
     assert!(matches!(refused, Err(replica::ProposeError::Stopped { .. })));
 }

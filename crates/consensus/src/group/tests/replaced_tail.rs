@@ -8,7 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use baton_model::ids::Epoch;
-use baton_shard_protocol::entry::Entry;
+use baton_shard_protocol::entry::GroupEntry;
 use baton_storage::entry::encode;
 use baton_storage::log::RaftLog;
 use baton_storage::log::power_loss::PowerLossDisk;
@@ -63,7 +63,7 @@ async fn replace_tail(
 ) -> io::Result<()> {
     let mut store = LogStore::new(log, 1);
     let last = store.get_log_state().await?.last_log_id.unwrap();
-    let entry = |leader, index, entry: &Entry| -> RaftLogEntry {
+    let entry = |leader, index, entry: &GroupEntry| -> RaftLogEntry {
         RaftLogEntry { log_id: LogId::new(leader, index), payload: EntryPayload::Normal(RaftPayload(encode(entry))) }
     };
     let lost = batch(initial.epoch, initial.seq + 1, &[("lost", Some("1"))]);
@@ -76,7 +76,7 @@ async fn replace_tail(
     let leader = alias::LeaderIdOf::<TypeConfig>::new(NEXT_LEADER.0, NEXT_LEADER.1).to_committed();
     let won = batch(Epoch(last.index + 1), 1, &[("won", Some("1"))]);
     let entries =
-        vec![entry(leader, last.index + 1, &Entry::Activate(activation())), entry(leader, last.index + 2, &won)];
+        vec![entry(leader, last.index + 1, &GroupEntry::Activate(activation())), entry(leader, last.index + 2, &won)];
     append(&mut store, entries.clone()).await?;
     *done = 4;
     if let Some(replica) = replica {

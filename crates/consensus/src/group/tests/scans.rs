@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use baton_ports::record_store::{KeyRange, RecordError, Records};
-use baton_shard_protocol::entry::Applied;
+use baton_shard_protocol::entry::ApplyOutcome;
 use baton_storage::engine::StorageEngine;
 use baton_storage::log::RaftLog;
 use baton_storage::log::power_loss::PowerLossDisk;
@@ -142,7 +142,7 @@ async fn a_scan_at_an_index_sees_the_same_rows_on_every_replica() {
         futures::future::join_all(submitted).await
     };
     let (seen, written) = tokio::join!(futures::future::join_all(groups.iter().map(scan_at_index)), write);
-    assert!(written.iter().all(|written| *written == Ok(Applied::Taken)), "{written:?}");
+    assert!(written.iter().all(|written| *written == Ok(ApplyOutcome::Accepted)), "{written:?}");
     assert_eq!(seen, vec![Some("k=20".to_owned()); 3]);
     assert_eq!(scan_at_index(&groups[0]).await, None, "the rows have gone on");
 }

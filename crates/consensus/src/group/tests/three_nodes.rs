@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use baton_model::ids::NodeId;
-use baton_ports::replica::Replica;
-use baton_shard_protocol::entry::Applied;
+use baton_ports::replica::ReplicaPort;
+use baton_shard_protocol::entry::ApplyOutcome;
 use tokio::time::Instant;
 
 use super::network::{TestNetwork, TestPeer, bootstrap_on, member, wait_for_leader};
@@ -102,7 +102,7 @@ async fn an_isolated_leader_is_replaced_without_losing_acknowledged_writes() {
     net.heal();
     wait_for_rows(&groups, "a=1 b=2").await;
     let outcome = tokio::time::timeout(WAIT, stranded).await.unwrap();
-    assert!(!matches!(outcome, Ok(Applied::Taken)), "a batch of the old epoch was taken: {outcome:?}");
+    assert!(!matches!(outcome, Ok(ApplyOutcome::Accepted)), "a batch of the old epoch was taken: {outcome:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -146,7 +146,7 @@ async fn a_leader_keeps_its_lease_however_slow_the_disks_of_its_voters_are() {
         voter.log.resume_syncs();
     }
     assert!(read.is_ok(), "{read:?}");
-    assert_eq!(written.await, Ok(Applied::Taken));
+    assert_eq!(written.await, Ok(ApplyOutcome::Accepted));
 }
 
 #[tokio::test(flavor = "multi_thread")]

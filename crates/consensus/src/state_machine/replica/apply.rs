@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use baton_shard_protocol::entry::{Applied, Entry, RowWrite};
+use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowWrite};
 use baton_storage::entry::decode;
 use openraft::EntryPayload;
 
@@ -16,7 +16,7 @@ use crate::type_config::RaftLogEntry;
 impl StoredReplica {
     /// Applies the entries that follow the last applied one, and returns the outcome of each. Flushes first if the
     /// buffer has no room for them.
-    pub fn apply(&self, entries: &[RaftLogEntry]) -> Result<Vec<Applied>, StateMachineError> {
+    pub fn apply(&self, entries: &[RaftLogEntry]) -> Result<Vec<ApplyOutcome>, StateMachineError> {
         let _write_lock = self.write_lock();
         let mut buffer = self.buffer();
         if !buffer.has_room(payload_bytes(entries)) {
@@ -27,7 +27,7 @@ impl StoredReplica {
 
     /// Applies entries without blocking, so that an async worker can call it. Returns `None` if the buffer is locked or
     /// full. The caller must then use [`Self::apply`].
-    pub fn try_apply(&self, entries: &[RaftLogEntry]) -> Option<Result<Vec<Applied>, StateMachineError>> {
+    pub fn try_apply(&self, entries: &[RaftLogEntry]) -> Option<Result<Vec<ApplyOutcome>, StateMachineError>> {
         let _write_lock = self.write_lock.try_lock().ok()?;
         let mut buffer = self.buffer.try_lock().ok()?;
         buffer.has_room(payload_bytes(entries)).then(|| self.apply_into(&mut buffer, entries))
@@ -38,7 +38,7 @@ impl StoredReplica {
         &self,
         buffer: &mut WriteBuffer,
         entries: &[RaftLogEntry],
-    ) -> Result<Vec<Applied>, StateMachineError> {
+    ) -> Result<Vec<ApplyOutcome>, StateMachineError> {
         let Some(count) = self.view_request.entries_through_index(entries) else {
             return self.apply_all_into(buffer, entries);
         };
@@ -55,13 +55,13 @@ impl StoredReplica {
         &self,
         buffer: &mut WriteBuffer,
         entries: &[RaftLogEntry],
-    ) -> Result<Vec<Applied>, StateMachineError> {
+    ) -> Result<Vec<ApplyOutcome>, StateMachineError> {
         let mut state = self.applied_state();
         let mut accepted = Vec::new();
         let outcomes = entries
             .iter()
             .map(|entry| apply_entry(&mut state, entry, &mut accepted))
-            .collect::<Result<Vec<Applied>, StateMachineError>>()
+            .collect::<Result<Vec<ApplyOutcome>, StateMachineError>>()
             .inspect_err(|_| self.is_stuck.store(true, Ordering::Relaxed))?;
         let bytes = payload_bytes(entries);
         let index = index_of(state.position);
@@ -82,22 +82,22 @@ pub(crate) fn apply_entry(
     state: &mut AppliedState,
     entry: &RaftLogEntry,
     accepted: &mut Vec<RowWrite>,
-) -> Result<Applied, StateMachineError> {
+) -> Result<ApplyOutcome, StateMachineError> {
     let index = entry.log_id.index;
     let expected = state.position.map_or(0, |position| position.index + 1);
     assert_eq!(index, expected, "entries are applied without a gap");
     state.position = Some(entry.log_id);
     let payload = match &entry.payload {
-        EntryPayload::Blank => return Ok(Applied::Internal),
+        EntryPayload::Blank => return Ok(ApplyOutcome::Internal),
         EntryPayload::Membership(membership) => {
             state.membership = StoredMembership::new(Some(entry.log_id), membership.clone());
-            return Ok(Applied::Internal);
+            return Ok(ApplyOutcome::Internal);
         }
         EntryPayload::Normal(payload) => payload,
     };
     let entry = decode(&payload.0).map_err(|source| StateMachineError::Entry { index, source })?;
     let applied = state.gate.apply(index, &entry);
-    if let (Applied::Taken, Entry::Batch(batch)) = (applied, entry) {
+    if let (ApplyOutcome::Accepted, GroupEntry::Batch(batch)) = (applied, entry) {
         if batch.writes.iter().any(|row| !is_group_key(&row.key)) {
             return Err(StateMachineError::ReservedKey { index });
         }

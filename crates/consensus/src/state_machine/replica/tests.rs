@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq};
 use baton_ports::record_store::{KeyRange, RecordStore};
-use baton_shard_protocol::entry::{Activate, Applied, Batch, Entry, RowWrite};
+use baton_shard_protocol::entry::{Activate, ApplyOutcome, GroupEntry, RowBatch, RowWrite};
 use baton_storage::engine::StorageEngine;
 use baton_storage::entry::encode;
 use bytes::Bytes;
@@ -42,13 +42,13 @@ fn blank(index: u64) -> RaftLogEntry {
 }
 
 fn activate(index: u64) -> RaftLogEntry {
-    let activate = Entry::Activate(Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) });
+    let activate = GroupEntry::Activate(Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) });
     entry(index, EntryPayload::Normal(RaftPayload(encode(&activate))))
 }
 
 /// Returns the log entry at `index` with batch `seq` of `epoch`, which writes one row.
 fn put(index: u64, epoch: u64, seq: u64, key: &'static [u8], value: &'static [u8]) -> RaftLogEntry {
-    let batch = Entry::Batch(Batch {
+    let batch = GroupEntry::Batch(RowBatch {
         epoch: Epoch(epoch),
         seq: Seq(seq),
         definitions_version: DefinitionsVersion(0),
@@ -78,14 +78,20 @@ fn entries_applied_together_are_one_batch() {
     let replica = open(&store);
     let entries = [blank(0), activate(1), put(2, 1, 1, b"a", b"1"), put(3, 1, 2, b"a", b"2"), put(4, 9, 3, b"b", b"x")];
     let outcomes = replica.apply(&entries).unwrap();
-    let expected = [Applied::Internal, Applied::Activated(Epoch(1)), Applied::Taken, Applied::Taken, Applied::Refused];
+    let expected = [
+        ApplyOutcome::Internal,
+        ApplyOutcome::Activated(Epoch(1)),
+        ApplyOutcome::Accepted,
+        ApplyOutcome::Accepted,
+        ApplyOutcome::Refused,
+    ];
     assert_eq!(outcomes, expected);
     assert_eq!(rows(&replica), "a=2");
     replica.flush().unwrap();
     drop(replica);
     let replica = open(&store);
     assert_eq!(applied(&replica), Some(4), "a refused entry is applied, too");
-    assert_eq!(replica.apply(&[put(5, 1, 3, b"b", b"1")]).unwrap(), [Applied::Taken], "the gate is a row");
+    assert_eq!(replica.apply(&[put(5, 1, 3, b"b", b"1")]).unwrap(), [ApplyOutcome::Accepted], "the gate is a row");
 }
 
 /// Counts the rows in the record store, which excludes buffered rows.
@@ -113,10 +119,10 @@ fn applied_rows_can_be_read_at_once_and_are_flushed_when_the_buffer_is_full() {
 
     let large = [put(3, 1, 2, b"b", vec![b'x'; 1 << 20].leak())];
     assert!(replica.try_apply(&large).is_none(), "an async worker has other things to do");
-    assert_eq!((replica.apply(&large).unwrap(), flushed_count(&records)), (vec![Applied::Taken], 1));
+    assert_eq!((replica.apply(&large).unwrap(), flushed_count(&records)), (vec![ApplyOutcome::Accepted], 1));
     let next = [put(4, 1, 3, b"c", b"1")];
     assert!(replica.try_apply(&next).is_none(), "an async worker does not wait for the disk");
-    assert_eq!((replica.apply(&next).unwrap(), flushed_count(&records)), (vec![Applied::Taken], 2));
+    assert_eq!((replica.apply(&next).unwrap(), flushed_count(&records)), (vec![ApplyOutcome::Accepted], 2));
     replica.flush().unwrap();
     assert_eq!(flushed_count(&records), 3);
 }
@@ -146,7 +152,7 @@ fn an_entry_that_cannot_be_applied_leaves_nothing_of_its_batch() {
         let error = replica.apply(&[put(2, 1, 1, b"a", b"1"), bad]).unwrap_err();
         assert_eq!(error.to_string(), expected);
         assert_eq!((rows(&replica).as_str(), applied(&replica)), ("", Some(1)));
-        assert_eq!(replica.apply(&[put(2, 1, 1, b"a", b"1")]).unwrap(), [Applied::Taken]);
+        assert_eq!(replica.apply(&[put(2, 1, 1, b"a", b"1")]).unwrap(), [ApplyOutcome::Accepted]);
     }
     let unknown = EntryPayload::Normal(RaftPayload(Bytes::from_static(&[99])));
     check(entry(3, unknown), "the log entry at index 3 cannot be applied");
@@ -182,7 +188,7 @@ fn a_snapshot_replaces_all_rows_and_is_durable() {
     drop(replica);
     let replica = open(&records);
     assert_eq!((rows(&replica).as_str(), applied(&replica)), ("new=1", Some(3)));
-    assert_eq!(replica.apply(&[put(4, 1, 2, b"a", b"1")]).unwrap(), [Applied::Taken], "the gate came with it");
+    assert_eq!(replica.apply(&[put(4, 1, 2, b"a", b"1")]).unwrap(), [ApplyOutcome::Accepted], "the gate came with it");
 }
 
 /// Records the key of each applied row, and `all` for an installed snapshot.

@@ -12,7 +12,7 @@ fn sample_state() -> AppliedState {
     let member = MemberLocation { node: NodeId(7), address: "a:1".to_owned(), zone: "z".to_owned() };
     let membership = Membership::new(vec![BTreeSet::from([9])], BTreeMap::from([(9, member)])).unwrap();
     AppliedState {
-        gate: Gate {
+        gate: EpochGate {
             epoch: Epoch(300),
             seq: Seq(2),
             definitions_version: DefinitionsVersion(1),
@@ -47,7 +47,7 @@ fn golden_bytes_of_version_1() {
 fn the_applied_state_is_read_back() {
     let (_directory, keyspace) = keyspace();
     assert_eq!(AppliedState::read(&*keyspace).unwrap(), AppliedState::default());
-    let later = AppliedState { gate: Gate::default(), ..sample_state() };
+    let later = AppliedState { gate: EpochGate::default(), ..sample_state() };
     for (before, after) in [(AppliedState::default(), sample_state()), (sample_state(), later)] {
         keyspace.write(&after.rows_since(&before).collect::<Vec<_>>()).unwrap();
         assert_eq!(AppliedState::read(&*keyspace).unwrap(), after);

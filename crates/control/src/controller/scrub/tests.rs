@@ -4,7 +4,7 @@
 //! The deadline of an erasure is 168 hours.
 
 use baton_model::ids::ReplicaId;
-use baton_placement::operation::{Operation, OperationId, Seat, State};
+use baton_placement::operation::{MoveOperation, MoveState, OperationId, ReplicaLocation};
 use baton_storage::records::ShardRecord;
 use baton_storage::records::scrubs::ScrubId;
 
@@ -114,13 +114,13 @@ fn a_node_that_receives_a_replica_rewrites_its_files_again() {
     let mut cluster = Fixture::rewriting();
     cluster.rewrite(2, 0);
     cluster.advance(85);
-    let operation = Operation {
+    let operation = MoveOperation {
         id: OperationId(1),
         shard: SHARD,
         from: None,
-        to: Seat { replica: ReplicaId(9), node: NodeId(2) },
+        to: ReplicaLocation { replica: ReplicaId(9), node: NodeId(2) },
         leads: false,
-        state: State::Done,
+        state: MoveState::Done,
         cancelled: false,
         target_lost: false,
         by: String::new(),

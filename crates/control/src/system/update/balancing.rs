@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use baton_model::ids::NodeId;
-use baton_placement::balancer::{Balancer, Pause};
-use baton_placement::operation::Operation;
+use baton_placement::balancer::{BalancerPause, BalancerSettings};
+use baton_placement::operation::MoveOperation;
 use baton_placement::plan::plan;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::balancer_write;
@@ -14,26 +14,26 @@ use super::{TopologyUpdate, refused};
 
 impl TopologyUpdate {
     /// Starts the moves that restore full replication and an even load, assuming that the `lost` nodes never return.
-    pub(crate) fn balance(&mut self, lost: &BTreeSet<NodeId>, by: &str) -> Result<Vec<Operation>, ClusterError> {
+    pub(crate) fn balance(&mut self, lost: &BTreeSet<NodeId>, by: &str) -> Result<Vec<MoveOperation>, ClusterError> {
         // The balancer may have been paused since it decided to act.
         if self.topology.balancer.paused_at(self.at).is_some() {
             return Err(refused("the balancer is paused".to_owned()));
         }
         // A move to a lost node would never finish, and would block the later moves of its shard.
-        let targets_lost_node = |operation: &Operation| lost.contains(&operation.to.node);
+        let targets_lost_node = |operation: &MoveOperation| lost.contains(&operation.to.node);
         for operation in self.cancel_where_possible(targets_lost_node)? {
-            self.put_operation(Operation { target_lost: true, ..operation });
+            self.put_operation(MoveOperation { target_lost: true, ..operation });
         }
         let plan = plan(&self.layout().without(lost));
         self.start_plan(&plan, by)
     }
 
     /// Pauses, resumes or throttles the balancer, and returns its new settings. Omitted values stay unchanged.
-    pub fn set_balancer(&mut self, by: String, request: BalancerRequest) -> Balancer {
+    pub fn set_balancer(&mut self, by: String, request: BalancerRequest) -> BalancerSettings {
         let balancer = &mut self.topology.balancer;
         match request {
             BalancerRequest::Pause { reason, duration } => {
-                balancer.paused = Some(Pause { by, reason, until: self.at + duration });
+                balancer.paused = Some(BalancerPause { by, reason, until: self.at + duration });
             }
             BalancerRequest::Resume => balancer.paused = None,
             BalancerRequest::Throttle { patience_ms, moves_at_once, moves_per_node, snapshot_mib_per_second } => {

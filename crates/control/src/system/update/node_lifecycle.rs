@@ -9,8 +9,8 @@ use std::collections::BTreeSet;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::plural::counted;
 use baton_placement::observed::{QuorumAtRisk, RaftGroup, is_majority};
-use baton_placement::operation::{Operation, State};
-use baton_placement::plan::{REPLICAS, leaders_instead, plan};
+use baton_placement::operation::{MoveOperation, MoveState};
+use baton_placement::plan::{REPLICAS, plan, replacement_leaders};
 use baton_ports::errors::ClusterError;
 use baton_rpc::peer::clock::AdvertisedConfig;
 use baton_storage::records::{
@@ -104,7 +104,7 @@ impl TopologyUpdate {
         // Consider all shards: one whose preferred leader is unreachable would soon pass to this node, which leads the
         // fewest.
         let all = layout.shards.keys().copied().collect();
-        for (shard, successor) in leaders_instead(&layout, node, &all) {
+        for (shard, successor) in replacement_leaders(&layout, node, &all) {
             let is_affected = led.contains(&shard) || layout.shards[&shard].first() == Some(&node);
             if let Some(leader) = successor {
                 self.prefer_leader(shard, leader)?;
@@ -119,7 +119,7 @@ impl TopologyUpdate {
     }
 
     /// Starts moving all replicas off a node. Refuses if they do not fit elsewhere, or would span fewer failure zones.
-    pub fn decommission(&mut self, node: NodeId, by: &str, reason: &str) -> Result<Vec<Operation>, ClusterError> {
+    pub fn decommission(&mut self, node: NodeId, by: &str, reason: &str) -> Result<Vec<MoveOperation>, ClusterError> {
         if self.topology.was_removed(node) {
             return Ok(Vec::new());
         }
@@ -175,9 +175,10 @@ impl TopologyUpdate {
         }
         let here = |shard: &&ShardId| self.topology.replica_on(**shard, node).is_some();
         let replicas = self.topology.shards.keys().filter(here).count();
-        let leaves = |operation: &&Operation| operation.from.is_some_and(|from| from.node == node);
-        let touches =
-            |operation: &&Operation| operation.state.holds_group() && (operation.to.node == node || leaves(operation));
+        let leaves = |operation: &&MoveOperation| operation.from.is_some_and(|from| from.node == node);
+        let touches = |operation: &&MoveOperation| {
+            operation.state.may_change_membership() && (operation.to.node == node || leaves(operation))
+        };
         let operations = self.topology.operations.values().filter(touches).count();
         if replicas + operations > 0 {
             return Err(refused(format!(
@@ -186,8 +187,9 @@ impl TopologyUpdate {
                 counted(operations, "operation")
             )));
         }
-        let deleting = self.topology.operations.values().filter(leaves).filter(|left| left.state == State::Deleting);
-        let deleting: Vec<Operation> = deleting.cloned().collect();
+        let deleting =
+            self.topology.operations.values().filter(leaves).filter(|left| left.state == MoveState::Deleting);
+        let deleting: Vec<MoveOperation> = deleting.cloned().collect();
         if !deleting.is_empty() && !self.observed.unreachable.contains(&node) {
             return Err(refused(format!(
                 "node {node} is still deleting the data of {}: wait for it to finish",
@@ -206,7 +208,7 @@ impl TopologyUpdate {
         }
         // An unreachable node cannot confirm that it has deleted its old replicas, so stop waiting for that.
         for operation in deleting {
-            self.set_operation_state(&operation, State::Done);
+            self.set_operation_state(&operation, MoveState::Done);
         }
         self.set_duty(node, None, "", "")?;
         self.topology.nodes.remove(&node);
@@ -229,11 +231,11 @@ impl TopologyUpdate {
     /// Cancels the matching operations that can still be cancelled, and returns them.
     pub(super) fn cancel_where_possible(
         &mut self,
-        which: impl Fn(&Operation) -> bool,
-    ) -> Result<Vec<Operation>, ClusterError> {
+        which: impl Fn(&MoveOperation) -> bool,
+    ) -> Result<Vec<MoveOperation>, ClusterError> {
         let mut cancelled = Vec::new();
         let should_cancel =
-            |operation: &Operation| !operation.cancelled && operation.state.may_be_cancelled() && which(operation);
+            |operation: &MoveOperation| !operation.cancelled && operation.state.may_be_cancelled() && which(operation);
         while let Some(id) = self.topology.operations.values().find(|one| should_cancel(one)).map(|one| one.id) {
             cancelled.push(self.cancel(id)?);
         }

@@ -8,7 +8,7 @@ use baton_model::format::DataFormat;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::time::saturating_add;
 use baton_placement::observed::RaftGroup;
-use baton_placement::operation::{Operation, Seat, State};
+use baton_placement::operation::{MoveOperation, MoveState, ReplicaLocation};
 use baton_placement::plan::plan;
 use baton_ports::errors::ClusterError;
 use baton_storage::records::rebuilds::{RebuildRecord, rebuild_write};
@@ -22,7 +22,7 @@ use crate::system::replicas::replica_location;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RebuildPlan {
     /// The replica whose data is kept.
-    pub survivor: Seat,
+    pub survivor: ReplicaLocation,
     /// The nodes whose replicas are given up.
     pub lost: Vec<NodeId>,
     /// The time of the survivor's last write. Later ones may be lost.
@@ -57,8 +57,9 @@ impl TopologyUpdate {
             .iter()
             .map(replica_location)
             .partition(|seat| self.observed.unreachable.contains(&seat.node));
-        let with_data =
-            |seat: Seat| Some((seat, self.observed.replica(seat.node, RaftGroup::Shard(shard))?.applied_at?));
+        let with_data = |seat: ReplicaLocation| {
+            Some((seat, self.observed.replica(seat.node, RaftGroup::Shard(shard))?.applied_at?))
+        };
         let (survivor, applied_at) = reachable.into_iter().find_map(with_data).ok_or_else(|| {
             refused(format!(
                 "no replica of shard {shard} is reachable: bring one of its nodes back, or restore a backup"
@@ -94,9 +95,9 @@ impl TopologyUpdate {
                 "the confirmation does not match: run `baton cluster rebuild {shard}` to get it"
             )));
         }
-        let is_open = |operation: &&Operation| operation.shard == shard && operation.state.holds_group();
+        let is_open = |operation: &&MoveOperation| operation.shard == shard && operation.state.may_change_membership();
         for operation in self.topology.operations.values().filter(is_open).cloned().collect::<Vec<_>>() {
-            self.set_operation_state(&operation, State::Failed);
+            self.set_operation_state(&operation, MoveState::Failed);
         }
         self.abandon_split(shard, |_| true);
         let replica = self.new_replica_id()?;

@@ -81,7 +81,7 @@ impl TopologyUpdate {
         }
         self.cancel_where_possible(|operation| operation.to.node == old)?;
         let layout = self.layout();
-        if layout.replicas().get(&old).is_some_and(|replicas| *replicas > 0) {
+        if layout.replica_counts().get(&old).is_some_and(|replicas| *replicas > 0) {
             let plan = plan(&layout);
             if plan.moves.iter().any(|change| change.from == Some(old)) {
                 self.start_plan(&plan, AUDIT_ACTOR)?;

@@ -6,7 +6,7 @@ use std::cmp::Reverse;
 use baton_model::format::DataFormat;
 use baton_model::ids::{ShardId, Slot};
 use baton_model::slots::SlotTable;
-use baton_placement::observed::{ObservedState, TargetError};
+use baton_placement::observed::{MoveTargetError, ObservedState};
 use baton_placement::operation::OperationId;
 use baton_placement::split::SplitState;
 use baton_ports::errors::ClusterError;
@@ -39,7 +39,8 @@ impl Topology {
         {
             return Err("other splits are running".to_owned());
         }
-        if self.operations.values().any(|operation| operation.shard == shard && operation.state.holds_group()) {
+        if self.operations.values().any(|operation| operation.shard == shard && operation.state.may_change_membership())
+        {
             return Err(format!("a replica of shard {shard} is moving"));
         }
         if self.catch_up().is_some() || self.unreleased_rebuild(shard).is_some() {
@@ -67,7 +68,8 @@ impl TopologyUpdate {
                     .to_owned(),
             ));
         }
-        let mut open: Vec<_> = self.topology.splits.values().filter(|split| !split.state.is_over()).cloned().collect();
+        let mut open: Vec<_> =
+            self.topology.splits.values().filter(|split| !split.state.is_finished()).cloned().collect();
         let mut table = self.topology.slots.clone();
         for split in &open {
             table.split(split.shard, split.child_ids());
@@ -175,7 +177,9 @@ impl TopologyUpdate {
         match split.state {
             SplitState::Cancelled => Ok(Some(split)),
             state if state.may_be_cancelled() => Ok(Some(self.end_split(split, SplitState::Cancelled))),
-            state if state.is_over() => Err(refused(format!("operation {id} has already ended: {}", state.as_str()))),
+            state if state.is_finished() => {
+                Err(refused(format!("operation {id} has already ended: {}", state.as_str())))
+            }
             _ => Err(refused(format!(
                 "cannot cancel operation {id}: shard {} is copied, and may already be sealed",
                 split.shard
@@ -206,7 +210,7 @@ impl TopologyUpdate {
             .topology
             .splits
             .values()
-            .filter(|next| !next.state.is_over() && split.child_ids().contains(&next.shard));
+            .filter(|next| !next.state.is_finished() && split.child_ids().contains(&next.shard));
         for next in dependent.cloned().collect::<Vec<_>>() {
             self.end_split(next, state);
         }
@@ -222,7 +226,7 @@ impl TopologyUpdate {
             .splits
             .values()
             .rev()
-            .filter(|known| known.state.is_over())
+            .filter(|known| known.state.is_finished())
             .nth(ENDED_OPERATIONS_MAX)
             .map(|old| old.id);
         if let Some(oldest) = oldest.and_then(|id| self.topology.splits.remove(&id)) {
@@ -234,9 +238,9 @@ impl TopologyUpdate {
 
 /// Checks that the parent's nodes, on which the children are created, are reachable and have room for a copy.
 fn check_nodes(ShardRecord { shard, replicas }: &ShardRecord, observed: &ObservedState) -> Result<(), String> {
-    replicas.iter().try_for_each(|placed| observed.may_take(placed.node, *shard)).map_err(|error| match error {
-        TargetError::Unreachable(node) => format!("node {node} has a replica of shard {shard}, and is down: bring it back first"),
-        TargetError::NoSpace(node, bytes) => format!(
+    replicas.iter().try_for_each(|placed| observed.may_receive(placed.node, *shard)).map_err(|error| match error {
+        MoveTargetError::Unreachable(node) => format!("node {node} has a replica of shard {shard}, and is down: bring it back first"),
+        MoveTargetError::NoSpace(node, bytes) => format!(
             "node {node} has too little disk space for a copy of shard {shard}: it needs {} MiB more than `storage.free_min_mib`",
             (bytes >> 20) + 1
         ),

@@ -5,7 +5,7 @@
 
 use baton_model::audit::AuditChange;
 use baton_model::ids::ClusterId;
-use baton_placement::balancer::Balancer;
+use baton_placement::balancer::BalancerSettings;
 use baton_placement::observed::RaftGroup;
 use baton_rpc::audit_actor::AuditActor;
 use baton_rpc::peer::clock::AdvertisedConfig;
@@ -98,9 +98,9 @@ fn preferred_leadership_moves_with_the_replica() {
     assert_eq!(topology.layout().shards[&SHARD], [4, 2, 3].map(NodeId), "plans count on it");
     assert!(topology.has_initial_replicas(SHARD), "who has not begun yet founds the group with the others");
 
-    assert!(update.set_operation_state(&begun, State::Transferring));
+    assert!(update.set_operation_state(&begun, MoveState::Transferring));
     assert_eq!(replica_nodes(&update), [2, 3, 1], "leadership does not return to node 1");
-    assert!(!update.set_operation_state(&begun, State::Joint), "whoever has not heard of it changes nothing");
+    assert!(!update.set_operation_state(&begun, MoveState::Joint), "whoever has not heard of it changes nothing");
     let known = update.topology.operations[&begun.id].clone();
     assert!(update.commit_move(&known));
     assert_eq!(replica_nodes(&update)[0], 4, "it leads as node 1 did");
@@ -116,10 +116,10 @@ fn preferred_leadership_moves_with_the_replica() {
 fn a_cancelled_operation_leaves_everything_as_it_was() {
     let mut update = cluster();
     let begun = update.begin_move(&move_request(1, 4)).unwrap();
-    assert!(update.set_operation_state(&begun, State::Transferring));
+    assert!(update.set_operation_state(&begun, MoveState::Transferring));
     let cancelled = update.cancel(begun.id).unwrap();
     assert_eq!(update.topology.layout().shards[&SHARD], [2, 3, 1].map(NodeId));
-    assert!(update.abandon_operation(&cancelled, State::Cancelled));
+    assert!(update.abandon_operation(&cancelled, MoveState::Cancelled));
     assert_eq!(replica_nodes(&update)[0], 1);
     let topology = &update.topology;
     let to = begun.to;
@@ -153,7 +153,7 @@ fn invalid_requests_are_refused_with_advice() {
     assert_refused(update.apply_plan(3, None, "ada"), "the cluster has changed since plan 3 was made");
     let begun = update.begin_move(&move_request(1, 4)).unwrap();
     assert_refused(update.begin_move(&move_request(2, 4)), "node 4 already has, or is receiving, a replica of shard 0");
-    assert!(update.set_operation_state(&begun, State::Joint));
+    assert!(update.set_operation_state(&begun, MoveState::Joint));
     assert_refused(update.cancel(begun.id), "then run `baton cluster move 0 --from 4 --to 1` to undo it");
 }
 
@@ -224,11 +224,11 @@ fn unreachable_node_can_be_removed_without_deleting_its_data() {
     let states = |update: &TopologyUpdate| {
         update.topology.operations.values().map(|operation| operation.state).collect::<Vec<_>>()
     };
-    assert_eq!(states(&update), [State::Deleting; 2]);
+    assert_eq!(states(&update), [MoveState::Deleting; 2]);
     assert_refused(update.remove_node(NodeId(2)), "node 2 is still deleting the data of 2 replicas: wait for it");
     update.observed.unreachable.insert(NodeId(2));
     update.remove_node(NodeId(2)).unwrap();
-    assert_eq!(states(&update), [State::Done; 2]);
+    assert_eq!(states(&update), [MoveState::Done; 2]);
     assert!(!update.topology.nodes.contains_key(&NodeId(2)) && update.topology.duties.is_empty());
 }
 
@@ -259,7 +259,7 @@ fn audit_entry_records_the_changes_or_the_refusal() {
 fn balancer_moves_replicas_off_a_lost_node() {
     let mut update = cluster();
     let begun = update.balance(&[NodeId(2)].into(), "balancer").unwrap();
-    let moved = |operation: &Operation| (operation.from.unwrap().node.0, operation.to.node.0);
+    let moved = |operation: &MoveOperation| (operation.from.unwrap().node.0, operation.to.node.0);
     assert_eq!(begun.iter().map(moved).collect::<Vec<_>>(), [(2, 4), (2, 1)]);
     assert!(update.balance(&[NodeId(2)].into(), "balancer").unwrap().is_empty(), "they are on their way");
 }
@@ -277,7 +277,7 @@ fn balancer_cancels_moves_to_a_lost_node() {
         [(1, 1)],
         "what was there leaves"
     );
-    assert!(update.abandon_operation(&first, State::Failed));
+    assert!(update.abandon_operation(&first, MoveState::Failed));
 }
 
 #[test]
@@ -287,7 +287,7 @@ fn retried_move_keeps_the_preferred_leadership() {
     update.cancel(first.id).unwrap();
     let first = update.topology.operations[&first.id].clone();
     let second = update.begin_move(&move_request(1, 4)).unwrap();
-    assert!(second.leads && update.abandon_operation(&first, State::Cancelled));
+    assert!(second.leads && update.abandon_operation(&first, MoveState::Cancelled));
     assert!(update.topology.operations[&second.id].leads, "node 4 is to lead as node 1 did");
 }
 
@@ -338,7 +338,7 @@ fn throttle_changes_only_the_given_limits_and_a_pause_expires() {
     };
     update.set_balancer("ada".to_owned(), throttle(Some(5_000), Some(10)));
     let balancer = update.set_balancer("ada".to_owned(), throttle(None, Some(0)));
-    let expected = Balancer { patience_ms: 5_000, moves_per_node: 3, ..Balancer::default() };
+    let expected = BalancerSettings { patience_ms: 5_000, moves_per_node: 3, ..BalancerSettings::default() };
     assert_eq!(balancer, expected);
     let pause = BalancerRequest::Pause { reason: "new disks".to_owned(), duration: SignedDuration::from_secs(60) };
     let balancer = update.set_balancer("ada".to_owned(), pause);
@@ -468,7 +468,10 @@ fn a_node_that_returns_swaps_roles_with_its_replacement() {
 #[test]
 fn a_plan_that_was_shown_is_applied_although_planning_again_would_differ() {
     let mut update = cluster();
-    let shown = Plan { moves: vec![Move { shard: SHARD, from: Some(NodeId(2)), to: NodeId(4) }], ..Plan::default() };
+    let shown = PlacementPlan {
+        moves: vec![ReplicaMove { shard: SHARD, from: Some(NodeId(2)), to: NodeId(4) }],
+        ..PlacementPlan::default()
+    };
     let version = update.topology.plan_version(&shown);
     update.observed.unreachable.insert(NodeId(4));
     assert_refused(update.apply_plan(version, Some(shown.clone()), "ada"), "create a new plan");

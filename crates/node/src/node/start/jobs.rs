@@ -55,7 +55,7 @@ fn membership(context: &Context, api: &Arc<Api>) -> Vec<Job> {
             api.incarnations.clone().run(api.system.clone(), api.peers.clone())
         }),
         Job::continuous("peer-address", api, |api| {
-            api.system.clone().announce_address(api.routing.here().peer_address)
+            api.system.clone().announce_address(api.routing.local_node().peer_address)
         }),
     ];
     if let Some(founding) = context.identity.founding.clone() {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use baton_config::StorageConfig;
-use baton_ports::readiness::Obstacle;
+use baton_ports::readiness::ReadinessBlocker;
 use baton_storage::log::disk_guard::{DiskGuard, DiskSpace};
 
 use super::disk::{blocking, disk_guard};
@@ -30,7 +30,7 @@ pub(super) async fn wait(config: &StorageConfig, web: &Web) -> Result<(), StartE
         has_waited = true;
         let detail =
             format!("the disk has {free_bytes} bytes free: this node will start once {FREE_MIN_BYTES} are free");
-        web.waits_for(Some(Obstacle { reason: "disk_full", detail }));
+        web.waits_for(Some(ReadinessBlocker { reason: "disk_full", detail }));
         tokio::time::sleep(LOOK_EVERY).await;
     }
     if has_waited {

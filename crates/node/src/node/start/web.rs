@@ -6,7 +6,7 @@ use std::sync::{Arc, OnceLock};
 
 use baton_console::Console;
 use baton_http::HttpServer;
-use baton_ports::readiness::{Obstacle, Readiness};
+use baton_ports::readiness::{Readiness, ReadinessBlocker};
 use baton_worker::health::readiness::NodeReadiness;
 use baton_worker::job_runner::JobRunner;
 use tokio::sync::watch;
@@ -43,7 +43,7 @@ impl Web {
     }
 
     /// Says what the start waits for, or that it goes on.
-    pub(super) fn waits_for(&self, obstacle: Option<Obstacle>) {
+    pub(super) fn waits_for(&self, obstacle: Option<ReadinessBlocker>) {
         self.progress.waits_for.send_replace(obstacle);
     }
 
@@ -68,15 +68,15 @@ pub(super) fn run(server: HttpServer, jobs: &JobRunner) -> impl Future<Output = 
 #[derive(Default)]
 struct Progress {
     /// What it waits for, if it does.
-    waits_for: watch::Sender<Option<Obstacle>>,
+    waits_for: watch::Sender<Option<ReadinessBlocker>>,
     /// Set once the servers listen.
     serves: OnceLock<Arc<NodeReadiness>>,
 }
 
 impl Readiness for Progress {
-    fn obstacles(&self) -> Vec<Obstacle> {
-        let starting = || Obstacle { reason: "starting", detail: "the node is starting".to_owned() };
+    fn blockers(&self) -> Vec<ReadinessBlocker> {
+        let starting = || ReadinessBlocker { reason: "starting", detail: "the node is starting".to_owned() };
         let starts = || vec![self.waits_for.borrow().clone().unwrap_or_else(starting)];
-        self.serves.get().map_or_else(starts, |readiness| readiness.obstacles())
+        self.serves.get().map_or_else(starts, |readiness| readiness.blockers())
     }
 }

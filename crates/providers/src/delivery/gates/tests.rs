@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::super::breaker::BreakerConfig;
 use super::super::rate::Rate;
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 
 use super::*;
 
@@ -20,15 +20,15 @@ fn gates(in_flight_max: u32, per_second: f64, burst: u32) -> Gates {
 
 const BOTH: &[usize] = &[0, 1];
 
-fn retry() -> Outcome {
-    Outcome::RetryLater { reason: String::new(), after: None }
+fn retry() -> ProviderOutcome {
+    ProviderOutcome::RetryLater { reason: String::new(), after: None }
 }
 
-fn accepted() -> Outcome {
-    Outcome::Accepted { provider_message_id: None }
+fn accepted() -> ProviderOutcome {
+    ProviderOutcome::Accepted { provider_message_id: None }
 }
 
-fn settle(gates: &mut Gates, permit: Permit, outcome: &Outcome, now: MachineTime) {
+fn settle(gates: &mut Gates, permit: Permit, outcome: &ProviderOutcome, now: MachineTime) {
     gates.of(permit.provider).record(permit.pass, outcome, now);
     gates.of(permit.provider).leave(permit.pass, true);
 }
@@ -37,7 +37,7 @@ fn settle(gates: &mut Gates, permit: Permit, outcome: &Outcome, now: MachineTime
 fn a_paused_account_is_probed_with_a_message_that_was_turned_away_if_one_comes() {
     let mut gates = gates(8, 1e6, 8);
     let first = gates.enter(&[0], at(0), false).unwrap();
-    settle(&mut gates, first, &Outcome::OurFault { reason: "401".to_owned() }, at(0));
+    settle(&mut gates, first, &ProviderOutcome::AccountProblem { reason: "401".to_owned() }, at(0));
     assert_eq!(gates.enter(&[0], at(10_000), false), Err(Wait::AllBroken(at(15_000))));
     let cancelled = gates.enter(&[0], at(10_000), true).unwrap();
     gates.of(0).leave(cancelled.pass, false);
@@ -79,7 +79,7 @@ fn the_stand_in_works_while_the_preferred_one_is_broken_and_hands_back() {
 fn a_failing_provider_is_told_with_its_first_failure_and_its_last_answer() {
     let mut gates = gates(8, 1000.0, 100);
     let early = gates.enter(BOTH, at(0), true).unwrap();
-    let answer = |reason: &str| Outcome::RetryLater { reason: reason.to_owned(), after: None };
+    let answer = |reason: &str| ProviderOutcome::RetryLater { reason: reason.to_owned(), after: None };
     let mut told = Vec::new();
     for (now, outcome) in
         [(1, answer("refused")), (2, answer("timed out")), (10_002, answer("535")), (20_002, accepted())]

@@ -1,6 +1,6 @@
 //! AWS signature version 4, by the signer that backups use.
 
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_provider_recipe::AccountError;
 use object_store::aws::{AwsAuthorizer, AwsCredential};
 use object_store::client::HttpRequest;
@@ -31,7 +31,7 @@ impl Aws {
         Ok(Self { service: service.to_owned(), region: word(region)?, credential })
     }
 
-    pub(super) fn sign(&self, request: &mut Request) -> Result<(), Outcome> {
+    pub(super) fn sign(&self, request: &mut Request) -> Result<(), ProviderOutcome> {
         let unsigned = |error: &dyn std::error::Error| for_good(format!("the request cannot be signed: {error}"));
         if request.headers().values().any(|value| value.to_str().is_err()) {
             return Err(for_good("the request cannot be signed: a header is not ASCII".to_owned()));

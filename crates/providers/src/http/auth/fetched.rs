@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_provider_recipe::AccountError;
 use jiff::Timestamp;
 use reqwest::header::CONTENT_TYPE;
@@ -92,7 +92,7 @@ impl Fetched {
     }
 
     /// A token that holds; the error is how an attempt without one ends.
-    pub(super) async fn token(&self, now: Timestamp) -> Result<Arc<str>, Outcome> {
+    pub(super) async fn token(&self, now: Timestamp) -> Result<Arc<str>, ProviderOutcome> {
         let get = async {
             let mut kept = self.kept.lock().await;
             let held = kept.take().filter(|(_, until)| Instant::now() < *until);
@@ -112,7 +112,7 @@ impl Fetched {
         }
     }
 
-    async fn fetch(&self, now: Timestamp) -> Result<(Arc<str>, Instant), Outcome> {
+    async fn fetch(&self, now: Timestamp) -> Result<(Arc<str>, Instant), ProviderOutcome> {
         let began = Instant::now();
         let response = self.request(now)?.send().await.map_err(|error| not_asked(lost(&error).reason()))?;
         let status = response.status().as_u16();
@@ -125,14 +125,14 @@ impl Fetched {
                 Ok((token.into(), began + Duration::from_secs(lasts.min(LASTS_SECONDS).into()) * 9 / 10))
             }
             (200, _) => Err(not_asked("the response has no `access_token`")),
-            (400..=404, _) => {
-                Err(Outcome::OurFault { reason: format!("cannot get a token: {}", reason(status, &body)) })
-            }
+            (400..=404, _) => Err(ProviderOutcome::AccountProblem {
+                reason: format!("cannot get a token: {}", reason(status, &body)),
+            }),
             _ => Err(not_asked(&reason(status, &body))),
         }
     }
 
-    fn request(&self, now: Timestamp) -> Result<reqwest::RequestBuilder, Outcome> {
+    fn request(&self, now: Timestamp) -> Result<reqwest::RequestBuilder, ProviderOutcome> {
         let Grant { url, scope, proof } = &self.grant;
         let mut request = self.client.post(url.clone()).header(CONTENT_TYPE, "application/x-www-form-urlencoded");
         let mut form = form_urlencoded::Serializer::new(String::new());
@@ -155,6 +155,6 @@ impl Fetched {
     }
 }
 
-fn not_asked(why: &str) -> Outcome {
-    Outcome::NotAsked { reason: format!("cannot get a token: {why}"), after: None }
+fn not_asked(why: &str) -> ProviderOutcome {
+    ProviderOutcome::NotAttempted { reason: format!("cannot get a token: {why}"), after: None }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use jiff::{SignedDuration, Timestamp};
 use ring::rand::SystemRandom;
 use ring::signature::{ECDSA_P256_SHA256_FIXED_SIGNING, EcdsaKeyPair, RSA_PKCS1_SHA256, RsaKeyPair};
@@ -55,7 +55,7 @@ impl Signer {
     }
 
     /// A token; the error is how an attempt without one ends.
-    pub(super) fn sign(&self, claims: &Json) -> Result<String, Outcome> {
+    pub(super) fn sign(&self, claims: &Json) -> Result<String, ProviderOutcome> {
         let signed = [&self.header, claims].map(|part| BASE64_URL_SAFE_NO_PAD.encode(part.to_string())).join(".");
         let signature = match &self.key {
             Key::Es256(key) => {
@@ -66,8 +66,8 @@ impl Signer {
                 key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), signed.as_bytes(), &mut signature).map(|()| signature)
             }
         };
-        let signature =
-            signature.map_err(|_| Outcome::OurFault { reason: "cannot sign with the private key".to_owned() })?;
+        let signature = signature
+            .map_err(|_| ProviderOutcome::AccountProblem { reason: "cannot sign with the private key".to_owned() })?;
         Ok(format!("{signed}.{}", BASE64_URL_SAFE_NO_PAD.encode(signature)))
     }
 }
@@ -95,7 +95,7 @@ impl Tokens {
         audience: &str,
         now: Timestamp,
         claims: impl FnOnce() -> Json,
-    ) -> Result<Arc<str>, Outcome> {
+    ) -> Result<Arc<str>, ProviderOutcome> {
         let mut kept = self.by_audience.lock().unwrap_or_else(PoisonError::into_inner);
         // A clock may have been set back.
         if let Some((token, _)) = kept.get(audience).filter(|(_, made)| now.duration_since(*made).abs() < self.kept_for)

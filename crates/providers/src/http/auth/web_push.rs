@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine};
 use baton_model::value::{Fields, Value};
-use baton_ports::channel::Outcome;
+use baton_ports::channel::ProviderOutcome;
 use baton_provider_recipe::AccountError;
 use jiff::{SignedDuration, Timestamp};
 use reqwest::Request;
@@ -64,7 +64,7 @@ impl Vapid {
         request: &mut Request,
         message: &Fields,
         now: Timestamp,
-    ) -> Result<(Arc<str>, String), Outcome> {
+    ) -> Result<(Arc<str>, String), ProviderOutcome> {
         let plain = request.body().and_then(reqwest::Body::as_bytes).unwrap_or_default();
         if plain.len() > PLAIN_BYTES_MAX {
             return Err(for_good(format!(

@@ -10,12 +10,14 @@ fn check(status: u16, retry_after: Option<&str>, body: &str, expected: &str) {
     let attempted_at: Timestamp = "1994-11-06T08:49:00Z".parse().unwrap();
     let outcome = outcome(status, &headers, body.as_bytes(), attempted_at);
     let got = match &outcome {
-        Outcome::Accepted { provider_message_id: id } => format!("accepted {}", id.as_deref().unwrap_or("-")),
-        Outcome::FailedForGood { reason } => format!("failed {reason}"),
-        Outcome::RetryLater { reason, after: None } => format!("retry {reason}"),
-        Outcome::RetryLater { reason, after: Some(after) } => format!("retry {reason} after {}", after.as_secs()),
-        Outcome::Unknown { reason } => format!("unknown {reason}"),
-        Outcome::Answered { status, .. } => format!("answered {status}"),
+        ProviderOutcome::Accepted { provider_message_id: id } => format!("accepted {}", id.as_deref().unwrap_or("-")),
+        ProviderOutcome::FailedPermanently { reason } => format!("failed {reason}"),
+        ProviderOutcome::RetryLater { reason, after: None } => format!("retry {reason}"),
+        ProviderOutcome::RetryLater { reason, after: Some(after) } => {
+            format!("retry {reason} after {}", after.as_secs())
+        }
+        ProviderOutcome::Unknown { reason } => format!("unknown {reason}"),
+        ProviderOutcome::Responded { status, .. } => format!("answered {status}"),
         other => panic!("no webhook answers so: {other:?}"),
     };
     assert_eq!(got, expected);

@@ -6,7 +6,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use baton_ports::routing::{PeerNode, Route};
+use baton_ports::routing::{LeaderRoute, PeerNode};
 use baton_wire::pb::v1::GetCustomerRequest;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use tonic::metadata::MetadataMap;
@@ -80,7 +80,7 @@ async fn without_a_leader_only_stale_reads_succeed() {
 
 /// Returns node 2, by looking up the leader of shard 1.
 fn second_node(routing: &FakeRouting) -> PeerNode {
-    let Route::Peer(second) = routing.route_of(1) else { panic!("another node leads shard 1") };
+    let LeaderRoute::Peer(second) = routing.route_of(1) else { panic!("another node leads shard 1") };
     second
 }
 

@@ -8,8 +8,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_ports::events::{EventAnswer, IngestEvent, WhenParked};
-use baton_ports::routing::Route;
+use baton_ports::events::{EventOutcome, IngestEvent, ParkedEventPolicy};
+use baton_ports::routing::LeaderRoute;
 use baton_wire::event::CustomerEvent;
 use baton_wire::pb::google::{Kind, Struct, Value};
 use baton_wire::pb::v1::event_service_client::EventServiceClient;
@@ -77,7 +77,7 @@ async fn a_hint_has_the_epoch_in_which_events_were_accepted() {
     // A fake node reports every accepted event as being in shard 3, epoch 2.
     let second = PeerFixture::with_routing(FakeRouting::single_node());
     let peer = peer_node(2, &second.address.to_string());
-    let route = Route::Peer(peer.clone());
+    let route = LeaderRoute::Peer(peer.clone());
     let first = start_first_node(peer, |routing| routing.set_leader(3, route)).await;
     let (_, hints) = ingest(&first, vec![event("eve3", "m1", "buy"), event("ada1", "m2", "busy")]).await;
     let epochs: Vec<_> = hints.iter().map(|hint| (hint.shard, hint.epoch)).collect();
@@ -115,15 +115,15 @@ async fn events_wait_briefly_for_an_election() {
     let CustomerEvent { customer, event } = event("ada1", "m1", "buy").try_into().unwrap();
     let ingestion = router.ingest(
         vec![IngestEvent { customer, event }],
-        WhenParked::Retry,
+        ParkedEventPolicy::Retry,
         CallDeadline::after(Duration::from_secs(30)),
     );
     let election = async {
         tokio::time::sleep(Duration::from_millis(10)).await;
-        routing.set_leader(1, Route::Peer(peer));
+        routing.set_leader(1, LeaderRoute::Peer(peer));
     };
     let (batch, ()) = tokio::join!(ingestion, election);
-    assert!(matches!(batch.results[..], [EventAnswer::Accepted(_)]), "{:?}", batch.results);
+    assert!(matches!(batch.results[..], [EventOutcome::Accepted(_)]), "{:?}", batch.results);
 }
 
 #[tokio::test]
@@ -200,7 +200,7 @@ async fn the_leader_responds_before_the_forwarding_node_times_out() {
 async fn a_full_batch_of_large_events_is_forwarded() {
     let second = PeerFixture::with_routing(FakeRouting::single_node());
     let routing = FakeRouting::single_node();
-    routing.set_leader(1, Route::Peer(peer_node(2, &second.address.to_string())));
+    routing.set_leader(1, LeaderRoute::Peer(peer_node(2, &second.address.to_string())));
     let forwarder = Forwarder { routing: Arc::new(routing), peers: channels(CLUSTER), port: PortKind::Public };
     let router = EventRouter { local: Arc::new(FakeNode::default()), forwarder };
     let text = Value { kind: Some(Kind::StringValue("x".repeat(30_000))) };
@@ -212,7 +212,7 @@ async fn a_full_batch_of_large_events_is_forwarded() {
     };
     // A stream can collect a batch this large from requests that are each within the size limit.
     let events = (0..1_000).map(event).collect();
-    let batch = router.ingest(events, WhenParked::Retry, CallDeadline::after(Duration::from_secs(30))).await;
+    let batch = router.ingest(events, ParkedEventPolicy::Retry, CallDeadline::after(Duration::from_secs(30))).await;
     assert_eq!(batch.results.len(), 1_000);
-    assert!(batch.results.iter().all(|result| matches!(result, EventAnswer::Accepted(_))), "{:?}", batch.results[0]);
+    assert!(batch.results.iter().all(|result| matches!(result, EventOutcome::Accepted(_))), "{:?}", batch.results[0]);
 }

@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use baton_ports::routing::Route;
+use baton_ports::routing::LeaderRoute;
 use baton_wire::pb::v1::ListSegmentsRequest;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use tonic::{Code, Status};
@@ -51,6 +51,6 @@ async fn one_unavailable_shard_fails_the_whole_query() {
 #[tokio::test]
 async fn a_node_that_leads_no_shard_is_not_queried() {
     let unreachable =
-        start_first_node(peer_node(2, UNREACHABLE_ADDRESS), |routing| routing.set_leader(1, Route::Here)).await;
+        start_first_node(peer_node(2, UNREACHABLE_ADDRESS), |routing| routing.set_leader(1, LeaderRoute::Local)).await;
     assert_eq!(responding_nodes(&unreachable).await.unwrap(), ["1"]);
 }

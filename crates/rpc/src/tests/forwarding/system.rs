@@ -3,7 +3,7 @@
 
 use std::sync::atomic::Ordering;
 
-use baton_ports::routing::Route;
+use baton_ports::routing::LeaderRoute;
 use baton_wire::pb::v1::ResumeCustomerRequest;
 use baton_wire::pb::v1::customer_service_client::CustomerServiceClient;
 use tonic::{Code, Status};
@@ -25,7 +25,7 @@ async fn make_system_call(fixture: &Fixture, customer: &str) -> Result<(), Statu
 async fn cluster_calls_run_on_the_system_leader() {
     let second = PeerFixture::with_routing(FakeRouting::single_node());
     let peer = peer_node(2, &second.address.to_string());
-    let first = start_first_node(peer.clone(), |routing| routing.set_system_leader(Route::Peer(peer))).await;
+    let first = start_first_node(peer.clone(), |routing| routing.set_system_leader(LeaderRoute::Peer(peer))).await;
     make_system_call(&first, "ada").await.unwrap();
     assert_eq!([&first.node, &second.node].map(|node| node.customer_calls.load(Ordering::SeqCst)), [0, 1]);
 

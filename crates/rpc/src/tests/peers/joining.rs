@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use baton_model::ids::{ClusterId, NodeId, ReplicaId};
-use baton_ports::routing::Route;
+use baton_ports::routing::LeaderRoute;
 
 use super::{CLUSTER, PeerFixture};
 use crate::peer::join::{JoinError, JoinRequest, JoinResponse, JoinToken, join};
@@ -49,11 +49,11 @@ async fn a_seed_forwards_a_join_to_the_leader_at_most_once() {
     let leader = PeerFixture::start();
     // This leader's own route is stale and points to an unreachable node. It must not forward the request again.
     let stale_routing = FakeRouting::single_node();
-    stale_routing.set_system_leader(Route::Peer(peer_node(3, "127.0.0.1:1")));
+    stale_routing.set_system_leader(LeaderRoute::Peer(peer_node(3, "127.0.0.1:1")));
     let stale_leader = PeerFixture::with_routing(stale_routing);
     for (decider, joins) in [(&leader, 1), (&stale_leader, 1)] {
         let routing = FakeRouting::single_node();
-        routing.set_system_leader(Route::Peer(peer_node(2, &decider.address.to_string())));
+        routing.set_system_leader(LeaderRoute::Peer(peer_node(2, &decider.address.to_string())));
         let seed = PeerFixture::with_routing(routing);
         assert_eq!(join_via(&seed, CLUSTER, request(JOIN_TOKEN)).await, Ok(EXPECTED_RESPONSE));
         assert_eq!(decider.node.joins.lock().unwrap().len(), joins);

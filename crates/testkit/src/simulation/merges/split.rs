@@ -6,8 +6,8 @@ use baton_model::ids::{DefinitionsVersion, Epoch, NodeId, Seq, ShardId, Slot, Wo
 use baton_model::slots::SlotTable;
 use baton_placement::split::SplitState;
 use baton_ports::record_store::{KeyRange, Records, Row};
-use baton_shard_protocol::entry::{self, Activate, Applied, Changes, Entry, RowWrite};
-use baton_shard_protocol::gate::Gate;
+use baton_shard_protocol::entry::{self, Activate, AppliedChanges, ApplyOutcome, GroupEntry, RowWrite};
+use baton_shard_protocol::gate::EpochGate;
 use baton_storage::records::kinds::Kind;
 use baton_storage::records::split_copy::{CopyProgress, ReplicaSnapshot, SplitCopier, seal};
 use jiff::Timestamp;
@@ -40,16 +40,16 @@ impl Mishap {
 #[derive(Clone, Default)]
 struct Group {
     rows: MemoryRows,
-    gate: Gate,
+    gate: EpochGate,
     /// The rows that each entry has written.
     log: Vec<Vec<RowWrite>>,
     purged: u64,
 }
 
 impl Group {
-    fn apply(&mut self, entry: &Entry) -> Applied {
+    fn apply(&mut self, entry: &GroupEntry) -> ApplyOutcome {
         let applied = self.gate.apply(self.log.len() as u64 + 1, entry);
-        let writes = if let (Entry::Batch(batch), Applied::Taken) = (entry, applied) {
+        let writes = if let (GroupEntry::Batch(batch), ApplyOutcome::Accepted) = (entry, applied) {
             batch.writes.clone()
         } else {
             Vec::new()
@@ -60,7 +60,7 @@ impl Group {
     }
 
     fn elect(&mut self) {
-        self.apply(&Entry::Activate(Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) }));
+        self.apply(&GroupEntry::Activate(Activate { node: NodeId(1), at: Timestamp::UNIX_EPOCH, above: Epoch(0) }));
     }
 
     fn snapshot(&self) -> ReplicaSnapshot<'_> {
@@ -71,10 +71,10 @@ impl Group {
         CopyProgress::read(&self.rows).unwrap()
     }
 
-    fn step(&self, copier: &SplitCopier, child: &Self) -> Option<Entry> {
+    fn step(&self, copier: &SplitCopier, child: &Self) -> Option<GroupEntry> {
         let log = child.progress().filter(|known| known.index >= self.purged).and_then(|known| {
             let rows = self.log.get(usize::try_from(known.index).ok()?..)?.concat();
-            Some(Changes { after: known.index, index: self.log.len() as u64, gate: self.gate, rows })
+            Some(AppliedChanges { after: known.index, index: self.log.len() as u64, gate: self.gate, rows })
         });
         copier.step(self.snapshot(), log, child.snapshot()).unwrap()
     }
@@ -89,7 +89,7 @@ struct Run<'a> {
     steps: usize,
     mishap: Option<(usize, Mishap)>,
     /// The parent on a deposed node, and the entry that this node had proposed to a group.
-    deposed: Option<(Group, usize, Entry)>,
+    deposed: Option<(Group, usize, GroupEntry)>,
 }
 
 /// Begins a split after a third of the batches. Returns its number of steps.
@@ -110,13 +110,13 @@ pub(super) fn split(batches: &[(i64, Batch)], mishap: Option<(usize, Mishap)>) -
     run.groups[PARENT].elect();
     run.commit(batches.len() / 3);
     for round in 0..1_000 {
-        if run.state.is_over() {
+        if run.state.is_finished() {
             run.judge()?;
             if run.batches.is_empty() {
                 return Ok(run.steps);
             }
         }
-        run.commit(if run.state.is_over() { 50 } else { 4 });
+        run.commit(if run.state.is_finished() { 50 } else { 4 });
         run.round(round % 3 != 0);
     }
     Err(format!("it is stuck in {:?}", run.state))
@@ -128,15 +128,15 @@ impl Run<'_> {
         for (_, Batch { customer, writes, .. }) in self.batches.iter().take(count) {
             let half = usize::from(self.copiers[1].slots.contains(&Slot::for_customer(WorkspaceId(0), customer)));
             let group = &mut self.groups[if self.state == SplitState::Done { half } else { PARENT }];
-            let Gate { epoch, seq, at, .. } = group.gate;
-            let batch = entry::Batch {
+            let EpochGate { epoch, seq, at, .. } = group.gate;
+            let batch = entry::RowBatch {
                 epoch,
                 seq: Seq(seq.0.wrapping_add(1)),
                 definitions_version: DefinitionsVersion(1),
                 at,
                 writes: writes.clone(),
             };
-            if group.apply(&Entry::Batch(batch)) != Applied::Taken {
+            if group.apply(&GroupEntry::Batch(batch)) != ApplyOutcome::Accepted {
                 return;
             }
             self.expected[half].write(writes);
@@ -169,7 +169,7 @@ impl Run<'_> {
         self.state = self.state.next(are_copied, self.groups[PARENT].gate.is_sealed()).unwrap_or(self.state);
     }
 
-    fn propose(&mut self, group: usize, entry: Entry) {
+    fn propose(&mut self, group: usize, entry: GroupEntry) {
         let mishap = self.mishap.filter(|(step, _)| *step == self.steps).map(|(_, mishap)| mishap);
         self.steps += 1;
         match mishap {

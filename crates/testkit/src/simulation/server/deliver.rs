@@ -5,7 +5,7 @@ use baton_model::ids::{Epoch, SendId};
 use baton_model::queue::QueueId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::CustomerId;
-use baton_shard_protocol::outcome::Told;
+use baton_shard_protocol::outcome::CommitStatus;
 
 use super::{MOMENT, Purpose, Server, Setting};
 use crate::simulation::said::{Attempt, Said};
@@ -45,9 +45,9 @@ impl Server {
 
     /// Tells customers how their attempts ended.
     pub(super) fn tell_outcomes(&mut self) {
-        let untold: Vec<SendId> = self.attempts.untold().map(|(send, _)| send).collect();
+        let untold: Vec<SendId> = self.attempts.unreported().map(|(send, _)| send).collect();
         for send in untold {
-            let Some(Ended { customer, attempt, outcome }) = self.attempts.tell(send) else { continue };
+            let Some(Ended { customer, attempt, outcome }) = self.attempts.begin_report(send) else { continue };
             let command =
                 CustomerCommand::Settle { send, attempt: Some(attempt), outcome, asked: ProviderReply::default() };
             self.send(&customer, Purpose::Settle(send), command);
@@ -56,7 +56,7 @@ impl Server {
 
     /// The end of an attempt is applied: another one follows after a moment, or none.
     pub(super) fn settled(&mut self, send: SendId, now: u64) {
-        let Some(ended) = self.attempts.applied(send) else { return };
+        let Some(ended) = self.attempts.report_applied(send) else { return };
         let Some(reign) = &mut self.reign else { return };
         if !comes_again(&ended.outcome) {
             reign.outbox.remove(&send);
@@ -66,13 +66,22 @@ impl Server {
     }
 
     /// A permit of an epoch that is over: nobody is asked any more.
-    pub(super) fn permit_is_late(&mut self, send: SendId, customer: &CustomerId, answer: &CommandResponse, told: Told) {
+    pub(super) fn permit_is_late(
+        &mut self,
+        send: SendId,
+        customer: &CustomerId,
+        answer: &CommandResponse,
+        told: CommitStatus,
+    ) {
         match (told, answer) {
-            (Told::Applied(_) | Told::Unknown, CommandResponse::Permit(PermitResponse::Given(permitted))) => {
+            (
+                CommitStatus::Applied(_) | CommitStatus::Unknown,
+                CommandResponse::Permit(PermitResponse::Given(permitted)),
+            ) => {
                 let outcome = AttemptOutcome::NotAttempted(Reason::new(ReasonCode::Internal, "the epoch is over"));
                 self.attempts.end(send, Ended { customer: customer.clone(), attempt: permitted.attempt, outcome });
             }
-            _ => self.attempts.give_up(send),
+            _ => self.attempts.cancel(send),
         }
     }
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use baton_model::ids::{Epoch, NodeId};
 use baton_model::text_id::CustomerId;
-use baton_shard_protocol::attempts::Attempts;
-use baton_shard_protocol::chain::Chain;
-use baton_shard_protocol::course::{Next, Round};
-use baton_shard_protocol::entry::{Activate, Entry};
-use baton_shard_protocol::outcome::Outcome;
+use baton_shard_protocol::attempts::AttemptTracker;
+use baton_shard_protocol::chain::BatchChain;
+use baton_shard_protocol::entry::{Activate, GroupEntry};
+use baton_shard_protocol::leadership::{ActivationStep, PhaseGeneration};
+use baton_shard_protocol::outcome::ProposalOutcome;
 use baton_storage::records;
 use jiff::Timestamp;
 
@@ -39,8 +39,10 @@ impl Server {
 
     pub(super) fn alarm(&mut self, place: usize, setting: &mut Setting<'_>) {
         match self.alarms.remove(place).1 {
-            Alarm::Again(round) if self.course.again(round) => self.activate(setting),
-            Alarm::Open(round, epoch) if self.course.again(round) => self.open_with_documents(round, epoch, setting),
+            Alarm::Again(round) if self.course.is_still_activating(round) => self.activate(setting),
+            Alarm::Open(round, epoch) if self.course.is_still_activating(round) => {
+                self.open_with_documents(round, epoch, setting)
+            }
             Alarm::Again(_) | Alarm::Open(..) => {}
         }
     }
@@ -48,22 +50,22 @@ impl Server {
     fn activate(&mut self, setting: &mut Setting<'_>) {
         let round = self.course.activate();
         let node = NodeId(setting.node as u64);
-        let entry = Entry::Activate(Activate { node, at: setting.at, above: Epoch(0) });
+        let entry = GroupEntry::Activate(Activate { node, at: setting.at, above: Epoch(0) });
         let index = self.propose(Proposal::Activate(round), entry, setting);
         if let (Some(Fault::DecidesBeforeActivated), Some(index)) = (setting.fault, index) {
             self.open(Epoch(index), setting);
         }
     }
 
-    pub(super) fn activated(&mut self, round: Round, outcome: &Outcome, setting: &mut Setting<'_>) {
-        match self.course.activated(round, outcome) {
-            Next::Nothing => {}
-            Next::Open(epoch) => self.open_with_documents(round, epoch, setting),
-            Next::Wait => self.alarms.push((setting.now + MOMENT, Alarm::Again(round))),
+    pub(super) fn activated(&mut self, round: PhaseGeneration, outcome: &ProposalOutcome, setting: &mut Setting<'_>) {
+        match self.course.on_activate_outcome(round, outcome) {
+            ActivationStep::Nothing => {}
+            ActivationStep::Open(epoch) => self.open_with_documents(round, epoch, setting),
+            ActivationStep::Wait => self.alarms.push((setting.now + MOMENT, Alarm::Again(round))),
         }
     }
 
-    fn open_with_documents(&mut self, round: Round, epoch: Epoch, setting: &mut Setting<'_>) {
+    fn open_with_documents(&mut self, round: PhaseGeneration, epoch: Epoch, setting: &mut Setting<'_>) {
         if self.course.may_open(round, &setting.replica.standing.gate, setting.newest.current().version) {
             self.open(epoch, setting);
         } else {
@@ -81,10 +83,10 @@ impl Server {
             Ok(rows) => rows,
             Err(error) => return setting.said.push(Said::Wrong(format!("rows cannot be read: {error}"))),
         };
-        let from = |send| (!self.attempts.has(send)).then_some(setting.now);
+        let from = |send| (!self.attempts.contains(send)).then_some(setting.now);
         let waiting = |(send, customer)| (send, Waiting { customer, from: from(send) });
         self.reign = Some(Reign {
-            chain: Chain::new(epoch, BOUNDS),
+            chain: BatchChain::new(epoch, BOUNDS),
             library: setting.newest.clone(),
             clock: setting.at.max(standing.gate.at),
             active_customers: self.kept.take().unwrap_or_default(),
@@ -101,11 +103,11 @@ impl Server {
     pub(super) fn end_epoch(&mut self, setting: &mut Setting<'_>) {
         let (Some(epoch), Some(reign)) = (self.course.stop(), self.reign.take()) else { return };
         let (told, past) = reign.chain.end();
-        if !past.is_over() {
+        if !past.is_resolved() {
             self.past.insert(epoch, past);
         }
         if setting.fault == Some(Fault::ForgetsOutcomes) {
-            self.attempts = Attempts::default();
+            self.attempts = AttemptTracker::default();
         }
         if setting.fault == Some(Fault::KeepsCustomers) {
             self.kept = Some(reign.active_customers);
@@ -117,7 +119,7 @@ impl Server {
         for number in self.commands.iter().filter_map(unplaced).collect::<Vec<u64>>() {
             self.reply(number, EventAnswer::Retry, setting);
         }
-        self.alarms.push((setting.now + MOMENT, Alarm::Again(self.course.round())));
+        self.alarms.push((setting.now + MOMENT, Alarm::Again(self.course.generation())));
     }
 
     /// Takes over newer documents, and makes them part of the shard's order.

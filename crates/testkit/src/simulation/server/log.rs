@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use baton_customer::{CommandResponse, IngestVerdict, OutboxChange, PermitResponse, TimerChange};
-use baton_shard_protocol::chain::{Arrivals, Chain, Next, Settled, Stamp};
-use baton_shard_protocol::entry::{Batch, Entry};
-use baton_shard_protocol::outcome::{Outcome, Told};
+use baton_shard_protocol::chain::{BatchChain, BatchStamp, ChainAction, DecisionArrivals, SettledBatch};
+use baton_shard_protocol::entry::{GroupEntry, RowBatch};
+use baton_shard_protocol::outcome::{CommitStatus, ProposalOutcome};
 
 use super::{Item, Proposal, Purpose, Server, Setting, Waiting};
 use crate::simulation::fault::Fault;
@@ -15,7 +15,7 @@ use crate::simulation::said::{EventAnswer, Said};
 const BUSY_ONCE_IN: usize = 60;
 
 impl Server {
-    pub(super) fn propose(&mut self, proposal: Proposal, entry: Entry, setting: &mut Setting<'_>) -> Option<u64> {
+    pub(super) fn propose(&mut self, proposal: Proposal, entry: GroupEntry, setting: &mut Setting<'_>) -> Option<u64> {
         self.proposed += 1;
         self.proposals.insert(self.proposed, proposal);
         let busy = setting.seeded.once_in(BUSY_ONCE_IN);
@@ -25,25 +25,29 @@ impl Server {
     pub(super) fn propose_batches(&mut self, setting: &mut Setting<'_>) {
         while let Some(reign) = &mut self.reign {
             reign.clock = reign.clock.max(setting.at);
-            let stamp = Stamp {
+            let stamp = BatchStamp {
                 definitions_version: reign.library.current().version,
                 at: reign.clock,
-                since: Duration::from_millis(setting.now),
+                machine_now: Duration::from_millis(setting.now),
             };
-            let arrivals = if std::mem::take(&mut reign.lingered) { Arrivals::Blocked } else { Arrivals::Expected };
-            match reign.chain.next(stamp, arrivals) {
-                Next::Nothing => return,
-                Next::Linger(_) => {
+            let arrivals = if std::mem::take(&mut reign.lingered) {
+                DecisionArrivals::Blocked
+            } else {
+                DecisionArrivals::Expected
+            };
+            match reign.chain.next_action(stamp, arrivals) {
+                ChainAction::Nothing => return,
+                ChainAction::Linger(_) => {
                     reign.lingered = true;
                     return;
                 }
-                Next::Propose(batch) => self.propose_batch(batch, setting),
-                Next::TakeEffect(items) => self.take_effect(items, setting),
+                ChainAction::Propose(batch) => self.propose_batch(batch, setting),
+                ChainAction::TakeEffect(items) => self.take_effect(items, setting),
             }
         }
     }
 
-    fn propose_batch(&mut self, batch: Batch, setting: &mut Setting<'_>) {
+    fn propose_batch(&mut self, batch: RowBatch, setting: &mut Setting<'_>) {
         let Some(reign) = &self.reign else { return };
         let mut early = Vec::new();
         for item in reign.chain.items(batch.seq) {
@@ -55,7 +59,7 @@ impl Server {
         if let Some(fault @ (Fault::AnswersBeforeApplied | Fault::AttemptsBeforeApplied)) = setting.fault {
             self.act_too_early(early, fault, setting);
         }
-        self.propose(Proposal::Batch(batch.clone()), Entry::Batch(batch), setting);
+        self.propose(Proposal::Batch(batch.clone()), GroupEntry::Batch(batch), setting);
     }
 
     fn act_too_early(&mut self, early: Vec<(u64, CommandResponse)>, fault: Fault, setting: &mut Setting<'_>) {
@@ -79,22 +83,22 @@ impl Server {
         }
     }
 
-    fn heard_of(&mut self, batch: Batch, outcome: Outcome, setting: &mut Setting<'_>) {
+    fn heard_of(&mut self, batch: RowBatch, outcome: ProposalOutcome, setting: &mut Setting<'_>) {
         let epoch = batch.epoch;
         let seq = batch.seq;
-        if setting.fault == Some(Fault::ProposesAgain) && matches!(outcome, Outcome::Unknown { .. }) {
-            self.propose(Proposal::Batch(batch.clone()), Entry::Batch(batch), setting);
+        if setting.fault == Some(Fault::ProposesAgain) && matches!(outcome, ProposalOutcome::Unknown { .. }) {
+            self.propose(Proposal::Batch(batch.clone()), GroupEntry::Batch(batch), setting);
             return;
         }
         match &mut self.reign {
             Some(reign) if reign.chain.epoch() == epoch => {
-                reign.chain.heard(seq, outcome);
+                reign.chain.record_outcome(seq, outcome);
                 self.settle(setting);
             }
             _ => {
                 let Some(past) = self.past.get_mut(&epoch) else { return };
-                let told = past.heard(seq, &outcome);
-                if past.is_over() {
+                let told = past.resolve(seq, &outcome);
+                if past.is_resolved() {
                     self.past.remove(&epoch);
                 }
                 self.tell(told, setting);
@@ -103,33 +107,33 @@ impl Server {
     }
 
     fn settle(&mut self, setting: &mut Setting<'_>) {
-        while let Some(settled) = self.reign.as_mut().and_then(|reign| Chain::settle(&mut reign.chain)) {
+        while let Some(settled) = self.reign.as_mut().and_then(|reign| BatchChain::settle(&mut reign.chain)) {
             match settled {
-                Settled::Taken(_, items) => self.take_effect(items, setting),
-                Settled::Broken(..) => self.end_epoch(setting),
+                SettledBatch::Accepted(_, items) => self.take_effect(items, setting),
+                SettledBatch::Broken(..) => self.end_epoch(setting),
             }
         }
     }
 
     /// Answers, and nothing else.
-    pub(super) fn tell(&mut self, told: Vec<(Item, Told)>, setting: &mut Setting<'_>) {
+    pub(super) fn tell(&mut self, told: Vec<(Item, CommitStatus)>, setting: &mut Setting<'_>) {
         for (item, told) in told {
             match self.commands.get(&item.command).map(|command| &command.purpose) {
                 Some(Purpose::Permit(send)) => {
                     let send = *send;
                     self.permit_is_late(send, &item.customer, &item.answer, told);
                 }
-                Some(Purpose::Settle(send)) if matches!(told, Told::Applied(_)) => {
+                Some(Purpose::Settle(send)) if matches!(told, CommitStatus::Applied(_)) => {
                     let send = *send;
                     self.settled(send, setting.now);
                 }
                 _ => {}
             }
             let answer = match told {
-                Told::Applied(_) => event_answer(&item.answer),
-                Told::Retry => EventAnswer::Retry,
-                Told::Unknown if setting.fault == Some(Fault::TellsRetryForUnknown) => EventAnswer::Retry,
-                Told::Unknown => EventAnswer::Unknown,
+                CommitStatus::Applied(_) => event_answer(&item.answer),
+                CommitStatus::Retry => EventAnswer::Retry,
+                CommitStatus::Unknown if setting.fault == Some(Fault::TellsRetryForUnknown) => EventAnswer::Retry,
+                CommitStatus::Unknown => EventAnswer::Unknown,
             };
             self.reply(item.command, answer, setting);
         }
@@ -147,7 +151,7 @@ impl Server {
             for change in outbox {
                 match change {
                     OutboxChange::Release(send) => {
-                        let from = (!self.attempts.has(send)).then_some(setting.now);
+                        let from = (!self.attempts.contains(send)).then_some(setting.now);
                         let waiting = || Waiting { customer: customer.clone(), from };
                         reign.outbox.entry(send).or_insert_with(waiting);
                     }
@@ -174,7 +178,7 @@ impl Server {
             }
             (Purpose::Permit(send), _) => {
                 reign.outbox.remove(send);
-                self.attempts.give_up(*send);
+                self.attempts.cancel(*send);
             }
             (Purpose::Wake, _) => drop(reign.waking.remove(&command.customer)),
             (Purpose::Adopt, _) => {}
@@ -187,8 +191,8 @@ impl Server {
         let Some(command) = self.commands.remove(&number) else { return };
         match command.purpose {
             // What was decided about it is heard of before.
-            Purpose::Permit(send) => self.attempts.give_up(send),
-            Purpose::Settle(send) => self.attempts.not_taken(send, |_| ()),
+            Purpose::Permit(send) => self.attempts.cancel(send),
+            Purpose::Settle(send) => self.attempts.report_failed(send, |_| ()),
             Purpose::Event { .. } | Purpose::Wake | Purpose::Adopt => {}
         }
         if let (EventAnswer::Retry, Some(seq)) = (answer, command.placed) {

@@ -11,7 +11,7 @@ use baton_control::system::topology::Topology;
 use baton_model::ids::{NodeId, ShardId};
 use baton_model::plural::counted;
 use baton_placement::observed::{ObservedState, RaftGroup};
-use baton_ports::readiness::Obstacle;
+use baton_ports::readiness::ReadinessBlocker;
 use baton_storage::records::NodeRecord;
 
 use crate::leadership::ShardLeadership;
@@ -29,18 +29,18 @@ enum Standing {
 }
 
 /// Everything that is missing.
-pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
+pub(super) fn obstacles(known: &ShardLeadership) -> Vec<ReadinessBlocker> {
     let ShardLeadership { system, shards, clocks, .. } = known;
     let topology = system.topology();
     if system.is_removed() {
         let detail = "this node was removed from the cluster and rejects all requests: stop it. To add it again, \
                       start it with an empty `storage.dir`";
-        return vec![Obstacle { reason: "removed", detail: detail.to_owned() }];
+        return vec![ReadinessBlocker { reason: "removed", detail: detail.to_owned() }];
     }
     if topology.shards.is_empty() {
         let wanted = topology.cluster.as_ref().map_or(0, |cluster| cluster.nodes_wanted);
         let detail = format!("waiting for nodes {}/{wanted}", topology.nodes.len());
-        return vec![Obstacle { reason: "waiting_for_nodes", detail }];
+        return vec![ReadinessBlocker { reason: "waiting_for_nodes", detail }];
     }
     // One that moves here, or is about to go, knows no leader for a while.
     let placed = topology.shards.keys().filter(|shard| topology.replica_on(**shard, system.node()).is_some());
@@ -54,7 +54,7 @@ pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
     };
     let standings: Vec<Standing> = placed.filter_map(standing).collect();
     let of_groups = told(of_group(system.group()), &standings, &clocks.borrow().silent);
-    let copies_list = known.list.is_being_copied().then(|| Obstacle {
+    let copies_list = known.list.is_being_copied().then(|| ReadinessBlocker {
         reason: "suppression_list",
         detail: "this node is still receiving the suppression list".to_owned(),
     });
@@ -64,7 +64,7 @@ pub(super) fn obstacles(known: &ShardLeadership) -> Vec<Obstacle> {
 }
 
 /// A voter that lags would not keep a quorum alive, so a rolling restart must wait for it. A replica that is moving here has no vote yet.
-fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<Obstacle> {
+fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<ReadinessBlocker> {
     let node = system.node();
     let led = system.local().groups.all().into_iter().filter(GroupHandle::has_quorum);
     let is_behind = |group: &RaftGroup| {
@@ -73,10 +73,10 @@ fn catching_up(system: &SystemGroup, observed: &ObservedState) -> Option<Obstacl
     let behind = led.map(|group| RaftGroup::from_number(group.id().0)).filter(is_behind);
     let behind: Vec<_> = behind.map(|group| group.to_string()).collect();
     let detail = format!("still catching up on {}", behind.join(", "));
-    (!behind.is_empty()).then_some(Obstacle { reason: "catching_up", detail })
+    (!behind.is_empty()).then_some(ReadinessBlocker { reason: "catching_up", detail })
 }
 
-fn unreachable(known: &ShardLeadership, topology: &Topology) -> Option<Obstacle> {
+fn unreachable(known: &ShardLeadership, topology: &Topology) -> Option<ReadinessBlocker> {
     if !known.peers.is_unreachable_for_most() {
         return None;
     }
@@ -86,13 +86,13 @@ fn unreachable(known: &ShardLeadership, topology: &Topology) -> Option<Obstacle>
         "{} cannot connect to this node at {address}, so it gives up its shards: check firewalls, DNS and node.peer",
         nodes.join(" and ")
     );
-    Some(Obstacle { reason: "unreachable", detail })
+    Some(ReadinessBlocker { reason: "unreachable", detail })
 }
 
 /// A replacement is not ready before it has its replicas, so that a rolling restart does not take the next node meanwhile.
-fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
+fn replacing(system: &SystemGroup, topology: &Topology) -> Option<ReadinessBlocker> {
     if !topology.nodes.contains_key(&system.node()) {
-        return Some(Obstacle {
+        return Some(ReadinessBlocker {
             reason: "starting",
             detail: "the node is reading the state of the cluster".to_owned(),
         });
@@ -104,7 +104,9 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
     let left = left(old);
     let old = old.node;
     let is_moving = topology.operations.values().any(|operation| {
-        operation.state.holds_group() && !operation.cancelled && operation.from.is_some_and(|from| from.node == old)
+        operation.state.may_change_membership()
+            && !operation.cancelled
+            && operation.from.is_some_and(|from| from.node == old)
     });
     let advice = match topology.balancer.paused_at(system.now()) {
         Some(_) => ", after `baton cluster resume-balancer`".to_owned(),
@@ -116,7 +118,7 @@ fn replacing(system: &SystemGroup, topology: &Topology) -> Option<Obstacle> {
         ),
     };
     let detail = format!("this node is replacing node {old}: {} still to be copied{advice}", counted(left, "replica"));
-    Some(Obstacle { reason: "replacing", detail })
+    Some(ReadinessBlocker { reason: "replacing", detail })
 }
 
 fn of_group(group: &GroupHandle) -> Standing {
@@ -132,7 +134,7 @@ fn of_shard(served: &ServedShard) -> Standing {
 }
 
 /// The same in words. `silent` are the nodes that do not answer.
-fn told(system: Standing, shards: &[Standing], silent: &BTreeSet<NodeId>) -> Vec<Obstacle> {
+fn told(system: Standing, shards: &[Standing], silent: &BTreeSet<NodeId>) -> Vec<ReadinessBlocker> {
     let mut obstacles = Vec::new();
     if system == Standing::Leaderless {
         let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
@@ -142,18 +144,18 @@ fn told(system: Standing, shards: &[Standing], silent: &BTreeSet<NodeId>) -> Vec
             _ => format!(": nodes {} are unreachable", silent.join(", ")),
         };
         let detail = format!("no cluster leader with a quorum is reachable{silent}");
-        obstacles.push(Obstacle { reason: "no_quorum", detail });
+        obstacles.push(ReadinessBlocker { reason: "no_quorum", detail });
     }
     let count = |wanted| shards.iter().filter(|standing| **standing == wanted).count();
     let stopped = count(Standing::Stopped) + usize::from(system == Standing::Stopped);
     if stopped > 0 {
         let detail = format!("{} stopped on this node (see the log): restart the node", counted(stopped, "Raft group"));
-        obstacles.push(Obstacle { reason: "groups_stopped", detail });
+        obstacles.push(ReadinessBlocker { reason: "groups_stopped", detail });
     }
     let leaderless = count(Standing::Leaderless);
     if leaderless > 0 {
         let detail = format!("no active leader for {leaderless} of {}", counted(shards.len(), "shard"));
-        obstacles.push(Obstacle { reason: "shards_without_leader", detail });
+        obstacles.push(ReadinessBlocker { reason: "shards_without_leader", detail });
     }
     obstacles
 }

@@ -28,7 +28,7 @@ async fn a_node_that_stops_or_has_no_room_takes_no_leadership() {
 async fn a_disk_that_is_low_says_how_much_is_to_be_freed() {
     assert!(low_disk(120 << 20, (456 << 20) - 1).starts_with("the disk has 120 MiB free: free up 456 MiB more"));
     let folder = tempfile::tempdir().unwrap();
-    let obstacles = node(folder.path(), 1 << 60).obstacles();
+    let obstacles = node(folder.path(), 1 << 60).blockers();
     let told = &obstacles.iter().find(|found| found.reason == "disk_full").unwrap().detail;
     let missing = told.split_once(": free up ").and_then(|(_, more)| more.split_once(" MiB more")).unwrap().0;
     assert!(missing.parse::<u64>().unwrap() > 1 << 30, "{told}");

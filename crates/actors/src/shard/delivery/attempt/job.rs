@@ -23,9 +23,11 @@ use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
 use baton_model::value::Value;
 use baton_ports::budgets::BudgetError;
-use baton_ports::channel::{Delivery, Note, Outcome, RenderError, RenderRequest, Rendered, Request};
+use baton_ports::channel::{
+    DeliveryAttempt, ProviderOutcome, RenderError, RenderRequest, RenderedMessage, ServiceRequest, ShortMessage,
+};
 use baton_ports::clock::MachineTime;
-use baton_ports::courier::{self, Admission, BRIEFLY, Obstacle, Screening};
+use baton_ports::courier::{self, AdmissionBlocker, ProviderAdmission, SHORT_ADMISSION_WAIT, ScreeningInput};
 use baton_ports::items::ItemsError;
 use tokio::time::timeout;
 
@@ -54,7 +56,7 @@ impl AttemptJob {
     pub(super) async fn run(
         self,
         mut permitted: DeliveryPermit,
-        admission: Option<&mut Box<dyn Admission>>,
+        admission: Option<&mut Box<dyn ProviderAdmission>>,
     ) -> AttemptResult {
         if permitted.lacks_items {
             return Box::pin(self.prepare(permitted)).await.into();
@@ -76,19 +78,19 @@ impl AttemptJob {
         let library = Arc::clone(&self.ports.library.read().unwrap_or_else(PoisonError::into_inner));
         let channel = library.current().taxonomy.channels.get(&permitted.channel).filter(|it| it.is_cost_per_part)?;
         let delivery = self.render(permitted.clone(), self.screening(permitted).destination.as_ref()).ok()?;
-        let Rendered::Note(note) = delivery.message else { return None };
+        let RenderedMessage::Note(note) = delivery.message else { return None };
         Some((baton_model::sms::parts(&note.body).saturating_sub(1), channel.cost))
     }
 
     async fn send_within_budget(
         &self,
         mut permitted: DeliveryPermit,
-        admission: Option<&mut Box<dyn Admission>>,
+        admission: Option<&mut Box<dyn ProviderAdmission>>,
     ) -> AttemptResult {
         let Some(charge) = permitted.charge.take() else { return self.send(permitted, admission).await };
-        let refusal = match self.ports.budgets.take(&charge).await {
+        let refusal = match self.ports.budgets.reserve(&charge).await {
             Ok(()) => None,
-            Err(BudgetError::UsedUp) => Some(Reason::new(ReasonCode::Budget, charge.budget.exhausted_message())),
+            Err(BudgetError::Exhausted) => Some(Reason::new(ReasonCode::Budget, charge.budget.exhausted_message())),
             Err(error) => Some(provider_reason(error.to_string())),
         };
         if let Some(reason) = refusal {
@@ -101,7 +103,11 @@ impl AttemptJob {
         attempted
     }
 
-    async fn send(&self, permitted: DeliveryPermit, admission: Option<&mut Box<dyn Admission>>) -> AttemptResult {
+    async fn send(
+        &self,
+        permitted: DeliveryPermit,
+        admission: Option<&mut Box<dyn ProviderAdmission>>,
+    ) -> AttemptResult {
         let Self { ports, .. } = self;
         let route = route(&permitted);
         let screening = self.screening(&permitted);
@@ -113,11 +119,14 @@ impl AttemptJob {
             return items_error_outcome(error, &delivery.sensitive).into();
         }
         let began = ports.clock.machine_now();
-        let mut late_admissions =
-            if admission.is_none() { ports.courier.admit(route.clone(), 1, BRIEFLY).await } else { Vec::new() };
+        let mut late_admissions = if admission.is_none() {
+            ports.courier.admit(route.clone(), 1, SHORT_ADMISSION_WAIT).await
+        } else {
+            Vec::new()
+        };
         let attempted = match admission.or(late_admissions.first_mut()) {
             Some(admission) => self.request(admission.as_mut(), delivery, screening).await,
-            None => Ok(ports.courier.obstacle(&route).into()),
+            None => Ok(ports.courier.blocker(&route).into()),
         };
         let name = attempted.as_ref().map_or("failed", |attempted| attempted.outcome.name());
         ports.observer.attempted(&route.channel, name, ports.clock.machine_now().since(began));
@@ -127,7 +136,7 @@ impl AttemptJob {
     /// Reads the items of a message, which are stored so that each attempt shows the same. Its attachments go into the
     /// cache, so that no provider's slot waits for their download.
     async fn prepare(&self, mut permitted: DeliveryPermit) -> AttemptOutcome {
-        let items = self.ports.items.of(permitted.version, &permitted.template, &permitted.vars).await;
+        let items = self.ports.items.resolve(permitted.version, &permitted.template, &permitted.vars).await;
         let items = match items {
             Ok(items) => items,
             Err(error) => return items_error_outcome(error, &SensitiveValues::default()),
@@ -153,8 +162,8 @@ impl AttemptJob {
 
     /// Adds an email's attachments, waiting only briefly. If one has left the cache, its download continues without the
     /// provider's slot, and the message is retried later.
-    async fn attach_promptly(&self, message: &mut Rendered, category: Category) -> Result<(), ItemsError> {
-        if matches!(message, Rendered::Email(email) if !email.extras.attachments.is_empty()) {
+    async fn attach_promptly(&self, message: &mut RenderedMessage, category: Category) -> Result<(), ItemsError> {
+        if matches!(message, RenderedMessage::Email(email) if !email.extras.attachments.is_empty()) {
             let items = Arc::clone(&self.ports.items);
             let mut copy = message.clone();
             let download =
@@ -172,7 +181,7 @@ impl AttemptJob {
         library.load(permitted.version).ok()?.cloned()
     }
 
-    fn screening(&self, permitted: &DeliveryPermit) -> Screening {
+    fn screening(&self, permitted: &DeliveryPermit) -> ScreeningInput {
         let DeliveryPermit { journey, address, country_traits: traits, category, topic, profile, .. } = permitted;
         let settings = Arc::clone(&self.ports.settings.read().unwrap_or_else(PoisonError::into_inner));
         let destination = self
@@ -187,7 +196,7 @@ impl AttemptJob {
             contact.category = journey.category;
             contact.topic.clone_from(&journey.topic);
         }
-        Screening {
+        ScreeningInput {
             journey: (!self.is_clock_stepped).then(|| journey.clone()),
             destination,
             contact,
@@ -201,7 +210,7 @@ impl AttemptJob {
         &self,
         mut permitted: DeliveryPermit,
         destination: Option<&DestinationAddress>,
-    ) -> Result<Delivery, AttemptOutcome> {
+    ) -> Result<DeliveryAttempt, AttemptOutcome> {
         let Self { ports, epoch, customer, kind, .. } = self;
         let sensitive = permitted.reveal();
         let send_id = permitted.send;
@@ -211,16 +220,16 @@ impl AttemptJob {
         let device = permitted.device.take();
         let tracking = permitted.tracking.take();
         let rendered = if let Some(HttpCall { method, url, headers, body }) = permitted.call.take() {
-            Ok(Rendered::Request(Request { method, url, headers, body }))
+            Ok(RenderedMessage::Request(ServiceRequest { method, url, headers, body }))
         } else {
             let address = destination.map(|destination| &destination.address);
             let unsubscribe =
                 permitted.topic.as_ref().and_then(|topic| ports.links.link(customer, topic, send_id, address));
             permitted.address = destination.and_then(|known| known.corrected.clone()).unwrap_or(permitted.address);
             let library = Arc::clone(&ports.library.read().unwrap_or_else(PoisonError::into_inner));
-            if let Some(name) = permitted
-                .missing_sensitive_value(&library, || ports.renderer.reads(permitted.version, &permitted.template))
-            {
+            if let Some(name) = permitted.missing_sensitive_value(&library, || {
+                ports.renderer.variables_used(permitted.version, &permitted.template)
+            }) {
                 let detail =
                     format!("`{name}` is sensitive: only a live enrolment that its event has started can send it");
                 return Err(AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, detail)));
@@ -232,7 +241,7 @@ impl AttemptJob {
             })
         };
         let message = match rendered {
-            Ok(Rendered::Note(note)) if *kind == Some(ChannelKind::Inbox) => {
+            Ok(RenderedMessage::Note(note)) if *kind == Some(ChannelKind::Inbox) => {
                 let outcome = inbox_outcome(note);
                 ports.observer.attempted(
                     &channel,
@@ -256,7 +265,7 @@ impl AttemptJob {
         let epoch = *epoch;
         let customer_id = customer.clone();
         let attempted_at = ports.clock.wall_now();
-        Ok(Delivery {
+        Ok(DeliveryAttempt {
             send_id,
             epoch,
             attempt,
@@ -273,16 +282,16 @@ impl AttemptJob {
 
     async fn request(
         &self,
-        admission: &mut dyn Admission,
-        delivery: Delivery,
-        screening: Screening,
-    ) -> Result<courier::Attempted, Reason> {
+        admission: &mut dyn ProviderAdmission,
+        delivery: DeliveryAttempt,
+        screening: ScreeningInput,
+    ) -> Result<courier::AttemptReport, Reason> {
         admission.pace().await;
         if !self.is_permit_current().await {
             let reason = "the node was delayed after the permit, so it checks the message again".to_owned();
-            return Ok(Obstacle { provider: None, reason }.into());
+            return Ok(AdmissionBlocker { provider: None, reason }.into());
         }
-        admission.attempt(Delivery { attempted_at: self.ports.clock.wall_now(), ..delivery }, screening).await
+        admission.attempt(DeliveryAttempt { attempted_at: self.ports.clock.wall_now(), ..delivery }, screening).await
     }
 
     /// Returns whether the permit is recent enough to act on. After a slow commit, that also requires this node to
@@ -313,7 +322,7 @@ fn route(permitted: &DeliveryPermit) -> DeliveryRoute {
 
 fn items_error_outcome(error: ItemsError, sensitive: &SensitiveValues) -> AttemptOutcome {
     match error {
-        ItemsError::Unfit(reason) => {
+        ItemsError::Permanent(reason) => {
             AttemptOutcome::RenderError(Reason::new(ReasonCode::Render, sensitive.redact(reason)))
         }
         ItemsError::Unavailable(reason) => AttemptOutcome::NotAttempted(provider_reason(sensitive.redact(reason))),
@@ -321,7 +330,7 @@ fn items_error_outcome(error: ItemsError, sensitive: &SensitiveValues) -> Attemp
 }
 
 /// Returns the outcome of an in-app inbox message, which is stored with the customer and needs no provider.
-fn inbox_outcome(Note { title, body, data, .. }: Note) -> AttemptOutcome {
+fn inbox_outcome(ShortMessage { title, body, data, .. }: ShortMessage) -> AttemptOutcome {
     let message = InboxMessage { title: title.unwrap_or_default(), text: body, data: data.into() };
     if message.weight() <= InboxMessage::WEIGHT_MAX {
         return AttemptOutcome::StoredInInbox(message);
@@ -331,39 +340,41 @@ fn inbox_outcome(Note { title, body, data, .. }: Note) -> AttemptOutcome {
 }
 
 /// Converts the result of a provider call into the result that the customer records.
-fn attempt_result(attempted: courier::Attempted) -> AttemptResult {
-    let was_called = !matches!(attempted.outcome, Outcome::NotAsked { .. });
+fn attempt_result(attempted: courier::AttemptReport) -> AttemptResult {
+    let was_called = !matches!(attempted.outcome, ProviderOutcome::NotAttempted { .. });
     let called_provider = attempted.provider.clone().filter(|_| was_called).unwrap_or_default();
     let mut provider_reply = ProviderReply { provider: called_provider, ..ProviderReply::default() };
     let mut retry_after = None;
     let outcome = match attempted.outcome {
-        Outcome::Accepted { provider_message_id } => {
+        ProviderOutcome::Accepted { provider_message_id } => {
             provider_reply.response = provider_message_id.unwrap_or_default();
             AttemptOutcome::Accepted
         }
-        Outcome::Answered { status, body } => {
+        ProviderOutcome::Responded { status, body } => {
             let status = Value::from(i64::from(status));
             let response = [("status".to_owned(), status), ("body".to_owned(), body)];
             AttemptOutcome::Responded(response.into_iter().collect())
         }
-        Outcome::FailedForGood { reason } => AttemptOutcome::Refused(provider_reason(reason)),
-        Outcome::NoAddress { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unreachable, reason)),
-        Outcome::OptedOut { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unsubscribed, reason)),
-        Outcome::Postponed { reason } => AttemptOutcome::Failed(provider_reason(reason)),
-        Outcome::Unknown { reason } => AttemptOutcome::Unknown(provider_reason(reason)),
-        Outcome::RetryLater { reason, after } => {
+        ProviderOutcome::FailedPermanently { reason } => AttemptOutcome::Refused(provider_reason(reason)),
+        ProviderOutcome::InvalidAddress { reason } => {
+            AttemptOutcome::Refused(Reason::new(ReasonCode::Unreachable, reason))
+        }
+        ProviderOutcome::OptedOut { reason } => AttemptOutcome::Refused(Reason::new(ReasonCode::Unsubscribed, reason)),
+        ProviderOutcome::Postponed { reason } => AttemptOutcome::Failed(provider_reason(reason)),
+        ProviderOutcome::Unknown { reason } => AttemptOutcome::Unknown(provider_reason(reason)),
+        ProviderOutcome::RetryLater { reason, after } => {
             retry_after = after;
             AttemptOutcome::Failed(provider_reason(reason))
         }
-        Outcome::NotAsked { reason, after } => {
+        ProviderOutcome::NotAttempted { reason, after } => {
             retry_after = after;
             AttemptOutcome::NotAttempted(provider_reason(reason))
         }
-        Outcome::Throttled { reason, after } => {
+        ProviderOutcome::Throttled { reason, after } => {
             retry_after = Some(after);
             AttemptOutcome::NotAttempted(provider_reason(reason))
         }
-        Outcome::OurFault { reason } => AttemptOutcome::NotAttempted(provider_reason(reason)),
+        ProviderOutcome::AccountProblem { reason } => AttemptOutcome::NotAttempted(provider_reason(reason)),
     };
     AttemptResult { outcome, provider_reply, provider: attempted.provider, retry_after }
 }
