@@ -4,7 +4,7 @@
 
 use std::hint::black_box;
 
-use baton_rules::{Budget, RulePlace, Scope};
+use baton_rules::{EvaluationBudget, RuleScope, RuleSite};
 use benches_core::known::{Known, did, event, rule, sum, tree};
 use criterion::{BenchmarkId, Criterion, criterion_group, criterion_main};
 use serde_json::json;
@@ -16,7 +16,7 @@ const HISTORY_LENGTHS: [u32; 3] = [10, 1_000, 10_000];
 fn without_history(criterion: &mut Criterion) {
     let known = Known::with_events(10);
     let event = event(1, known.now);
-    let scope = Scope { event: Some(&event), context: None, vars: None, at: known.now };
+    let scope = RuleScope { event: Some(&event), context: None, vars: None, at: known.now };
     let rules = [
         ("path", json!("customer.traits.plan == 'pro'")),
         ("comparison", json!("event.properties.total * 2.0 > 30.0 && customer.traits.age in [40, 41, 42]")),
@@ -27,9 +27,9 @@ fn without_history(criterion: &mut Criterion) {
     ];
     let mut group = criterion.benchmark_group("rule");
     for (name, document) in rules {
-        let rule = rule(&document, RulePlace::ENTRY);
+        let rule = rule(&document, RuleSite::ENTRY);
         group.bench_function(name, |bench| {
-            bench.iter(|| rule.evaluate(black_box(&known.facts()), &scope, &mut Budget::default()));
+            bench.iter(|| rule.evaluate(black_box(&known.facts()), &scope, &mut EvaluationBudget::default()));
         });
     }
 }
@@ -40,13 +40,13 @@ fn over_history(criterion: &mut Criterion) {
     for length in HISTORY_LENGTHS {
         let known = Known::with_events(length);
         let event = event(1, known.now);
-        let scope = Scope { event: Some(&event), context: None, vars: None, at: known.now };
-        let awaited = RulePlace { event: true, ..RulePlace::SEGMENT };
+        let scope = RuleScope { event: Some(&event), context: None, vars: None, at: known.now };
+        let awaited = RuleSite { event: true, ..RuleSite::SEGMENT };
         let rules = [
-            ("did_720h", did("720h"), RulePlace::ENTRY),
-            ("did_30d", did("30d"), RulePlace::ENTRY),
-            ("sum_365d", sum(), RulePlace::ENTRY),
-            ("tree", tree(), RulePlace::ENTRY),
+            ("did_720h", did("720h"), RuleSite::ENTRY),
+            ("did_30d", did("30d"), RuleSite::ENTRY),
+            ("sum_365d", sum(), RuleSite::ENTRY),
+            ("tree", tree(), RuleSite::ENTRY),
             ("awaited/did_720h", did("720h"), awaited),
             ("awaited/did_30d", did("30d"), awaited),
             ("awaited/sum_365d", sum(), awaited),
@@ -55,12 +55,12 @@ fn over_history(criterion: &mut Criterion) {
         for (name, document, place) in rules {
             let rule = rule(&document, place);
             group.bench_function(BenchmarkId::new(name, length), |bench| {
-                bench.iter(|| rule.evaluate(black_box(&known.facts()), &scope, &mut Budget::default()));
+                bench.iter(|| rule.evaluate(black_box(&known.facts()), &scope, &mut EvaluationBudget::default()));
             });
         }
-        let rule = rule(&tree(), RulePlace::ENTRY);
+        let rule = rule(&tree(), RuleSite::ENTRY);
         group.bench_function(BenchmarkId::new("explain_tree", length), |bench| {
-            bench.iter(|| rule.explain(black_box(&known.facts()), &scope, &mut Budget::default()));
+            bench.iter(|| rule.explain(black_box(&known.facts()), &scope, &mut EvaluationBudget::default()));
         });
     }
 }

@@ -12,7 +12,7 @@ use baton_model::sends::CustomerSends;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CustomerId, EventName, JourneyId, MessageId, SegmentId};
 use baton_model::value::{EncodedFields, Fields, Value};
-use baton_rules::{Facts, Names, Rule, RulePlace};
+use baton_rules::{CustomerFacts, Rule, RuleNames, RuleSite};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
@@ -59,8 +59,8 @@ impl Known {
     }
 
     /// What rules see.
-    pub fn facts(&self) -> Facts<'_> {
-        Facts {
+    pub fn facts(&self) -> CustomerFacts<'_> {
+        CustomerFacts {
             customer: &self.id,
             profile: &self.profile,
             history: &self.history,
@@ -99,12 +99,12 @@ fn fields(object: &serde_json::Value) -> Fields {
 }
 
 /// Compiles a rule that names no segment and no journey.
-pub fn rule(document: &serde_json::Value, place: RulePlace) -> Rule {
+pub fn rule(document: &serde_json::Value, place: RuleSite) -> Rule {
     let document = serde_json::from_value(document.clone()).expect("the rule is well formed");
     let segments = BTreeSet::new();
     let journeys = BTreeMap::new();
     let taxonomy = Taxonomy::default();
-    let names = Names { segments: &segments, journeys: &journeys, taxonomy: &taxonomy, scores: None };
+    let names = RuleNames { segments: &segments, journeys: &journeys, taxonomy: &taxonomy, scores: None };
     Rule::compile(&document, place, &names).expect("the rule compiles")
 }
 

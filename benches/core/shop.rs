@@ -8,8 +8,8 @@ use baton_customer::{
     TimerChange,
 };
 use baton_journey::document::overlay;
-use baton_journey::library::Library;
-use baton_journey::text::Source;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::text::SourceText;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
 use baton_model::text_id::{CustomerId, EventName, MessageId};
@@ -41,7 +41,7 @@ vars: {order: {}}
 /// The documents, published.
 #[derive(Debug)]
 pub struct Shop {
-    library: Library,
+    library: DefinitionsLibrary,
     settings: DecisionSettings,
 }
 
@@ -61,13 +61,13 @@ impl Shop {
         let texts = paths.iter().map(|path| std::fs::read_to_string(path).expect("it can be read"));
         let mut documents = Vec::new();
         for text in texts.chain([RECEIPT.to_owned(), more.to_owned()]) {
-            let parsed = baton_journey::parse(&Source::new("example", &text)).expect("examples are right");
+            let parsed = baton_journey::parse(&SourceText::new("example", &text)).expect("examples are right");
             documents = overlay(documents, parsed);
         }
         let history = "400d".parse().expect("it is a span");
         let definitions =
             baton_journey::publish(&documents, DefinitionsVersion(1), history).expect("they fit together");
-        let mut library = Library::new();
+        let mut library = DefinitionsLibrary::new();
         library.insert(Arc::new(definitions));
         Self { library, settings: DecisionSettings::default() }
     }

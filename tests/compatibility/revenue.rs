@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use baton_customer::{Participant, ParticipantKind};
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_stats::{Cohort, Figure, Horizon, Measure, Scope, Statistic, Unvalued, Weighting};
@@ -19,7 +19,7 @@ fn cohort() -> Cohort {
                 {kind: Journey, id: a, category: service, entry: {event: Go}, goal: {revenue: true, within: 1d}, \
                 steps: [{id: tell, message: {channel: app, template: note}}]}";
     let version = DefinitionsVersion(3);
-    let documents = baton_journey::parse(&Source::new("a.yaml", text)).unwrap();
+    let documents = baton_journey::parse(&SourceText::new("a.yaml", text)).unwrap();
     let design =
         baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap().journeys["a"].design(None);
     Cohort { design, version, fit: Some(2), group: "vip".parse().ok(), is_returning: true }

@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use baton_customer::{
-    Customer, EventFields, Match, SectionSet, SegmentMemberships, StoredCustomer, StoredRules, StoredSections, Track,
+    Customer, EventFields, EventTrack, SectionSet, SegmentMemberships, StoredCustomer, StoredRuleState, StoredSections,
+    TrackedEvent,
 };
 use baton_model::format::DataFormat;
 use baton_model::history::InputNumber;
@@ -18,9 +19,9 @@ use crate::{decision_writes, stored, text};
 fn rule_state_is_written_and_read_as_ever() {
     let (known, decision) = everything(DataFormat::NEWEST);
     let plain =
-        Match { at: decision.at, number: InputNumber(7), id: None, value: None, fields: None, is_unknown: true };
+        TrackedEvent { at: decision.at, number: InputNumber(7), id: None, value: None, fields: None, is_unknown: true };
     let properties = Fields::from_iter([("total".to_owned(), Value::from(1))]).into();
-    let full = Match {
+    let full = TrackedEvent {
         number: InputNumber(9),
         id: Some("m9".parse().unwrap()),
         value: Some(Value::from(2)),
@@ -28,8 +29,8 @@ fn rule_state_is_written_and_read_as_ever() {
         is_unknown: false,
         ..plain.clone()
     };
-    let track = Track::new(Some((decision.at, InputNumber(3))), [plain, full.clone()].into(), Some(full));
-    let rules = StoredRules {
+    let track = EventTrack::new(Some((decision.at, InputNumber(3))), [plain, full.clone()].into(), Some(full));
+    let rules = StoredRuleState {
         through: InputNumber(31),
         is_unsaved: false,
         untouched: vec![5],

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 use baton_journey::document::step::TYPE_KEYS;
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_scenario::{Scenario, play};
 use tests::page;
 use tests::selection::Selection;
@@ -88,7 +88,7 @@ fn words() -> anyhow::Result<Vec<String>> {
     ];
     let mut words = Vec::new();
     for text in unknown {
-        let errors = baton_journey::parse(&Source::new("unknown.yaml", text)).err().unwrap_or_default();
+        let errors = baton_journey::parse(&SourceText::new("unknown.yaml", text)).err().unwrap_or_default();
         let listed = errors.iter().find_map(|error| Some(error.to_string().split_once("expected ")?.1.to_owned()));
         let listed = listed.ok_or_else(|| anyhow::anyhow!("{errors:?} lists no words"))?;
         let listed = listed.trim_start_matches("one of ").replace(" or ", ", ");
@@ -159,7 +159,7 @@ fn has_line(text: &str, start: &str) -> bool {
 }
 
 fn parse(path: &str, document: &str) -> anyhow::Result<()> {
-    let parsed = baton_journey::parse(&Source::new(path, document));
+    let parsed = baton_journey::parse(&SourceText::new(path, document));
     parsed.map(drop).map_err(|errors| anyhow::anyhow!("{document}\n{}", errors[0]))
 }
 

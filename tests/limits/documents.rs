@@ -1,7 +1,7 @@
 //! Files of documents that expand to far more than their size.
 
 use baton_journey::parse::{parse, parse_all};
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 
 use crate::{Limit, MIB};
 
@@ -25,7 +25,7 @@ fn aliases_count_for_the_whole_request() {
         (template(&aliased(&"x".repeat(2_000), 1)), "bytes of strings: send at most 8388608"),
         (format!("{{kind: Segment, id: many, rule: {{any: [{rules}]}}}}\n---\n"), "`matches`: send at most 2000"),
     ] {
-        let file = Source::new("large.yaml", &document.repeat(300));
+        let file = SourceText::new("large.yaml", &document.repeat(300));
         let errors = LIMIT.check(limit, || parse_all(&[file]).unwrap_err()).unwrap();
         assert!(errors[0].message.contains(limit), "{}", errors[0]);
     }
@@ -33,7 +33,7 @@ fn aliases_count_for_the_whole_request() {
 
 #[test]
 fn a_stored_document_is_read_even_if_a_request_could_not_have_it() {
-    let file = Source::new("large.yaml", &template(&aliased(&"x".repeat(100_000), 1)));
+    let file = SourceText::new("large.yaml", &template(&aliased(&"x".repeat(100_000), 1)));
     assert!(parse(&file).is_ok());
     assert!(parse_all(&[file]).is_err());
 }

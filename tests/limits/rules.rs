@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use baton_model::value::Value;
-use baton_rules::{Budget, Formula};
+use baton_rules::{EvaluationBudget, Formula};
 use baton_testkit::seeded::Seeded;
 
 use crate::{Limit, MIB, for_seeds, json, pick};
@@ -55,7 +55,7 @@ fn an_expression_takes_memory_and_work_in_proportion_to_its_steps() {
     for_seeds(100, |rng| {
         let source = if rng.once_in(2) { list(rng, 3) } else { condition(rng, 2) };
         let formula = Formula::compile(&source, &["body"]).map_err(|errors| format!("{source}: {errors:?}"))?;
-        let mut budget = Budget::new(STEPS);
+        let mut budget = EvaluationBudget::new(STEPS);
         LIMIT.check(&source, || drop(formula.evaluate(&[&body], &mut budget)))?;
         exhausted.set(exhausted.get() || budget.is_exhausted());
         Ok(())

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_journey::template::Texts;
+use baton_journey::template::TemplateContent;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::channel::{MessageFormat, RenderRequest, TemplateVariables};
 use baton_templates::{TemplateSet, TemplateSource};
@@ -62,10 +62,10 @@ fn tag(rng: &mut Seeded) -> String {
 fn template(id: &str, text: &str) -> TemplateSource {
     TemplateSource {
         id: id.parse().expect("it is an id"),
-        texts: Texts { text: text.to_owned(), ..Texts::default() },
+        content: TemplateContent { text: text.to_owned(), ..TemplateContent::default() },
         languages: BTreeMap::new(),
         variables: BTreeSet::new(),
-        written: BTreeSet::new(),
+        trusted_literals: BTreeSet::new(),
     }
 }
 

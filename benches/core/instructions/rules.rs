@@ -1,6 +1,6 @@
 //! What a rule costs over a thousand events, and what it costs besides to say when it changes.
 
-use baton_rules::{Budget, RulePlace, Scope};
+use baton_rules::{EvaluationBudget, RuleScope, RuleSite};
 use benches_core::known::{Known, did, event, rule, sum, tree};
 use serde_json::json;
 
@@ -10,20 +10,24 @@ const EVENTS: u32 = 1_000;
 pub fn count() {
     let known = Known::with_events(EVENTS);
     let event = event(1, known.now);
-    let scope = Scope { event: Some(&event), context: None, vars: None, at: known.now };
-    let awaited = RulePlace { event: true, ..RulePlace::SEGMENT };
+    let scope = RuleScope { event: Some(&event), context: None, vars: None, at: known.now };
+    let awaited = RuleSite { event: true, ..RuleSite::SEGMENT };
     let cases = [
-        ("rule/path", json!("customer.traits.plan == 'pro'"), RulePlace::ENTRY),
-        ("rule/did_30d", did("30d"), RulePlace::ENTRY),
+        ("rule/path", json!("customer.traits.plan == 'pro'"), RuleSite::ENTRY),
+        ("rule/did_30d", did("30d"), RuleSite::ENTRY),
         ("rule/did_30d_awaited", did("30d"), awaited),
-        ("rule/sum_365d", sum(), RulePlace::ENTRY),
-        ("rule/tree", tree(), RulePlace::ENTRY),
+        ("rule/sum_365d", sum(), RuleSite::ENTRY),
+        ("rule/tree", tree(), RuleSite::ENTRY),
         ("rule/tree_awaited", tree(), awaited),
     ];
     for (name, document, place) in cases {
         let rule = rule(&document, place);
-        crate::case(name, || (), |()| rule.evaluate(&known.facts(), &scope, &mut Budget::default()));
+        crate::case(name, || (), |()| rule.evaluate(&known.facts(), &scope, &mut EvaluationBudget::default()));
     }
-    let rule = rule(&tree(), RulePlace::ENTRY);
-    crate::case("rule/explain_tree", || (), |()| rule.explain(&known.facts(), &scope, &mut Budget::default()));
+    let rule = rule(&tree(), RuleSite::ENTRY);
+    crate::case(
+        "rule/explain_tree",
+        || (),
+        |()| rule.explain(&known.facts(), &scope, &mut EvaluationBudget::default()),
+    );
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use baton_customer::CrossCustomerRequest;
 use baton_customer::DecisionSettings;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{ClusterId, NodeId};
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
@@ -52,7 +52,7 @@ pub struct ShardPorts {
     /// Delivers messages through providers.
     pub courier: Arc<dyn Courier>,
     /// The documents this node knows; replaced as a whole at each publish.
-    pub library: Arc<RwLock<Arc<Library>>>,
+    pub library: Arc<RwLock<Arc<DefinitionsLibrary>>>,
     /// The cluster-wide settings; replaced as a whole when they change.
     pub settings: Arc<RwLock<Arc<DecisionSettings>>>,
     /// The runtime on which deliveries run.

@@ -20,7 +20,7 @@ use baton_delivery::courier::NodeCourier;
 use baton_delivery::items::CatalogItems;
 use baton_delivery::links::Links;
 use baton_journey::document::DocumentKind;
-use baton_journey::references::parse_name;
+use baton_journey::references::parse_document_key;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::clock::Clock;
 use baton_ports::errors::DefinitionsError;
@@ -176,7 +176,7 @@ impl pb::definition_service_server::DefinitionService for DefinitionService {
             let mut documents = deadline.run(self.definitions.views()).await??;
             documents.retain(|document| kind.is_empty() || document.kind == kind);
             if !uses.is_empty() {
-                let used = parse_name(&uses)
+                let used = parse_document_key(&uses)
                     .ok_or_else(|| invalid_field("uses", "expected a kind and an id, such as `Segment/buyers`"))?;
                 let users = self.definitions.users(used).await?;
                 documents.retain(|document| {

@@ -172,7 +172,7 @@ fn user_of(id: &str, definitions: &Definitions) -> Option<String> {
         return Some("the brand".to_owned());
     }
     let user = definitions.templates.values().find(|template| {
-        let texts = template.languages.values().map(|variant| &variant.texts).chain([&*template.texts]);
+        let texts = template.languages.values().map(|variant| &variant.content).chain([&*template.content]);
         texts.flat_map(|texts| texts.mjml.iter().chain(&texts.html)).any(|body| body.contains(id))
     });
     user.map(|template| format!("the template `{}`", template.id))

@@ -129,7 +129,7 @@ impl JourneyService {
         let known = self.customers.customer(&customer).await?;
         let is_in = known.sections().enrolments.live.values().any(|one| one.journey == journey);
         let library = self.definitions.newest();
-        if !is_in && !library.current().knows(&journey) {
+        if !is_in && !library.current().has_ever_contained(&journey) {
             return Err(no_journey(&library, &journey).into());
         }
         let ended =

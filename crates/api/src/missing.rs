@@ -1,12 +1,12 @@
 //! The errors for things that do not exist.
 
 use baton_jobs::unknown;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::SendId;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_ports::errors::QueryError;
 
-pub(crate) fn no_journey(library: &Library, journey: &JourneyId) -> QueryError {
+pub(crate) fn no_journey(library: &DefinitionsLibrary, journey: &JourneyId) -> QueryError {
     if library.current().deletions.deleted.contains_key(journey) {
         return QueryError::Deleted { what: "journey", id: journey.to_string() };
     }
@@ -18,7 +18,7 @@ pub(crate) fn no_message(send: SendId) -> QueryError {
     QueryError::NotFound { what: "message", id: send.to_string() }
 }
 
-pub(crate) fn check_segment(library: &Library, segment: &SegmentId) -> Result<(), QueryError> {
+pub(crate) fn check_segment(library: &DefinitionsLibrary, segment: &SegmentId) -> Result<(), QueryError> {
     let known: Vec<&str> = library.current().segments.iter().map(|segment| segment.id.as_str()).collect();
     if known.contains(&segment.as_str()) { Ok(()) } else { Err(unknown("segment", segment.as_str(), &known)) }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use baton_journey::nearest::{nearest, one_of};
+use baton_journey::suggestions::{closest_name, one_of};
 use serde::de::{self, Expected, Unexpected};
 
 use super::written::{Place, Written};
@@ -90,5 +90,5 @@ impl de::Error for ConfigError {
 
 /// The key or word that was probably meant, or else all there are.
 pub(super) fn meant(name: &str, known: &[&str]) -> String {
-    nearest(name, known).map_or_else(|| one_of(known), |meant| format!("`{meant}`"))
+    closest_name(name, known).map_or_else(|| one_of(known), |meant| format!("`{meant}`"))
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_journey::nearest::one_of;
+use baton_journey::suggestions::one_of;
 use serde::de::value::{MapDeserializer, SeqDeserializer};
 use serde::de::{DeserializeOwned, Deserializer, IntoDeserializer, Visitor};
 

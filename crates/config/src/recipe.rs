@@ -2,8 +2,8 @@
 
 use std::io::Read;
 
-use baton_journey::nearest::{nearest, one_of};
-use baton_journey::text::Source;
+use baton_journey::suggestions::{closest_name, one_of};
+use baton_journey::text::SourceText;
 use baton_provider_recipe::{Recipe, built_in};
 
 /// The recipe of that name, or in that file.
@@ -15,7 +15,7 @@ pub fn read_recipe(written: &str) -> Result<Recipe, String> {
         }
         None => {
             let names = built_in().map(|(name, _)| name);
-            let meant = nearest(written, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
+            let meant = closest_name(written, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
             return Err(format!("is `{written}`: expected {meant}, or the path of a recipe file"));
         }
     };
@@ -25,7 +25,7 @@ pub fn read_recipe(written: &str) -> Result<Recipe, String> {
 
 fn file(path: &str) -> std::io::Result<String> {
     let mut bytes = Vec::new();
-    std::fs::File::open(path)?.take(Source::BYTES_MAX as u64).read_to_end(&mut bytes)?;
+    std::fs::File::open(path)?.take(SourceText::BYTES_MAX as u64).read_to_end(&mut bytes)?;
     let text = String::from_utf8(bytes).ok().filter(|text| !text.contains('\0'));
     text.ok_or_else(|| std::io::Error::other("the file is not valid UTF-8; save it with that encoding"))
 }

@@ -88,7 +88,7 @@ fn the_page_has_every_key_with_its_default_and_no_other() {
 fn the_page_has_every_type_of_provider_with_its_keys() {
     let known = load(&provider("none", &[])).unwrap_err();
     let types: Vec<&str> = PROVIDERS.iter().map(|(kind, _)| *kind).collect();
-    assert!(known.ends_with(&format!("expected {}", baton_journey::nearest::one_of(&types))), "{known}");
+    assert!(known.ends_with(&format!("expected {}", baton_journey::suggestions::one_of(&types))), "{known}");
 
     for (kind, required) in PROVIDERS {
         let config = load(&provider(kind, required)).unwrap();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use axum::http::HeaderValue;
 use axum::http::header::AUTHORIZATION;
 use baton_journey::text::edit;
-use baton_journey::text::path::Path;
+use baton_journey::text::path::DocumentPath;
 use baton_model::access::SsoUser;
 use baton_net::Origin;
 use baton_wire::limits::RESPONSE_BYTES_MAX;
@@ -160,7 +160,7 @@ impl Api {
 
     /// The newest form of a document, as JSON.
     pub(crate) async fn parsed(&self, kind: &str, id: &str) -> Result<serde_json::Value, Status> {
-        Ok(edit::get(&self.document(kind, id, 0).await?.text, &Path::root()).unwrap_or_default())
+        Ok(edit::get(&self.document(kind, id, 0).await?.text, &DocumentPath::root()).unwrap_or_default())
     }
 
     /// The published documents of a kind, or of all kinds, without their texts.

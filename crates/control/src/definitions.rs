@@ -10,9 +10,9 @@ use std::time::Duration;
 use baton_journey::definitions::Definitions;
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
-use baton_journey::library::{Library, LoadError};
+use baton_journey::library::{DefinitionsLibrary, LoadVersionError};
 use baton_journey::publish;
-use baton_journey::references::{Name, Users};
+use baton_journey::references::{DocumentDependents, DocumentKey};
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::span::CalendarSpan;
@@ -72,7 +72,7 @@ pub struct DefinitionStore {
     providers: Vec<String>,
     /// This node's secrets and broker connections for event sources.
     credentials: Arc<SourceCredentials>,
-    library: Arc<RwLock<Arc<Library>>>,
+    library: Arc<RwLock<Arc<DefinitionsLibrary>>>,
     archive: Arc<StoredVersions>,
     templates: Arc<VersionedRenderer>,
     /// Locked while the library is replaced.
@@ -100,7 +100,7 @@ pub enum LoadDefinitionsError {
     },
     /// A version that was published cannot be read, or cannot be compiled by this release.
     #[error(transparent)]
-    Version(#[from] LoadError),
+    Version(#[from] LoadVersionError),
 }
 
 impl From<StoredDocumentsError> for LoadDefinitionsError {
@@ -118,7 +118,7 @@ impl DefinitionStore {
         providers: Vec<String>,
         credentials: Arc<SourceCredentials>,
     ) -> Arc<Self> {
-        let library = Arc::new(RwLock::new(Arc::new(Library::new())));
+        let library = Arc::new(RwLock::new(Arc::new(DefinitionsLibrary::new())));
         Arc::new(Self {
             archive: Arc::new(StoredVersions(Arc::clone(&system))),
             templates: Arc::new(VersionedRenderer::new(Arc::clone(&library))),
@@ -139,7 +139,7 @@ impl DefinitionStore {
     }
 
     /// Returns the shared library of compiled versions, whose content is replaced at each publish.
-    pub fn library(&self) -> Arc<RwLock<Arc<Library>>> {
+    pub fn library(&self) -> Arc<RwLock<Arc<DefinitionsLibrary>>> {
         Arc::clone(&self.library)
     }
 
@@ -157,7 +157,7 @@ impl DefinitionStore {
     }
 
     /// Returns a snapshot of the library.
-    pub fn newest(&self) -> Arc<Library> {
+    pub fn newest(&self) -> Arc<DefinitionsLibrary> {
         Arc::clone(&self.library.read().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -176,7 +176,7 @@ impl DefinitionStore {
             settings.update();
         }
         if whole > self.version() {
-            let advance = move |library: &Library, archive: &Arc<StoredVersions>| {
+            let advance = move |library: &DefinitionsLibrary, archive: &Arc<StoredVersions>| {
                 let advanced = library.advanced(Arc::clone(archive) as _, whole)?;
                 if library.current().version == DefinitionsVersion(0) {
                     for error in TemplateSet::compile(template_sources(advanced.current())).errors() {
@@ -194,7 +194,7 @@ impl DefinitionStore {
     /// Runs a job that may load old versions, on a thread that may block.
     pub async fn run_blocking<T: Send + 'static>(
         &self,
-        job: impl FnOnce(&Library, &Arc<StoredVersions>) -> Result<T, LoadDefinitionsError> + Send + 'static,
+        job: impl FnOnce(&DefinitionsLibrary, &Arc<StoredVersions>) -> Result<T, LoadDefinitionsError> + Send + 'static,
     ) -> Result<T, LoadDefinitionsError> {
         let library = self.newest();
         let archive = Arc::clone(&self.archive);
@@ -202,7 +202,7 @@ impl DefinitionStore {
         done.map_err(|error| LoadDefinitionsError::Rows { reason: error.to_string() })?
     }
 
-    fn replace(&self, library: Library) {
+    fn replace(&self, library: DefinitionsLibrary) {
         let library = Arc::new(library);
         *self.library.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(&library);
         self.templates.retain_loaded(&library);
@@ -340,13 +340,13 @@ impl DefinitionStore {
     }
 
     /// Returns the documents of the newest version that refer directly to `used`.
-    pub async fn users(&self, used: Name) -> Result<Vec<Name>, DefinitionsError> {
+    pub async fn users(&self, used: DocumentKey) -> Result<Vec<DocumentKey>, DefinitionsError> {
         let find = self.run_blocking(move |library, _| {
             let mut references = library.current().references.clone();
             if used.0 == DocumentKind::Template {
                 TemplateSet::parse(template_sources(library.current())).report_references(&mut references);
             }
-            Ok(references.users().direct(&used).map(|(user, _)| user.clone()).collect())
+            Ok(references.dependents().direct(&used).map(|(user, _)| user.clone()).collect())
         });
         find.await.map_err(|error| unavailable(&error))
     }
@@ -373,7 +373,7 @@ impl DefinitionStore {
         let version = self.version();
         match Self::compile(&self.archive.documents(version)?, version, history).err().as_deref() {
             Some([DocumentDiagnostic { file, line, message, .. }, ..]) => {
-                Err(LoadError { version, reason: format!("{file}:{line}: {message}") }.into())
+                Err(LoadVersionError { version, reason: format!("{file}:{line}: {message}") }.into())
             }
             _ => Ok(()),
         }
@@ -402,7 +402,7 @@ impl DefinitionStore {
         let templates = TemplateSet::compile(template_sources(&definitions));
         templates.report_references(&mut definitions.references);
         Ok(CompiledDocuments {
-            users: definitions.references.users(),
+            users: definitions.references.dependents(),
             definitions: Arc::new(definitions),
             templates: Arc::new(templates),
         })
@@ -426,7 +426,7 @@ fn unavailable(error: &dyn std::fmt::Display) -> DefinitionsError {
 struct CompiledDocuments {
     definitions: Arc<Definitions>,
     templates: Arc<TemplateSet>,
-    users: Users,
+    users: DocumentDependents,
 }
 
 fn view(

@@ -8,7 +8,7 @@
 mod kill_switches;
 mod preview;
 
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::address::LookupAddress;
 use baton_model::catch_up::{CatchUpFinish, CatchUpPhase};
 use baton_model::event::Event;
@@ -153,7 +153,8 @@ fn next_due_command(
 /// may an inbox message, which was lost with the old cluster.
 fn can_be_dropped(send: &OutboundMessage, taxonomy: &Taxonomy) -> bool {
     let channel = &send.kind.channel;
-    channel.as_str() != CALL && taxonomy.channels.get(channel).is_none_or(|channel| channel.kind != ChannelKind::Inbox)
+    channel.as_str() != CALL_CHANNEL
+        && taxonomy.channels.get(channel).is_none_or(|channel| channel.kind != ChannelKind::Inbox)
 }
 
 /// The event with the time at which it happened as its timestamp.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_journey::journey::Journey;
 use baton_journey::step::StepKind;
-use baton_journey::step::approval::Approval;
+use baton_journey::step::approval::ApprovalStep;
 use baton_model::conversation::{
     Conversation, ConversationState, Escalation, Excerpt, MessageSummary, SURVEY_ANSWER, channel_type_of, is_automatic,
     labels_of,
@@ -82,17 +82,17 @@ fn summary(event: &StoredEvent, channel_type: &str) -> MessageSummary {
 }
 
 /// Opens the conversation for an `escalate` step, whose pause ends at `until` at the latest.
-pub(crate) fn escalate(turn: &mut Turn<'_>, journey: &Journey, step: &Approval, until: Option<Timestamp>) {
+pub(crate) fn escalate(turn: &mut Turn<'_>, journey: &Journey, step: &ApprovalStep, until: Option<Timestamp>) {
     if !has_conversations(turn) {
         return;
     }
     let at = turn.at;
     let by = Owner::new(journey.id.as_str()).ok().filter(|_| step.pauses_messages);
     let pause =
-        by.map(|by| SendingPause { by, reason: format!("in a conversation with {}", step.who), since: at, until });
+        by.map(|by| SendingPause { by, reason: format!("in a conversation with {}", step.assignee), since: at, until });
     let conversation = edit(turn);
     conversation.set_state(ConversationState::Open, at);
-    conversation.escalate(Escalation { team: step.who.clone(), journey: journey.id.clone(), at, pause });
+    conversation.escalate(Escalation { team: step.assignee.clone(), journey: journey.id.clone(), at, pause });
 }
 
 /// Adds the conversation of a merged customer.

@@ -27,7 +27,7 @@ use baton_model::history::{EventHistory, HistorySource as _};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::CustomerId;
-use baton_rules::{RuleState, StoredRules};
+use baton_rules::{RuleState, StoredRuleState};
 use jiff::Timestamp;
 
 use self::erasure::ErasureState;
@@ -133,7 +133,7 @@ impl Customer {
     }
 
     /// The incremental state of rules, for encoding.
-    pub fn rule_state(&self) -> StoredRules {
+    pub fn rule_state(&self) -> StoredRuleState {
         self.log.rules.stored()
     }
 
@@ -220,7 +220,7 @@ impl Customer {
         let mut turn = self.begin_turn(environment);
         turn.is_catch_up = is_catch_up;
         if is_sliced {
-            turn.log.rules.slice();
+            turn.log.rules.limit_to_slice();
         }
         let decided = commands::run(&mut turn, command, kept).and_then(|response| Ok((response, finish(&mut turn)?)));
         let decided = if turn.log.rules.is_unfinished() { Err(AbortReason::Unfinished) } else { decided };

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::capabilities::Capabilities;
 use baton_model::catch_up::CatchUpPhase;
 use baton_model::format::DataFormat;
@@ -18,7 +18,7 @@ use jiff::{SignedDuration, Timestamp};
 #[derive(Debug, Clone, Copy)]
 pub struct DecisionEnvironment<'a> {
     /// The published documents that are in use.
-    pub library: &'a Library,
+    pub library: &'a DefinitionsLibrary,
     /// The cluster; part of every send id, unless there is a [`DecisionSettings::lineage`].
     pub cluster: ClusterId,
     /// The current activation of the shard.

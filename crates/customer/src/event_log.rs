@@ -19,7 +19,7 @@ use std::sync::{Arc, LazyLock};
 use baton_model::event::Event;
 use baton_model::history::{EventHistory, HistorySource, InputNumber, StoredEvent};
 use baton_model::text_id::{EventName, MessageId};
-use baton_rules::{RuleState, Tracked as _};
+use baton_rules::{RuleState, TrackedHistory as _};
 use jiff::Timestamp;
 
 use crate::DecisionSettings;
@@ -141,7 +141,7 @@ impl EventLog {
         if self.is_pinned.get() || self.in_memory.len() <= IN_MEMORY_MAX {
             return;
         }
-        if self.rules.has_seen(self.on_disk.newest()) && !self.rules.has_seen(self.newest()) {
+        if self.rules.has_processed(self.on_disk.newest()) && !self.rules.has_processed(self.newest()) {
             // The customer was just loaded, and the state of rules still needs these events.
             return;
         }
@@ -219,7 +219,7 @@ impl EventLog {
 
     /// Removes the events from `number` on, which an aborted decision has added.
     pub fn roll_back(&mut self, number: InputNumber) {
-        self.rules.take_back(number);
+        self.rules.roll_back(number);
         while let Some((summary, event)) = self.in_memory.pop_newest_if(|newest| newest.number >= number) {
             self.remove_from_history(summary, &event);
         }

@@ -42,7 +42,7 @@ mod unsigned;
 mod warnings;
 
 pub use baton_governance::{AttemptId, AttemptOutcome, EnrolmentData, OutboxChange, ProviderReply, was_attempted};
-pub use baton_rules::{EventFields, Match, StoredRules, Track};
+pub use baton_rules::{EventFields, EventTrack, StoredRuleState, TrackedEvent};
 pub use command::{CustomerCommand, ModelChoice};
 pub use customer::Customer;
 pub use customer::empty_sections::EmptySections;

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use baton_governance::{AttemptId, EnrolmentData, Provenance};
-use baton_journey::binding::Binding;
-use baton_journey::library::Library;
-use baton_journey::step::message::Message;
+use baton_journey::binding::ValueBinding;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::step::message::MessageStep;
 use baton_model::history::StoredEvent;
 use baton_model::ids::{DefinitionsVersion, Epoch};
 use baton_model::language::Language;
@@ -54,7 +54,7 @@ impl DeliveryPermit {
     /// to keep it.
     pub fn missing_sensitive_value<'l>(
         &self,
-        library: &'l Library,
+        library: &'l DefinitionsLibrary,
         reads: impl FnOnce() -> FieldSelection,
     ) -> Option<&'l str> {
         let versions = library.version(self.version).into_iter().chain([library.current()]);
@@ -78,7 +78,7 @@ impl DeliveryPermit {
 
 impl RenderInputs {
     /// Takes from a permit what its template `reads`.
-    pub fn from_permit(permitted: &DeliveryPermit, reads: &FieldSelection, library: &Library) -> Self {
+    pub fn from_permit(permitted: &DeliveryPermit, reads: &FieldSelection, library: &DefinitionsLibrary) -> Self {
         let channel_kind = library.current().taxonomy.channels.get(&permitted.channel).map(|channel| channel.kind);
         let carried = permitted.carried.as_ref().filter(|_| permitted.call.is_none());
         let mut captured = Fields::new();
@@ -125,7 +125,7 @@ impl RenderInputs {
     /// documents.
     pub fn suffice_for_retry(
         failed: &SendAttributes,
-        library: &Library,
+        library: &DefinitionsLibrary,
         reads: impl Fn(DefinitionsVersion, &TemplateId) -> FieldSelection,
     ) -> bool {
         let step = |version| library.message_step(version, &failed.journey, &failed.step);
@@ -207,7 +207,7 @@ impl std::fmt::Debug for RenderInputs {
 }
 
 /// What a step and its template read of an event's properties, and of the event's own context.
-fn event_reads(step: Option<&Message>, reads: &FieldSelection) -> (FieldSelection, FieldSelection) {
+fn event_reads(step: Option<&MessageStep>, reads: &FieldSelection) -> (FieldSelection, FieldSelection) {
     let mut properties = step.map_or(FieldSelection::All, context_read_by_step);
     properties.merge(reads.field("context"));
     properties.merge(reads.field("event").field("properties"));
@@ -215,13 +215,13 @@ fn event_reads(step: Option<&Message>, reads: &FieldSelection) -> (FieldSelectio
 }
 
 /// The context that the variables and the guard of the step may read. A resend evaluates them again.
-fn context_read_by_step(message: &Message) -> FieldSelection {
+fn context_read_by_step(message: &MessageStep) -> FieldSelection {
     if message.guard.as_ref().is_some_and(|guard| guard.reads().context) {
         return FieldSelection::All;
     }
     let mut selection = FieldSelection::default();
     for binding in message.vars.values().chain(&message.to) {
-        if let Binding::Expression(expression) = binding {
+        if let ValueBinding::Expression(expression) = binding {
             expression.select_context(&mut selection);
         }
     }

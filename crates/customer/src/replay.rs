@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use baton_governance::{AttemptOutcome, OutboxChange, ProviderReply};
 use baton_journey::definitions::Definitions;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::decision::DecisionRecord;
 use baton_model::event::Event;
 use baton_model::history::{InputNumber, StoredEvent};
@@ -72,7 +72,7 @@ impl RecordedHistory {
 #[derive(Debug, Clone)]
 pub enum ReplayDocuments {
     /// Each input uses its original version, from this library.
-    Original(Arc<Library>),
+    Original(Arc<DefinitionsLibrary>),
     /// All inputs use these documents.
     Replacement(Arc<Definitions>),
 }
@@ -146,8 +146,8 @@ impl OriginalRun {
 /// A replay in progress. `original_versions` is `None` if it uses replacement documents.
 struct HistoryReplayer {
     customer: Customer,
-    library: Library,
-    original_versions: Option<Arc<Library>>,
+    library: DefinitionsLibrary,
+    original_versions: Option<Arc<DefinitionsLibrary>>,
     cluster: ClusterId,
     epoch: Epoch,
     settings: DecisionSettings,
@@ -171,7 +171,7 @@ impl HistoryReplayer {
         cluster: ClusterId,
         settings: &DecisionSettings,
     ) -> Self {
-        let mut library = Library::new();
+        let mut library = DefinitionsLibrary::new();
         let versions = match documents {
             ReplayDocuments::Original(versions) => Some(versions),
             ReplayDocuments::Replacement(definitions) => {

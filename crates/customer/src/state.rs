@@ -24,7 +24,7 @@ use std::sync::Arc;
 use baton_governance::SendLedger;
 use baton_model::profile::Profile;
 use baton_model::text_id::JourneyId;
-use baton_rules::StoredRules;
+use baton_rules::StoredRuleState;
 use time_zone::CustomerTimeZone;
 
 use crate::CustomerIdentity;
@@ -68,7 +68,7 @@ pub struct StoredCustomer {
     /// Message ids whose events were removed, in order.
     pub dedup_entries: Vec<DedupEntry>,
     /// The incremental state of rules.
-    pub rules: StoredRules,
+    pub rules: StoredRuleState,
 }
 
 /// How a customer's state is stored once all their decisions are applied. Only storage reads this, to compute the next

@@ -4,10 +4,10 @@ use std::sync::LazyLock;
 
 use baton_governance::{ChannelStrategy, Devices, MessageLookup, MessageSpec, RefusalAction};
 use baton_journey::journey::Journey;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::StepKind;
-use baton_journey::step::call::Call;
-use baton_journey::step::message::OnRefusal as StepRefusal;
+use baton_journey::step::call::CallStep;
+use baton_journey::step::message::OnNotSent as StepRefusal;
 use baton_model::budget::Budget;
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_model::ids::DefinitionsVersion;
@@ -23,7 +23,7 @@ static REPLY_WAIT_MAX: LazyLock<CalendarSpan> = LazyLock::new(|| "24h".parse().e
 
 /// The message steps of the versions in use.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct StepMessages<'a>(pub &'a Library);
+pub(crate) struct StepMessages<'a>(pub &'a DefinitionsLibrary);
 
 impl MessageLookup for StepMessages<'_> {
     fn budget(&self, send: &SendAttributes) -> Option<Budget> {
@@ -66,7 +66,7 @@ impl MessageLookup for StepMessages<'_> {
 }
 
 /// Returns the settings of a `call` step. Customers do not notice calls, so no policy applies to them.
-fn for_call<'a>(journey: &'a Journey, call: &'a Call) -> MessageSpec<'a> {
+fn for_call<'a>(journey: &'a Journey, call: &'a CallStep) -> MessageSpec<'a> {
     MessageSpec {
         channels: &call.channels,
         priority: journey.priority,

@@ -19,7 +19,7 @@ mod update_profile;
 pub(crate) mod wait_for;
 
 use baton_journey::journey::Journey;
-use baton_journey::step::{OnError, Retry, Step, StepKind};
+use baton_journey::step::{JourneyStep, OnStepError, StepKind, StepRetry};
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::time::saturating_add;
@@ -56,7 +56,7 @@ pub(crate) struct StepVisit<'s> {
     /// Its journey.
     pub journey: &'s Journey,
     /// The step.
-    pub step: &'s Step,
+    pub step: &'s JourneyStep,
     /// The enrolment's progress at the step.
     pub position: &'s StepPosition,
 }
@@ -165,18 +165,22 @@ fn on_error(turn: &Turn<'_>, step_visit: StepVisit<'_>, why: &str) -> StepOutcom
     let step = step_visit.step;
     let position = step_visit.position;
     match &step.on_error {
-        OnError::Continue => StepOutcome::Advance(Transition::to(step.next, format!("error: {why}"), position.base)),
-        OnError::Goto(target) => StepOutcome::Advance(Transition::to(*target, format!("error: {why}"), position.base)),
-        OnError::Retry(retry) if position.tries < retry.max => {
+        OnStepError::Continue => {
+            StepOutcome::Advance(Transition::to(step.next, format!("error: {why}"), position.base))
+        }
+        OnStepError::Goto(target) => {
+            StepOutcome::Advance(Transition::to(*target, format!("error: {why}"), position.base))
+        }
+        OnStepError::Retry(retry) if position.tries < retry.max => {
             let deadline = saturating_add(turn.at, backoff(retry, position.tries));
             StepOutcome::Wait(WaitState::Retry { deadline }, Some(deadline))
         }
-        OnError::Retry(_) | OnError::Exit => StepOutcome::Error(why.to_owned()),
+        OnStepError::Retry(_) | OnStepError::Exit => StepOutcome::Error(why.to_owned()),
     }
 }
 
 /// `backoff × factor^tries`, at most `max_backoff`.
-fn backoff(retry: &Retry, tries: u32) -> SignedDuration {
+fn backoff(retry: &StepRetry, tries: u32) -> SignedDuration {
     let exponent = i32::try_from(tries).unwrap_or(i32::MAX);
     let seconds = retry.backoff.nominal_seconds() * retry.factor.powi(exponent);
     let seconds = seconds.min(retry.max_backoff.nominal_seconds()).max(0.0);

@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 
 use baton_governance::country_of;
 use baton_journey::journey::JOURNEY_STARTED;
-use baton_journey::step::statement::LISTS;
+use baton_journey::step::add_or_remove::LISTS_TRAIT;
 use baton_model::event::{Event, EventKind, MESSAGE_RECEIVED};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
@@ -44,7 +44,7 @@ const RESERVED: [&str; 15] = [
 ];
 
 /// Traits that are not addresses, but decide which channel is used and who gets a message.
-const GUARDED_TRAITS: [&str; 2] = ["preferred_channel", LISTS];
+const GUARDED_TRAITS: [&str; 2] = ["preferred_channel", LISTS_TRAIT];
 
 /// The traits that can complete a national phone number, each with the path to the country within it.
 const COUNTRY_TRAITS: [(&str, &[&str]); 3] = [("address", &["country"]), ("country", &[]), ("locale", &[])];

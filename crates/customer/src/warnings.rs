@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fmt::Display;
 
 use baton_journey::journey::JOURNEY_STARTED;
-use baton_journey::nearest::{edits, nearest};
+use baton_journey::suggestions::{closest_name, edit_distance};
 use baton_model::event::{Event, EventKind, EventWarning};
 use baton_model::taxonomy::Taxonomy;
 use baton_model::value::{EncodedFields, Value};
@@ -92,7 +92,7 @@ fn misspelt(folded: &str) -> Option<&'static str> {
         has_same_prefix
             && (special.strip_suffix("ed") == Some(folded)
                 || special.strip_suffix('d') == Some(folded)
-                || edits(folded, special) <= 1)
+                || edit_distance(folded, special) <= 1)
     };
     let near = SPECIAL.into_iter().find(|(special, _)| folded != UNRELATED_NAME && is_near(special));
     near.map(|(_, name)| name)
@@ -113,7 +113,7 @@ fn unpublished<'a, Id: Display + 'a>(
     if known.contains(&id.as_str()) {
         return None;
     }
-    let advice = match nearest(&id, &known) {
+    let advice = match closest_name(&id, &known) {
         Some(meant) => format!("did you mean `{meant}`?"),
         None if known.is_empty() => format!("no {property}s are published"),
         None => format!("expected one of {}", known.join(", ")),

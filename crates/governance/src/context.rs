@@ -11,7 +11,7 @@ use baton_model::profile::{Profile, SendingPause};
 use baton_model::send::OutboundMessage;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{ChannelId, CustomerId, JourneyId, SegmentId};
-use baton_rules::{Facts, Recall};
+use baton_rules::{CustomerFacts, RuleHistory};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -28,7 +28,7 @@ pub struct PolicyContext<'a> {
     /// Traits, consents, subscriptions, tickets, addresses, and the customer's own pause.
     pub profile: &'a Profile,
     /// The customer's events, for evaluating rules.
-    pub history: &'a dyn Recall,
+    pub history: &'a dyn RuleHistory,
     /// The segments the customer is in, and since when.
     pub segments: &'a BTreeMap<SegmentId, Timestamp>,
     /// The segments whose rules could not be evaluated, so that the customer's membership is unknown.
@@ -83,11 +83,11 @@ pub struct SendPauses<'a> {
 
 impl<'a> PolicyContext<'a> {
     /// Returns the customer data that rules are evaluated against.
-    pub(crate) fn facts<'f>(&self, ledger: &'f SendLedger) -> Facts<'f>
+    pub(crate) fn facts<'f>(&self, ledger: &'f SendLedger) -> CustomerFacts<'f>
     where
         'a: 'f,
     {
-        Facts {
+        CustomerFacts {
             customer: self.customer,
             profile: self.profile,
             history: self.history,

@@ -33,7 +33,7 @@ use std::sync::Arc;
 
 use baton_model::send::OutboundMessage;
 use baton_model::text_id::{PolicyId, SegmentId};
-use baton_rules::{Reference, Referrer, Rule};
+use baton_rules::{HasReferences, Rule, RuleReference};
 use jiff::Timestamp;
 
 pub(crate) use channel_role::ChannelRole;
@@ -65,7 +65,7 @@ pub struct Policy {
     /// An experiment that waives the policy for some customers.
     pub trial: Option<Box<PolicyTrial>>,
     pub(crate) checks: Vec<PolicyCheck>,
-    references: Arc<[Reference]>,
+    references: Arc<[RuleReference]>,
     /// The segments that the policy depends on, and whose members are not known yet.
     pub awaited: Vec<AwaitedSegment>,
 }
@@ -82,8 +82,8 @@ pub struct AwaitedSegment {
     pub is_audience: bool,
 }
 
-impl Referrer for Policy {
-    fn references(&self) -> Vec<Reference> {
+impl HasReferences for Policy {
+    fn references(&self) -> Vec<RuleReference> {
         self.references.to_vec()
     }
 }

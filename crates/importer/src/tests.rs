@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::{env, fs};
 
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::ids::DefinitionsVersion;
 
 use super::{SourceFile, import};
@@ -18,7 +18,7 @@ fn read(name: &str) -> SourceFile {
 
 /// What publishing says of documents.
 fn faults(yaml: &str) -> Vec<String> {
-    let source = Source::new("t.yaml", yaml);
+    let source = SourceText::new("t.yaml", yaml);
     let told = |errors: Vec<baton_journey::DocumentError>| errors.iter().map(ToString::to_string).collect();
     let documents = match baton_journey::parse(&source) {
         Ok(documents) => documents,

@@ -85,7 +85,7 @@ async fn question_of(
 ) -> Result<Option<SurveyQuestion>, OwnCallError> {
     let SentMessage { version, journey, step, .. } = message.clone();
     let found = definitions.run_blocking(move |library, _| {
-        Ok(library.message_step(version, &journey, &step).and_then(|it| it.ask.clone()))
+        Ok(library.message_step(version, &journey, &step).and_then(|it| it.question.clone()))
     });
     found.await.map_err(|error| OwnCallError { reason: error.to_string() })
 }

@@ -18,7 +18,7 @@ pub mod syncs;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use baton_journey::nearest::nearest;
+use baton_journey::suggestions::closest_name;
 use baton_model::queue::DeliveryRoute;
 use baton_model::send::Category;
 use baton_ports::errors::QueryError;
@@ -43,7 +43,7 @@ pub fn text(value: Option<impl ToString>) -> String {
 /// Suggests the nearest of the `known` ids, if one is near.
 pub fn unknown(what: &'static str, id: &str, known: &[&str]) -> QueryError {
     let id = id.to_owned();
-    match nearest(&id, known) {
+    match closest_name(&id, known) {
         Some(meant) => QueryError::Misspelt { what, meant: meant.to_owned(), id },
         None => QueryError::NotFound { what, id },
     }

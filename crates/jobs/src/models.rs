@@ -13,12 +13,12 @@ use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_control::definitions::requests::{ApplyReport, ApplyRequest};
-use baton_journey::classifier::Classifier;
+use baton_journey::classifier::ClassifierDefinition;
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
-use baton_journey::recommender::Recommender;
-use baton_journey::score::Prediction;
-use baton_journey::step::split::{Adaptation, Split};
+use baton_journey::recommender::RecommenderDefinition;
+use baton_journey::score::ScorePrediction;
+use baton_journey::step::split::{SplitAdaptation, SplitStep};
 use baton_learning::Fit;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{FitId, StepId};
@@ -79,9 +79,9 @@ pub struct Model<'d> {
 pub enum Learner<'d> {
     Split(AdaptiveSplit<'d>),
     Engagement,
-    Score(&'d Prediction),
-    Classifier(&'d Classifier),
-    Recommender(&'d Recommender),
+    Score(&'d ScorePrediction),
+    Classifier(&'d ClassifierDefinition),
+    Recommender(&'d RecommenderDefinition),
 }
 
 /// A split that learns or has guardrails.
@@ -91,8 +91,8 @@ pub struct AdaptiveSplit<'d> {
     pub journey: &'d Journey,
     step: &'d StepId,
     /// Its variants.
-    pub split: &'d Split,
-    adaptation: &'d Adaptation,
+    pub split: &'d SplitStep,
+    adaptation: &'d SplitAdaptation,
 }
 
 /// What fitting a model came to.

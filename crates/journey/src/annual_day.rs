@@ -2,18 +2,18 @@
 
 use jiff::civil::Date;
 
-/// A month and a day. What a text says of its year, and of a time, does not count.
+/// A month and a day. Parsing ignores any year or time of day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct AnnualDay {
     month: i8,
     day: i8,
 }
 
-/// A year that has every day.
+/// A leap year, in which every month and day is a valid date.
 const LEAP_YEAR: i16 = 2024;
 
 impl AnnualDay {
-    /// The day in a year: 29 February is the 28th where there is none.
+    /// Returns the date in `year`. Outside leap years, 29 February becomes the 28th.
     pub(crate) fn in_year(self, year: i16) -> Option<Date> {
         let day = |day| Date::new(year, self.month, day).ok();
         day(self.day).or_else(|| day(self.day - 1))
@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn a_birthday_is_read_as_people_keep_it() {
+    fn common_birthday_formats_are_parsed() {
         for text in ["1990-03-09", "1990-3-9", "03-09", "--03-09", "--0309", "0000-03-09", " 1990-03-09T23:00:00Z"] {
             check(text, 2026, "2026-03-09");
         }
@@ -56,7 +56,7 @@ mod tests {
     fn the_29th_of_february_is_the_28th_in_other_years() {
         check("2000-02-29", 2028, "2028-02-29");
         check("2000-02-29", 2026, "2026-02-28");
-        // Nobody was born that day, but a form took it.
+        // This date does not exist, but a form may have accepted it.
         check("1990-02-29", 2026, "2026-02-28");
     }
 }

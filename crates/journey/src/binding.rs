@@ -1,20 +1,20 @@
-//! A value that a document gives by an expression or as it is.
+//! A value in a document that is either a literal or an expression.
 
 use baton_model::value::Value;
-use baton_rules::{Expression, Reads};
+use baton_rules::{Expression, RuleReads};
 
 /// Where a value comes from.
 #[derive(Debug, Clone)]
-pub enum Binding {
+pub enum ValueBinding {
     /// Written out in the document.
     Literal(Value),
     /// Computed when it is needed.
     Expression(Expression),
 }
 
-impl Binding {
-    /// What the value is computed from; `None` if the document states it.
-    pub fn reads(&self) -> Option<&Reads> {
+impl ValueBinding {
+    /// Returns the facts that the expression reads, or `None` for a literal.
+    pub fn reads(&self) -> Option<&RuleReads> {
         match self {
             Self::Literal(_) => None,
             Self::Expression(expression) => Some(expression.reads()),

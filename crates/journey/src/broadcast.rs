@@ -5,9 +5,9 @@ use baton_model::text_id::JourneyId;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 use crate::definitions::Definitions;
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 use crate::due_date::DueDate;
 use crate::journey::Journey;
 
@@ -22,25 +22,25 @@ pub struct Broadcast {
     /// The period after that time over which the entries are spread.
     pub spread: Option<CalendarSpan>,
     /// Identifies its start, however that is spelt. A cancellation lasts until this changes.
-    pub start: Digest,
+    pub start: DocumentDigest,
 }
 
 impl Broadcast {
     pub(crate) fn new(date: Option<DueDate>, spread: Option<CalendarSpan>) -> Self {
-        let mut broadcast = Self { date, spread, start: Digest::default() };
-        // Two time zones tell a local time from a fixed moment.
+        let mut broadcast = Self { date, spread, start: DocumentDigest::default() };
+        // Hashing the start in two time zones distinguishes a local time from a fixed instant.
         for zone in [0, 1].map(|hours| TimeZone::fixed(jiff::tz::offset(hours))) {
             let start = broadcast.start_in(&zone, Timestamp::UNIX_EPOCH).unwrap_or_default();
-            broadcast.start = broadcast.start.with(Digest(start.as_nanosecond().cast_unsigned()));
+            broadcast.start = broadcast.start.with(DocumentDigest(start.as_nanosecond().cast_unsigned()));
         }
         broadcast
     }
 
-    /// When it begins in a time zone, by its document alone.
+    /// Returns the start in `zone` according to the document, ignoring cancellation and resumption.
     pub(crate) fn start_in(&self, zone: &TimeZone, published: Timestamp) -> Option<Timestamp> {
         match &self.date {
             None => Some(published),
-            Some(due @ DueDate { date: Binding::Literal(date), .. }) => due.instant(date, published, zone),
+            Some(due @ DueDate { date: ValueBinding::Literal(date), .. }) => due.instant(date, published, zone),
             Some(_) => None,
         }
     }
@@ -48,9 +48,9 @@ impl Broadcast {
 
 /// The last time that a broadcast was cancelled, or resumed after that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Intervention {
+pub struct BroadcastIntervention {
     /// The [start](Broadcast::start) that it applies to.
-    pub start: Digest,
+    pub start: DocumentDigest,
     /// When the broadcast was resumed. `None` while it is cancelled.
     pub resumed_at: Option<Timestamp>,
 }

@@ -1,4 +1,4 @@
-//! A catalog: where the items are that messages show, such as products with their prices and stock.
+//! A compiled catalog: the source of the items that messages show, such as products with their prices and stock.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -7,32 +7,32 @@ use std::time::Duration;
 use baton_model::text_id::ItemId;
 use baton_model::value::Fields;
 
-/// One catalog. The fields of an item are those of the document, then those that were uploaded, then those of the service: the later
-/// replace the earlier.
+/// A compiled catalog. An item's fields come from the document, from uploads and from the HTTP service. Later sources
+/// in that order override earlier ones.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Catalog {
-    /// Those of the document.
+    /// The items that the document itself defines.
     pub items: Arc<BTreeMap<ItemId, Fields>>,
-    /// Who is asked for each item.
-    pub service: Option<Service>,
-    /// What stands for an item that nobody knows.
+    /// The HTTP service from which items are fetched.
+    pub service: Option<CatalogEndpoint>,
+    /// The fields to use for an unknown item id.
     pub fallback: Option<Fields>,
 }
 
-/// A service that answers a `GET` with an item, as a JSON object.
+/// An HTTP service that responds to a `GET` request with an item as a JSON object.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Service {
-    /// With [`Service::ID`] in it, behind the host.
+pub struct CatalogEndpoint {
+    /// The URL of an item. It contains [`Self::ID_PLACEHOLDER`] after the host.
     pub url: String,
-    /// The providers that ask; none means those of the channel `call`.
+    /// The providers that make the requests. If empty, the providers of the channel `call` do.
     pub providers: Vec<String>,
-    /// For how long a node uses an answer.
+    /// How long a node caches a response.
     pub cache: Duration,
-    /// How long an answer may take.
+    /// How long to wait for a response.
     pub timeout: Duration,
 }
 
-impl Service {
-    /// What stands for the id of the item.
-    pub const ID: &str = "{id}";
+impl CatalogEndpoint {
+    /// The placeholder for the item id in the URL.
+    pub const ID_PLACEHOLDER: &str = "{id}";
 }

@@ -1,27 +1,28 @@
-//! Changes that Baton makes to the text of a journey.
+//! Automatic edits of a journey's source text, such as rolling out the winner of an A/B test.
 
 use baton_model::money::Money;
 use jiff::civil::Date;
 use serde_json::{Value, json};
 
 use crate::journey::Journey;
-use crate::nearest::one_of;
 use crate::step::StepKind;
-use crate::text::edit::{self, NotEditable};
-use crate::text::path::Path;
+use crate::suggestions::one_of;
+use crate::text::edit::{self, NotEditableError};
+use crate::text::path::DocumentPath;
 
 /// Why a winner cannot be rolled out.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum RollOutError {
-    /// The journey has no such experiment. The text says which it has.
+    /// The journey has no such experiment. The message lists its experiments.
     #[error("{0}")]
     UnknownExperiment(String),
     /// The document cannot be changed.
     #[error(transparent)]
-    NotEditable(#[from] NotEditable),
+    NotEditable(#[from] NotEditableError),
 }
 
-/// The `text` of a journey with `variant` as the winner of an experiment, which is named by its name or by one of its steps.
+/// The `text` of a journey with `variant` as the winner of an experiment, which is named by its name or by one of its
+/// steps.
 pub fn roll_out(
     text: &str,
     journey: &Journey,
@@ -41,8 +42,8 @@ pub fn roll_out(
     };
     let mut text = text.to_owned();
     for (index, step) in journey.steps.iter().enumerate() {
-        if matches!(&step.kind, StepKind::Split(split) if split.is_with(named)) {
-            let split = Path::root().field("steps").item(index).field("split");
+        if matches!(&step.kind, StepKind::Split(split) if split.is_same_experiment(named)) {
+            let split = DocumentPath::root().field("steps").item(index).field("split");
             text = edit::set(&text, &split.field("winner"), &variant.into())?;
             let kept = split.field("keep_control");
             if keep_control != 0.0 || edit::get(&text, &kept).is_some_and(|known| known.as_f64() != Some(0.0)) {
@@ -56,12 +57,13 @@ pub fn roll_out(
 /// Whether the `audience` in the `text` of a journey has the rule that [`exclude`] adds.
 pub fn excludes(text: &str, segment: &str) -> bool {
     let rule = json!({"not": {"segment": segment}}).to_string();
-    edit::get(text, &Path::root().field("audience")).is_some_and(|audience| audience.to_string().contains(&rule))
+    edit::get(text, &DocumentPath::root().field("audience"))
+        .is_some_and(|audience| audience.to_string().contains(&rule))
 }
 
 /// The `text` of a journey that no longer admits the members of a segment.
-pub fn exclude(text: &str, segment: &str) -> Result<String, NotEditable> {
-    let path = Path::root().field("audience");
+pub fn exclude(text: &str, segment: &str) -> Result<String, NotEditableError> {
+    let path = DocumentPath::root().field("audience");
     let excluded = json!({"not": {"segment": segment}});
     match edit::get(text, &path) {
         None => edit::set(text, &path, &excluded),
@@ -69,18 +71,18 @@ pub fn exclude(text: &str, segment: &str) -> Result<String, NotEditable> {
     }
 }
 
-/// The `text` of a journey that admits nobody from that day on.
-pub fn end(text: &str, day: Date) -> Result<String, NotEditable> {
-    edit::set(text, &Path::root().field("valid").field("until"), &day.to_string().into())
+/// Edits the `text` of a journey so that no customer can enter from `day` on.
+pub fn end(text: &str, day: Date) -> Result<String, NotEditableError> {
+    edit::set(text, &DocumentPath::root().field("valid").field("until"), &day.to_string().into())
 }
 
 /// The `text` of a journey with that share held out.
-pub fn hold_out(text: &str, share: f64) -> Result<String, NotEditable> {
-    edit::set(text, &Path::root().field("holdout").field("share"), &share.into())
+pub fn hold_out(text: &str, share: f64) -> Result<String, NotEditableError> {
+    edit::set(text, &DocumentPath::root().field("holdout").field("share"), &share.into())
 }
 
 /// The `text` of a journey with another amount in its budget.
-pub fn set_budget(text: &str, amount: Money) -> Result<String, NotEditable> {
+pub fn set_budget(text: &str, amount: Money) -> Result<String, NotEditableError> {
     let amount = amount.to_string().parse().map_or(Value::Null, Value::Number);
-    edit::set(text, &Path::root().field("budget").field("amount"), &amount)
+    edit::set(text, &DocumentPath::root().field("budget").field("amount"), &amount)
 }

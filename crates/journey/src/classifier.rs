@@ -1,4 +1,4 @@
-//! A classifier: which texts it reads, and which labels it can give.
+//! A compiled classifier, which assigns labels to the text in events.
 
 use baton_learning::classifier::Labelling;
 use baton_model::conversation::is_automatic;
@@ -13,19 +13,20 @@ pub const LABELS_MAX: usize = 200;
 
 /// One compiled classifier.
 #[derive(Debug, Clone)]
-pub struct Classifier {
+pub struct ClassifierDefinition {
     /// The events that it labels.
     pub events: Vec<EventName>,
-    /// Where they have their text.
+    /// The event properties that contain the text.
     pub text: Vec<PropertyPath>,
     /// Its labels.
     pub labelling: Labelling,
-    /// Whether good fits are published without a proposal.
+    /// Whether a fit (a trained model) that beats its baseline is published without approval.
     pub is_automatic: bool,
 }
 
-impl Classifier {
-    /// What the customer has written in an event: nothing automatic, no quotation, and not the subject of the email that they answer.
+impl ClassifierDefinition {
+    /// Returns the text that the customer wrote in an event, without automatic content, quotations or the subject of
+    /// the email that they replied to.
     pub fn text_of(&self, event: &Event) -> String {
         let properties = &event.properties;
         if event.name.as_str() == MESSAGE_RECEIVED && is_automatic(properties) {
@@ -33,12 +34,12 @@ impl Classifier {
         }
         let quoted_subject = properties.text("subject").filter(|subject| is_reply_subject(subject));
         let texts =
-            self.text.iter().flat_map(|path| path.texts(properties)).filter(|text| Some(&**text) != quoted_subject);
+            self.text.iter().flat_map(|path| path.strings(properties)).filter(|text| Some(&**text) != quoted_subject);
         texts.map(|text| strip_quotations(&text)).filter(|text| !text.is_empty()).collect::<Vec<_>>().join("\n")
     }
 }
 
-/// Checks the name of a label. A file of examples separates labels by the characters that it excludes.
+/// Validates the name of a label. It must not contain the characters that separate labels in a file of examples.
 pub fn check_label(name: &str) -> Result<(), String> {
     if (1..=64).contains(&name.len())
         && !name.contains(|one: char| one.is_whitespace() || one.is_control() || ",;|".contains(one))

@@ -13,30 +13,30 @@ use baton_model::text_id::{
     CatalogId, ClassifierId, FitId, JourneyId, MeasureId, RecommenderId, ScoreId, SegmentId, SourceId, SyncId,
     TemplateId, TopicId,
 };
-use baton_rules::Selectors;
+use baton_rules::EventSelectors;
 
-use crate::broadcast::Intervention;
+use crate::affected_customers::AffectedCustomers;
+use crate::broadcast::BroadcastIntervention;
 use crate::catalog::Catalog;
-use crate::classifier::Classifier;
-use crate::concerned::Concerned;
+use crate::classifier::ClassifierDefinition;
 use crate::document::DocumentKind;
-use crate::index::Index;
-use crate::journey::{Journey, RunningPolicy, Trigger};
+use crate::index::DependencyIndex;
+use crate::journey::{EntryTrigger, Journey, RunningPolicy};
 use crate::measure::EventMeasure;
 use crate::publish::TopicTexts;
-use crate::rebuild::Rebuild;
-use crate::recommender::Recommender;
-use crate::references::References;
+use crate::rebuild::SegmentRebuild;
+use crate::recommender::RecommenderDefinition;
+use crate::references::DocumentReferences;
 use crate::revenue::Revenue;
 use crate::score::Score;
 use crate::segment::Segment;
 use crate::sync::ListSync;
 use crate::template::Template;
 
-/// One published set.
+/// The compiled documents of one published version.
 #[derive(Debug, Clone)]
 pub struct Definitions {
-    /// Its number.
+    /// The version number.
     pub version: DefinitionsVersion,
     /// The display names of documents, by kind and id.
     pub names: BTreeMap<(DocumentKind, String), String>,
@@ -57,51 +57,52 @@ pub struct Definitions {
     /// Scores by id.
     pub scores: BTreeMap<ScoreId, Score>,
     /// Classifiers by id.
-    pub classifiers: BTreeMap<ClassifierId, Arc<Classifier>>,
+    pub classifiers: BTreeMap<ClassifierId, Arc<ClassifierDefinition>>,
     /// Recommenders by id.
-    pub recommenders: BTreeMap<RecommenderId, Arc<Recommender>>,
+    pub recommenders: BTreeMap<RecommenderId, Arc<RecommenderDefinition>>,
     /// Syncs by id.
     pub syncs: BTreeMap<SyncId, Arc<ListSync>>,
-    /// What has been learned, by model.
+    /// The fits (learned parameters) by model.
     pub fits: BTreeMap<FitId, Arc<Fit>>,
     /// Topics, purposes and channels.
     pub taxonomy: Taxonomy,
-    /// How customers read topics, where somebody wrote it.
+    /// The names and descriptions of topics that customers see, where documents define them.
     pub topic_texts: BTreeMap<TopicId, TopicTexts>,
     /// The look of the recipient's pages.
     pub brand: Arc<baton_model::brand::Brand>,
     /// Sources of events by id.
     pub event_sources: BTreeMap<SourceId, Arc<baton_source::Source>>,
     /// The journeys that were deleted up to this version.
-    pub deletions: Arc<Deletions>,
-    /// When each scheduled journey was last changed, in customer time. Edits of a broadcast that keep `at: now` do not count.
+    pub deletions: Arc<JourneyDeletions>,
+    /// When each scheduled journey was last changed, in customer time. Edits of a broadcast that keep `at: now` do not
+    /// count.
     pub scheduled_since: BTreeMap<JourneyId, jiff::Timestamp>,
     /// The broadcasts that were cancelled or resumed.
-    pub interventions: BTreeMap<JourneyId, Intervention>,
+    pub interventions: BTreeMap<JourneyId, BroadcastIntervention>,
     /// The [numbers](baton_source::Source::numbers_after) of the entries of sources in which some have moved.
     pub entry_numbers: BTreeMap<SourceId, Vec<usize>>,
     /// The segments that wait for a fit.
-    pub rebuilds: BTreeMap<SegmentId, Rebuild>,
+    pub rebuilds: BTreeMap<SegmentId, SegmentRebuild>,
     /// What the documents refer to. The texts of templates are compiled elsewhere, and are not included.
-    pub references: References,
+    pub references: DocumentReferences,
     /// Which journeys and segments an input can affect.
-    pub index: Index,
-    /// Journeys by what lets customers in.
-    pub(crate) entered_by: BTreeMap<Trigger, Vec<Arc<Journey>>>,
-    /// What its rules read from the history.
-    pub selectors: Arc<Selectors>,
+    pub index: DependencyIndex,
+    /// The journeys by entry trigger.
+    pub(crate) entered_by: BTreeMap<EntryTrigger, Vec<Arc<Journey>>>,
+    /// The events that the rules of this version read from a customer's history.
+    pub selectors: Arc<EventSelectors>,
 }
 
 /// What a version remembers of deleted journeys.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Deletions {
+pub struct JourneyDeletions {
     /// Journeys that are not in this version, each with the version that deleted it.
     pub deleted: BTreeMap<JourneyId, DefinitionsVersion>,
     /// A journey's enrolments of versions before this one exit. That still holds after its id is published again.
     pub exit_before: BTreeMap<JourneyId, DefinitionsVersion>,
 }
 
-impl Deletions {
+impl JourneyDeletions {
     /// Whether a deletion ends a journey's enrolments of `version`.
     pub fn ends(&self, journey: &JourneyId, version: DefinitionsVersion) -> bool {
         self.exit_before.get(journey).is_some_and(|before| version < *before)
@@ -109,7 +110,7 @@ impl Deletions {
 }
 
 impl Definitions {
-    /// A source as it maps payloads.
+    /// Returns the source with that id, ready to map payloads to events.
     pub fn event_source(&self, id: &str) -> Option<Arc<baton_source::Source>> {
         let source = self.event_sources.get(id)?;
         Some(
@@ -145,17 +146,18 @@ impl Definitions {
             interventions: BTreeMap::new(),
             entry_numbers: BTreeMap::new(),
             rebuilds: BTreeMap::new(),
-            references: References::default(),
-            index: Index::default(),
+            references: DocumentReferences::default(),
+            index: DependencyIndex::default(),
             entered_by: BTreeMap::new(),
             selectors: Arc::default(),
         }
     }
 
-    /// The idle customers who must adopt this set after an earlier one: those it may admit, move, end or put into segments.
-    pub fn concerned_since(&self, before: &Self) -> Concerned {
+    /// Returns the idle customers who must switch from `before` to this version, because it may enrol them, move or end
+    /// their enrolments, or change their segments.
+    pub fn affected_since(&self, before: &Self) -> AffectedCustomers {
         let known = |segment: &Arc<Segment>| before.segments.iter().any(|known| known.digest == segment.digest);
-        // What customers get who never said is part of what rules on topics say.
+        // A topic's default subscription affects the segment rules that read the topic.
         let topics = !self.segments.is_empty() && self.taxonomy.topics != before.taxonomy.topics;
         let segments = topics || self.segments.len() != before.segments.len() || !self.segments.iter().all(known);
         let reads_taxonomy = |journey: &Arc<Journey>| {
@@ -170,30 +172,31 @@ impl Definitions {
             || awaited(self) != awaited(before)
             || self.deletions.exit_before != before.deletions.exit_before
         {
-            return Concerned::Everybody;
+            return AffectedCustomers::All;
         }
         // A fit is published by itself, and unless it changes a segment, only later decisions read it.
         let is_next = self.version.0 == before.version.0 + 1;
         if is_next && self.fits.iter().any(|(id, fit)| before.fits.get(id) != Some(fit)) {
-            return Concerned::Nobody;
+            return AffectedCustomers::None;
         }
         let concerned = |journey: &Arc<Journey>| match before.journeys.get(&journey.id) {
-            _ if journey.running.policy != RunningPolicy::Pin => Concerned::Everybody,
+            _ if journey.running.policy != RunningPolicy::Pin => AffectedCustomers::All,
             Some(known)
                 if known.digest == journey.digest
                     && self.interventions.get(&journey.id) == before.interventions.get(&journey.id) =>
             {
-                Concerned::Nobody
+                AffectedCustomers::None
             }
             // Messages may be waiting for the earlier budget.
-            Some(known) if known.budget.is_some() && known.budget != journey.budget => Concerned::Everybody,
-            _ if journey.entry.existing.is_some() || journey.running.drain_by.is_some() => Concerned::Everybody,
-            _ => Concerned::by_schedule(journey),
+            Some(known) if known.budget.is_some() && known.budget != journey.budget => AffectedCustomers::All,
+            _ if journey.entry.existing.is_some() || journey.running.drain_by.is_some() => AffectedCustomers::All,
+            _ => AffectedCustomers::by_schedule(journey),
         };
-        self.journeys.values().map(concerned).fold(Concerned::Nobody, Concerned::union)
+        self.journeys.values().map(concerned).fold(AffectedCustomers::None, AffectedCustomers::union)
     }
 
-    /// Sets the times and states of schedules for a set that is not stored, as if it replaced `before` at the time `now`.
+    /// Sets the times and states of schedules for a set that is not stored, as if it replaced `before` at the time
+    /// `now`.
     pub fn assume_published(&mut self, before: &Self, now: jiff::Timestamp) {
         let is_immediate = |journey: &Journey| journey.entry.broadcast().is_some_and(|once| once.date.is_none());
         self.interventions = before.interventions.clone();
@@ -211,14 +214,15 @@ impl Definitions {
         }
     }
 
-    /// When and where everybody interacts with messages, with the number of the fit.
+    /// Returns the number of the engagement fit, and its model of when and on which channels customers interact with
+    /// messages.
     pub fn engagement(&self) -> Option<(u32, &Engagement)> {
         let fit = self.fits.get(engagement::ID)?;
         Some((fit.number, fit.engagement.as_ref()?))
     }
 
     /// Whether the journey exists or has existed.
-    pub fn knows(&self, journey: &JourneyId) -> bool {
+    pub fn has_ever_contained(&self, journey: &JourneyId) -> bool {
         self.journeys.contains_key(journey) || self.deletions.deleted.contains_key(journey)
     }
 
@@ -277,8 +281,8 @@ impl Definitions {
         }
     }
 
-    /// The journeys that customers may enter by that, highest priority first, then by id.
-    pub fn entered_by(&self, trigger: &Trigger) -> &[Arc<Journey>] {
+    /// Returns the journeys with this entry trigger, highest priority first, then by id.
+    pub fn entered_by(&self, trigger: &EntryTrigger) -> &[Arc<Journey>] {
         self.entered_by.get(trigger).map_or(&[], Vec::as_slice)
     }
 }

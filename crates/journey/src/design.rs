@@ -1,51 +1,56 @@
-//! What an experiment tests, as a number. A verdict uses only the results of the present design.
+//! The *design* of an experiment: a hash of the parts of a journey that it tests. A verdict uses only the results of
+//! the current design.
 //!
-//! The numbers are stored, so the way in which they are computed must not change.
+//! The hashes are stored, so their computation must not change.
 
 use baton_model::taxonomy::Taxonomy;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 use crate::journey::Journey;
 use crate::step::StepKind;
-use crate::step::split::Split;
-use crate::text::node::{Data, Node};
+use crate::step::split::SplitStep;
+use crate::text::node::{YamlNode, YamlValue};
 
 /// Fields of steps and goals that only affect wording, delivery or reports. Templates are separate documents.
-const COSMETIC: [&str; 4] = ["name", "vars", "providers", "outcome"];
+const COSMETIC_FIELDS: [&str; 4] = ["name", "vars", "providers", "outcome"];
 
-/// Fields that decide how many customers get each variant. They change what a journey does, but not what a variant does.
-const ALLOCATION: [&str; 6] = ["weight", "winner", "keep_control", "coverage", "learn", "guardrails"];
+/// Fields that decide how many customers get each variant. They change what a journey does, but not what a variant
+/// does.
+const ALLOCATION_FIELDS: [&str; 6] = ["weight", "winner", "keep_control", "coverage", "learn", "guardrails"];
 
-/// The digests of what a journey does, costs and counts.
+/// Hashes of a journey's behaviour, costs and goal. `whole` is for the hold-out. `variants` is for A/B tests, and
+/// excludes the audience and the allocation of variants.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Designs {
+pub struct ExperimentDesigns {
     whole: u64,
     variants: u64,
 }
 
-impl Designs {
-    pub(crate) fn of(document: &Node, journey: &Journey, taxonomy: &Taxonomy) -> Self {
+impl ExperimentDesigns {
+    pub(crate) fn new(document: &YamlNode, journey: &Journey, taxonomy: &Taxonomy) -> Self {
         let fields = |names: &[&str]| names.iter().filter_map(|name| document.get(name)).cloned().collect::<Vec<_>>();
-        let mut base = Digest::of_parts(&fields(&["entry", "reentry", "exit", "limits"]));
+        let mut base = DocumentDigest::from_nodes(&fields(&["entry", "reentry", "exit", "limits"]));
         base = base.with(journey.revenue().map(|revenue| revenue.digest).unwrap_or_default());
         for step in &journey.steps {
             let StepKind::Message(message) = &step.kind else { continue };
             for channel in message.channels.iter().filter_map(|id| taxonomy.channels.get(id)) {
-                base = base.with(Digest(channel.cost.0.into())).with(Digest(channel.is_cost_per_part.into()));
+                base = base
+                    .with(DocumentDigest(channel.cost.0.into()))
+                    .with(DocumentDigest(channel.is_cost_per_part.into()));
             }
         }
         let mut parts = fields(&["steps", "goal"]);
-        remove(parts.iter_mut(), &COSMETIC);
-        let whole = base.with(Digest::of_parts(parts.iter().chain(document.get("audience"))));
-        remove(parts.iter_mut(), &ALLOCATION);
-        Self { whole: whole.short(), variants: base.with(Digest::of_parts(&parts)).short() }
+        remove(parts.iter_mut(), &COSMETIC_FIELDS);
+        let whole = base.with(DocumentDigest::from_nodes(parts.iter().chain(document.get("audience"))));
+        remove(parts.iter_mut(), &ALLOCATION_FIELDS);
+        Self { whole: whole.upper_half(), variants: base.with(DocumentDigest::from_nodes(&parts)).upper_half() }
     }
 }
 
 impl Journey {
     /// The design of the A/B test of a split, or else of the hold-out.
-    pub fn design(&self, split: Option<&Split>) -> u64 {
+    pub fn design(&self, split: Option<&SplitStep>) -> u64 {
         // A new share moves returning customers to the other side. A split keeps their variants.
         let share = if self.allows_reentry() { self.holdout.share.to_bits() } else { 0 };
         let (digest, name, seed) = match split {
@@ -64,12 +69,12 @@ impl Journey {
 }
 
 /// Removes the fields with these names, at any depth.
-fn remove<'n>(nodes: impl Iterator<Item = &'n mut Node>, names: &[&str]) {
+fn remove<'n>(nodes: impl Iterator<Item = &'n mut YamlNode>, names: &[&str]) {
     let mut open: Vec<_> = nodes.collect();
     while let Some(node) = open.pop() {
         match &mut node.data {
-            Data::List(items) => open.extend(items),
-            Data::Map(fields) => {
+            YamlValue::List(items) => open.extend(items),
+            YamlValue::Map(fields) => {
                 fields.retain(|field| !names.contains(&field.name.as_str()));
                 open.extend(fields.iter_mut().map(|field| &mut field.value));
             }

@@ -1,100 +1,100 @@
-//! What a set of documents says, as one number: equal for sets that differ only in order, layout, comments or file names.
+//! A content hash of documents. It is equal for sets that differ only in order, layout, comments or file names.
 
 use std::fmt;
 
 use xxhash_rust::xxh3::Xxh3;
 
 use crate::document::Document;
-use crate::text::node::{Data, Node};
+use crate::text::node::{YamlNode, YamlValue};
 
-/// A 128-bit digest of a set. It recognises a set that is published again; it is no signature.
+/// A 128-bit hash that detects unchanged documents. It is not cryptographic.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
-pub struct Digest(pub u128);
+pub struct DocumentDigest(pub u128);
 
-impl Digest {
+impl DocumentDigest {
     /// The digest of a set.
-    pub fn of(documents: &[Document]) -> Self {
+    pub fn from_documents(documents: &[Document]) -> Self {
         let mut sorted: Vec<_> = documents.iter().collect();
         sorted.sort_by_key(|document| (document.kind, &document.id));
         let mut hasher = Xxh3::new();
-        put_text(&mut hasher, "baton/definitions/1");
+        hash_string(&mut hasher, "baton/definitions/1");
         for document in sorted {
-            put(&mut hasher, &document.tree);
+            hash_node(&mut hasher, &document.tree);
         }
         Self(hasher.digest128())
     }
 
     /// The digest of some parts of a document.
-    pub(crate) fn of_parts<'n>(nodes: impl IntoIterator<Item = &'n Node>) -> Self {
+    pub(crate) fn from_nodes<'n>(nodes: impl IntoIterator<Item = &'n YamlNode>) -> Self {
         let mut hasher = Xxh3::new();
         for node in nodes {
-            put(&mut hasher, node);
+            hash_node(&mut hasher, node);
         }
         Self(hasher.digest128())
     }
 
-    /// Its upper half.
-    pub(crate) fn short(self) -> u64 {
+    /// Returns the upper 64 bits.
+    pub(crate) fn upper_half(self) -> u64 {
         (self.0 >> 64) as u64
     }
 
-    /// The digest of this, followed by something else.
+    /// Combines two digests. The order matters.
     pub(crate) fn with(self, other: Self) -> Self {
         Self(xxhash_rust::xxh3::xxh3_128(&[self.0.to_be_bytes(), other.0.to_be_bytes()].concat()))
     }
 }
 
-/// Adds a value: what it is, and how long, before what it says, so that no two values are written alike. The order of the
-/// fields of a map means nothing; that of a list does.
-fn put(hasher: &mut Xxh3, node: &Node) {
+/// Hashes a value. Its type and length precede its content, so different values have different encodings. The order of
+/// map fields is ignored, while the order of list items matters.
+fn hash_node(hasher: &mut Xxh3, node: &YamlNode) {
     match &node.data {
-        Data::Null => hasher.update(b"n"),
-        Data::Bool(value) => hasher.update(if *value { b"t" } else { b"f" }),
-        Data::Int(number) => {
+        YamlValue::Null => hasher.update(b"n"),
+        YamlValue::Bool(value) => hasher.update(if *value { b"t" } else { b"f" }),
+        YamlValue::Int(number) => {
             hasher.update(b"i");
             hasher.update(&number.to_be_bytes());
         }
-        Data::Float(number) => {
+        YamlValue::Float(number) => {
             hasher.update(b"d");
             hasher.update(&number.to_bits().to_be_bytes());
         }
-        Data::Text(text) | Data::Digits(text) => {
+        YamlValue::Text(text) | YamlValue::Digits(text) => {
             hasher.update(b"s");
-            put_text(hasher, text);
+            hash_string(hasher, text);
         }
-        Data::List(items) => {
+        YamlValue::List(items) => {
             hasher.update(b"l");
             hasher.update(&(items.len() as u64).to_be_bytes());
             for item in items {
-                put(hasher, item);
+                hash_node(hasher, item);
             }
         }
-        Data::Map(fields) => {
+        YamlValue::Map(fields) => {
             hasher.update(b"m");
             hasher.update(&(fields.len() as u64).to_be_bytes());
             let mut sorted: Vec<_> = fields.iter().collect();
             sorted.sort_by_key(|field| &field.name);
             for field in sorted {
-                put_text(hasher, &field.name);
-                put(hasher, &field.value);
+                hash_string(hasher, &field.name);
+                hash_node(hasher, &field.value);
             }
         }
     }
 }
 
-/// Adds a text after its length.
-fn put_text(hasher: &mut Xxh3, text: &str) {
+/// Hashes a string with a length prefix.
+fn hash_string(hasher: &mut Xxh3, text: &str) {
     hasher.update(&(text.len() as u64).to_be_bytes());
     hasher.update(text.as_bytes());
 }
 
-impl fmt::Display for Digest {
+impl fmt::Display for DocumentDigest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{:032x}", self.0)
     }
 }
 
-impl fmt::Debug for Digest {
+impl fmt::Debug for DocumentDigest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Digest({self})")
     }

@@ -1,4 +1,5 @@
-//! Documents as their authors write them: one file per kind, each with exactly the fields that this version understands.
+//! Documents as their authors write them: one file per kind, each with exactly the fields that this version
+//! understands.
 
 use baton_governance::PolicyDocument;
 use baton_learning::Fit;
@@ -6,10 +7,10 @@ use baton_model::diagnostic::DiagnosticCode;
 use baton_source::SourceDocument;
 
 use crate::error::DocumentError;
-use crate::references::Name;
-use crate::text::Source;
-use crate::text::node::Node;
-use crate::text::path::Path;
+use crate::references::DocumentKey;
+use crate::text::SourceText;
+use crate::text::node::YamlNode;
+use crate::text::path::DocumentPath;
 
 pub mod binding;
 pub mod block;
@@ -28,9 +29,9 @@ pub mod revenue;
 pub mod score;
 pub mod segment;
 pub mod step;
+mod string_position;
 pub mod sync;
 pub mod template;
-mod text_place;
 pub mod topic;
 
 use brand::BrandDocument;
@@ -50,28 +51,28 @@ use topic::TopicDocument;
 
 pub use baton_model::document_kind::DocumentKind;
 
-/// The most bytes of names, reasons and roles, because they stand in records.
+/// The maximum size of names, reasons and roles, which are copied into stored records.
 pub(crate) const WORD_BYTES_MAX: usize = 256;
 
 /// The schema that documents of this release follow. It is kept with their text, and every later release reads it.
 pub const SCHEMA_VERSION: u32 = 1;
 
-/// One document that has the right form. What it names is checked when its set is published.
+/// A parsed, well-formed document. Its references to other documents are checked when its set is published.
 #[derive(Debug, Clone)]
 pub struct Document {
     /// Its own text, and where it came from.
-    pub source: Source,
+    pub source: SourceText,
     /// The kind.
     pub kind: DocumentKind,
     /// The id, unique among its kind.
     pub id: String,
-    pub(crate) tree: Node,
-    pub(crate) body: Body,
+    pub(crate) tree: YamlNode,
+    pub(crate) body: DocumentBody,
 }
 
 impl Document {
     /// A warning about the value at `path`.
-    pub fn diagnostic(&self, code: DiagnosticCode, path: &Path, message: impl Into<String>) -> DocumentError {
+    pub fn diagnostic(&self, code: DiagnosticCode, path: &DocumentPath, message: impl Into<String>) -> DocumentError {
         DocumentError {
             code,
             file: self.source.name.clone(),
@@ -82,24 +83,24 @@ impl Document {
     }
 
     /// Its kind and id.
-    pub fn name(&self) -> Name {
+    pub fn name(&self) -> DocumentKey {
         (self.kind, self.id.clone())
     }
 
     /// Whether it is a broadcast that begins when it is published.
     pub fn is_immediate(&self) -> bool {
-        matches!(&self.body, Body::Journey(journey) if journey.entry.is_immediate())
+        matches!(&self.body, DocumentBody::Journey(journey) if journey.entry.is_immediate())
     }
 
-    /// What it has learned, if it is a fit.
+    /// Returns the learned parameters, if the document is a fit.
     pub fn fit(&self) -> Option<&Fit> {
-        if let Body::Fit(fit) = &self.body { Some(fit) } else { None }
+        if let DocumentBody::Fit(fit) = &self.body { Some(fit) } else { None }
     }
 }
 
-/// What a document says.
+/// The typed content of a document.
 #[derive(Debug, Clone)]
-pub(crate) enum Body {
+pub(crate) enum DocumentBody {
     Journey(Box<JourneyDocument>),
     Segment(SegmentDocument),
     Policy(Box<PolicyDocument>),
@@ -119,8 +120,8 @@ pub(crate) enum Body {
     Fit(Box<Fit>),
 }
 
-/// Lays changes over a set: each document takes the place of the one of its kind and id. What the changes do not name
-/// stays; what they name twice stays twice, and the publish says so.
+/// Applies `changes` to `base`: each changed document replaces the one with the same kind and id. Duplicates within
+/// `changes` are kept, so that publishing reports them.
 pub fn overlay(base: Vec<Document>, changes: Vec<Document>) -> Vec<Document> {
     let replaced =
         |document: &Document| changes.iter().any(|change| change.kind == document.kind && change.id == document.id);

@@ -1,80 +1,85 @@
-//! An instant that follows from a date: one that a document names, or one that is known of a customer, such as the end of a trial or a
-//! birthday.
+//! Computes an instant from a fixed date or a date in the customer's data, such as the end of a trial or a birthday.
 //!
-//! A date without a time begins with the day on the customer's clock.
+//! A date without a time means the start of that day in the customer's time zone.
 
 use baton_model::span::CalendarSpan;
 use baton_model::value::Value;
-use baton_rules::{Moment, Reads};
+use baton_rules::{DateOrInstant, RuleReads};
 use jiff::Timestamp;
 use jiff::civil::{DateTime, Time};
 use jiff::tz::TimeZone;
 
 use crate::annual_day::AnnualDay;
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 
-/// An instant that follows from a date.
+/// Describes how to compute an instant from a date.
 #[derive(Debug, Clone)]
 pub struct DueDate {
-    /// Gives the date: a text, or a number as [`Moment::of_value`] reads it.
-    pub date: Binding,
-    /// It comes again every year; which year the date names does not count.
+    /// The date: a string, or a number as [`DateOrInstant::from_value`] reads it.
+    pub date: ValueBinding,
+    /// Whether the date repeats every year. Its own year is then ignored.
     pub yearly: bool,
-    /// Added to it; may be negative.
+    /// A duration that is added to the date. It may be negative.
     pub offset: Option<CalendarSpan>,
-    /// The time of that day; without one it is that of the date.
+    /// The time of day. Defaults to the date's own time.
     pub time: Option<Time>,
 }
 
-/// Where a date that comes every year is looked for, from the year on in which it would have to be: one of these is before, and one after.
-const YEARS: std::ops::RangeInclusive<i16> = -1..=2;
+/// The years to search for a yearly date, relative to the expected year. They include at least one earlier and one
+/// later occurrence.
+const YEAR_OFFSETS: std::ops::RangeInclusive<i16> = -1..=2;
 
 impl DueDate {
-    /// What the date is computed from; `None` if the document names it.
-    pub fn reads(&self) -> Option<&Reads> {
+    /// Returns the facts that the date is computed from, or `None` for a fixed date.
+    pub fn reads(&self) -> Option<&RuleReads> {
         self.date.reads()
     }
 
-    /// The instant that follows from `date`, for a customer in that zone; of one that comes every year the first not before `from`. `None`
-    /// if it is no date.
+    /// Returns the instant for `date` in `zone`, or `None` if the value is not a date. For a yearly date, returns the
+    /// first occurrence at or after `from`.
     pub fn instant(&self, date: &Value, from: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
         if !self.yearly {
-            return Some(self.placed(Moment::of_value(date)?, zone));
+            return Some(self.resolve(DateOrInstant::from_value(date)?, zone));
         }
-        self.every_year(date, from, zone)?.find(|instant| *instant >= from)
+        self.yearly_instants(date, from, zone)?.find(|instant| *instant >= from)
     }
 
-    /// The first such instant after `after` whose date and time on the customer's clock come after those that were `served` last, perhaps in
-    /// another zone.
-    pub fn next_unserved(
+    /// Returns the first instant after `after` whose local date and time are later than `last_fired`. Local times are
+    /// compared because the customer's time zone may have changed since then.
+    pub fn next_unfired(
         &self,
         date: &Value,
-        served: DateTime,
+        last_fired: DateTime,
         after: Timestamp,
         zone: &TimeZone,
     ) -> Option<Timestamp> {
-        let is_next = |instant: &Timestamp| *instant > after && zone.to_datetime(*instant) > served;
+        let is_next = |instant: &Timestamp| *instant > after && zone.to_datetime(*instant) > last_fired;
         if !self.yearly {
             return self.instant(date, after, zone).filter(is_next);
         }
-        let from = Moment::Local(served).instant(zone).max(after);
-        self.every_year(date, from, zone)?.find(is_next)
+        let from = DateOrInstant::Local(last_fired).instant(zone).max(after);
+        self.yearly_instants(date, from, zone)?.find(is_next)
     }
 
-    /// The instants around `from`, in their order.
-    fn every_year(&self, date: &Value, from: Timestamp, zone: &TimeZone) -> Option<impl Iterator<Item = Timestamp>> {
+    /// Returns the occurrences of a yearly date around `from`, in ascending order.
+    fn yearly_instants(
+        &self,
+        date: &Value,
+        from: Timestamp,
+        zone: &TimeZone,
+    ) -> Option<impl Iterator<Item = Timestamp>> {
         let day = AnnualDay::parse(date.as_str()?)?;
         let of_date = self.offset.map_or(from, |offset| offset.before(from, zone));
         let year = zone.to_datetime(of_date).year();
-        let years = YEARS.filter_map(move |later| day.in_year(year.checked_add(later)?));
-        Some(years.map(move |date| self.placed(Moment::Local(date.to_datetime(Time::midnight())), zone)))
+        let years = YEAR_OFFSETS.filter_map(move |later| day.in_year(year.checked_add(later)?));
+        Some(years.map(move |date| self.resolve(DateOrInstant::Local(date.to_datetime(Time::midnight())), zone)))
     }
 
-    /// The instant that follows from one date.
-    fn placed(&self, date: Moment, zone: &TimeZone) -> Timestamp {
+    /// Applies the offset and the time of day to one date.
+    fn resolve(&self, date: DateOrInstant, zone: &TimeZone) -> Timestamp {
         let date = date.instant(zone);
         let moved = self.offset.map_or(date, |offset| offset.after(date, zone));
-        let at = |time| Moment::Local(zone.to_datetime(moved).date().to_datetime(time)).instant(zone);
+        let at = |time| DateOrInstant::Local(zone.to_datetime(moved).date().to_datetime(time)).instant(zone);
         self.time.map_or(moved, at)
     }
 }

@@ -1,23 +1,24 @@
 //! Whether a journey can still admit a customer.
 
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 use crate::definitions::Definitions;
 use crate::journey::Journey;
-use crate::schedule::Calendar;
+use crate::schedule::ScheduleKind;
 use jiff::Timestamp;
 use jiff::tz::{self, TimeZone};
 
 impl Definitions {
-    /// Whether its validity or its schedule is over. Both are read in each customer's time zone, so they are over once they are in every zone.
+    /// Whether the journey's validity period or schedule has ended. Both use each customer's time zone, so they must
+    /// have ended in every zone.
     pub fn has_ended(&self, journey: &Journey, now: Timestamp) -> bool {
         let is_over = |zone: TimeZone| {
-            let next = match journey.entry.schedule.as_ref().map(|schedule| &schedule.calendar) {
-                Some(Calendar::Common(recurrence)) => recurrence.next_unserved(zone.to_datetime(now), now, &zone),
-                Some(Calendar::Own(due)) => match &due.date {
-                    Binding::Literal(date) => due.next_unserved(date, zone.to_datetime(now), now, &zone),
-                    Binding::Expression(_) => Some(now),
+            let next = match journey.entry.schedule.as_ref().map(|schedule| &schedule.kind) {
+                Some(ScheduleKind::Recurring(recurrence)) => recurrence.next_unfired(zone.to_datetime(now), now, &zone),
+                Some(ScheduleKind::CustomerDate(due)) => match &due.date {
+                    ValueBinding::Literal(date) => due.next_unfired(date, zone.to_datetime(now), now, &zone),
+                    ValueBinding::Expression(_) => Some(now),
                 },
-                Some(Calendar::Once(_)) => self
+                Some(ScheduleKind::Once(_)) => self
                     .broadcast_period(journey, &zone, now)
                     .filter(|(_, last)| *last > now)
                     .map(|(first, _)| first.max(now)),

@@ -1,29 +1,29 @@
-//! What is wrong with documents, for the people who write them.
+//! Errors and warnings about documents, and the types that collect them during parsing and compilation.
 
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::format::DataFormat;
 use baton_model::text_id::EventName;
-use baton_rules::{Referent, Referrer, RuleError};
+use baton_rules::{HasReferences, ReferenceTarget, RuleError};
 
 use std::fmt;
 use std::sync::Arc;
 
 use crate::document::DocumentKind;
-use crate::publish::known::absent;
-use crate::references::{Location, References};
-use crate::text::node::Node;
-use crate::text::path::Path;
-use crate::text::{Position, look_alikes};
+use crate::publish::unknown_ids::missing_document_message;
+use crate::references::{DocumentLocation, DocumentReferences};
+use crate::text::node::YamlNode;
+use crate::text::path::DocumentPath;
+use crate::text::{SourcePosition, look_alikes};
 
-/// One error or warning, with its place and what to write instead.
+/// An error or warning about a document, with its position.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub struct DocumentError {
-    /// The file, as it was named.
+    /// The name of the file.
     pub file: Arc<str>,
     /// The line and column in it.
-    pub at: Position,
+    pub at: SourcePosition,
     /// The field, from the root of its document; empty for the document itself.
-    pub path: Path,
+    pub path: DocumentPath,
     /// What is wrong and what to write instead.
     pub message: String,
     /// What kind of error or warning it is.
@@ -40,22 +40,22 @@ impl fmt::Display for DocumentError {
     }
 }
 
-/// The faults found so far, at most [`Faults::MAX`]; a set with more is so wrong that the first ones say enough.
+/// Collects up to [`Self::MAX`] errors. If there are more, the first ones give the author enough to fix.
 #[derive(Debug, Default)]
-pub(crate) struct Faults {
+pub(crate) struct DocumentErrors {
     errors: Vec<DocumentError>,
     /// What the documents that were compiled so far refer to.
-    pub(crate) references: References,
+    pub(crate) references: DocumentReferences,
 }
 
-impl Faults {
-    /// The most faults that are told.
+impl DocumentErrors {
+    /// The maximum number of errors that are reported.
     pub(crate) const MAX: usize = 100;
 
-    /// Notes a fault.
+    /// Records an error.
     pub(crate) fn push(&mut self, mut error: DocumentError) {
         if self.errors.len() < Self::MAX {
-            // What an error repeats may look right, and not be.
+            // Source text that the message quotes may look correct, but contain a look-alike character.
             if let Some(advice) = look_alikes::advice(&error.message) {
                 error.message = format!("{} ({advice})", error.message);
             }
@@ -63,12 +63,12 @@ impl Faults {
         }
     }
 
-    /// How many there are.
+    /// Returns the number of errors.
     pub(crate) fn len(&self) -> usize {
         self.errors.len()
     }
 
-    /// `value`, if there is no fault; else all of them, by file and place.
+    /// Returns `value` if there are no errors, and otherwise the errors sorted by file and position.
     pub(crate) fn finish<T>(mut self, value: T) -> Result<T, Vec<DocumentError>> {
         if self.errors.is_empty() {
             return Ok(value);
@@ -79,22 +79,22 @@ impl Faults {
     }
 }
 
-/// Notes the faults and references of one document by their paths.
-pub(crate) struct Reporter<'a> {
+/// Records the errors and references of one document by their field paths.
+pub(crate) struct DocumentReporter<'a> {
     pub(crate) file: &'a Arc<str>,
-    pub(crate) tree: &'a Node,
-    pub(crate) faults: &'a mut Faults,
+    pub(crate) tree: &'a YamlNode,
+    pub(crate) errors: &'a mut DocumentErrors,
 }
 
-impl Reporter<'_> {
-    /// Notes a fault of the value at `path`.
-    pub(crate) fn add(&mut self, path: &Path, message: impl Into<String>) {
+impl DocumentReporter<'_> {
+    /// Records an error about the value at `path`.
+    pub(crate) fn add(&mut self, path: &DocumentPath, message: impl Into<String>) {
         self.add_coded(DiagnosticCode::InvalidValue, path, message);
     }
 
-    pub(crate) fn add_coded(&mut self, code: DiagnosticCode, path: &Path, message: impl Into<String>) {
+    pub(crate) fn add_coded(&mut self, code: DiagnosticCode, path: &DocumentPath, message: impl Into<String>) {
         let at = self.tree.locate(path);
-        self.faults.push(DocumentError {
+        self.errors.push(DocumentError {
             code,
             file: self.file.clone(),
             at,
@@ -103,44 +103,49 @@ impl Reporter<'_> {
         });
     }
 
-    /// Notes something that the value at `path` uses.
-    pub(crate) fn refer(&mut self, path: &Path, referent: Referent) {
-        let text = |field| self.tree.get(field).and_then(Node::as_str).unwrap_or_default();
+    /// Records that the value at `path` refers to `referent`.
+    pub(crate) fn add_reference(&mut self, path: &DocumentPath, referent: ReferenceTarget) {
+        let text = |field| self.tree.get(field).and_then(YamlNode::as_str).unwrap_or_default();
         if let Some(kind) = DocumentKind::from_name(text("kind")) {
-            self.faults.references.add(
+            self.errors.references.add(
                 (kind, text("id").to_owned()),
-                Location { path: path.clone(), in_text: None },
+                DocumentLocation { path: path.clone(), in_text: None },
                 referent,
             );
         }
     }
 
-    pub(crate) fn event(&mut self, path: &Path, name: &EventName) {
-        self.refer(path, Referent::Event(name.to_string()));
+    pub(crate) fn add_event_reference(&mut self, path: &DocumentPath, name: &EventName) {
+        self.add_reference(path, ReferenceTarget::Event(name.to_string()));
     }
 
-    /// Notes a reference to a document, and a fault unless it is one of the `known` ones. Returns whether it is.
-    pub(crate) fn document<'k>(
+    /// Records a reference to a document, and an error unless `id` is among the `known` ids. Returns whether it is
+    /// known.
+    pub(crate) fn check_document_reference<'k>(
         &mut self,
-        path: &Path,
+        path: &DocumentPath,
         kind: DocumentKind,
         id: &str,
         known: impl Iterator<Item = &'k str> + Clone,
     ) -> bool {
-        self.refer(path, Referent::Document(kind, id.to_owned()));
+        self.add_reference(path, ReferenceTarget::Document(kind, id.to_owned()));
         let exists = known.clone().any(|known| known == id);
         if !exists {
-            self.add_coded(DiagnosticCode::UnknownDocument, path, absent(kind, id, known));
+            self.add_coded(DiagnosticCode::UnknownDocument, path, missing_document_message(kind, id, known));
         }
         exists
     }
 
-    /// Notes the faults or references of the rule, expression or policy at `path`.
-    pub(crate) fn compiled<T: Referrer>(&mut self, path: &Path, result: Result<T, Vec<RuleError>>) -> Option<T> {
+    /// Records the errors or the references from compiling the rule, expression or policy at `path`.
+    pub(crate) fn record_result<T: HasReferences>(
+        &mut self,
+        path: &DocumentPath,
+        result: Result<T, Vec<RuleError>>,
+    ) -> Option<T> {
         match &result {
             Ok(compiled) => {
                 for reference in compiled.references() {
-                    self.refer(&path.join(&reference.path), reference.referent);
+                    self.add_reference(&path.join(&reference.path), reference.referent);
                 }
             }
             Err(errors) => {
@@ -152,11 +157,11 @@ impl Reporter<'_> {
         result.ok()
     }
 
-    /// Notes that these fields below `path` need a data format. Earlier releases reject them even without a value.
-    pub(crate) fn require(&mut self, format: DataFormat, path: &Path, fields: &[&str]) {
+    /// Records that these fields below `path` need a data format. Earlier releases reject them even without a value.
+    pub(crate) fn require_format(&mut self, format: DataFormat, path: &DocumentPath, fields: &[&str]) {
         for path in fields.iter().map(|field| path.join(field)) {
             if self.tree.find(&path).is_some() {
-                self.refer(&path, Referent::Format(format));
+                self.add_reference(&path, ReferenceTarget::Format(format));
             }
         }
     }

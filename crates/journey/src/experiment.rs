@@ -1,7 +1,7 @@
 //! The experiments of a journey. Its hold-out and its A/B tests are described, observed and analysed in the same way.
 //!
-//! An experiment is identified by its name and seed. It continues through new versions of the journey for as long as they have it with
-//! the same goal and window.
+//! An experiment is identified by its name and seed. It continues through new versions of the journey for as long as
+//! they have it with the same goal and window.
 
 use std::collections::BTreeSet;
 
@@ -14,17 +14,17 @@ use baton_rules::Expression;
 use crate::goal::{Goal, GoalTrigger};
 use crate::journey::Journey;
 use crate::journey::ReentryPolicy;
-use crate::library::Library;
+use crate::library::DefinitionsLibrary;
 use crate::publish::graph::successors;
 use crate::revenue::Revenue;
-use crate::step::delay::Deadline;
-use crate::step::split::{Split, Unit};
-use crate::step::{StepKind, Target};
+use crate::step::delay::DelayDeadline;
+use crate::step::split::{SplitStep, SplitUnit};
+use crate::step::{StepKind, StepTarget};
 
 /// The control arm of a hold-out.
 pub const HELD_OUT: &str = "held_out";
 
-/// Its other arm.
+/// The treatment arm of a hold-out.
 pub const ENTERED: &str = "entered";
 
 /// The customers who are kept out of a journey.
@@ -34,7 +34,7 @@ pub struct Holdout {
     pub share: f64,
     /// The name of the experiment.
     pub experiment: String,
-    /// What the hash starts from.
+    /// The seed of the hash that assigns customers.
     pub seed: String,
 }
 
@@ -47,20 +47,20 @@ impl Holdout {
 
 /// One experiment, as one version of a journey has it.
 #[derive(Debug, Clone)]
-pub struct Experiment<'j> {
+pub struct JourneyExperiment<'j> {
     /// Its name.
     pub name: &'j str,
     /// Its seed.
     pub seed: &'j str,
     /// The steps that assign its variants. A hold-out has none.
-    pub splits: Vec<(&'j StepId, &'j Split)>,
-    /// Why it cannot have a verdict, if so.
-    pub obstacle: Option<Obstacle>,
+    pub splits: Vec<(&'j StepId, &'j SplitStep)>,
+    /// Why the experiment cannot reach a verdict, or `None` if it can.
+    pub obstacle: Option<VerdictObstacle>,
 }
 
 /// Why the arms of an experiment cannot be compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Obstacle {
+pub enum VerdictObstacle {
     /// The journey has no goal with a time limit.
     NoWindow,
     /// Several customers may share a unit, and they do not behave independently.
@@ -70,17 +70,17 @@ pub enum Obstacle {
 }
 
 /// The names of arms, each with its share.
-pub type Weights = Vec<(String, f64)>;
+pub type ArmWeights = Vec<(String, f64)>;
 
 /// The versions of a journey in which an experiment had the same weights.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Stratum {
+pub struct ExperimentStratum {
     /// The names and shares of the arms: those of the newest version with the control first, and then any others.
-    pub arms: Weights,
+    pub arms: ArmWeights,
     /// Whether the value of the goal was computed as it is in the newest version.
     pub has_value: bool,
     /// The versions, newest first, each with the step that counted the units; `None` for a hold-out.
-    pub places: Vec<(DefinitionsVersion, Option<StepId>)>,
+    pub versions: Vec<(DefinitionsVersion, Option<StepId>)>,
 }
 
 impl Journey {
@@ -112,28 +112,29 @@ impl Journey {
     }
 
     /// Its `split` steps.
-    pub fn splits(&self) -> impl Iterator<Item = (&StepId, &Split)> {
+    pub fn splits(&self) -> impl Iterator<Item = (&StepId, &SplitStep)> {
         self.steps
             .iter()
             .filter_map(|step| if let StepKind::Split(split) = &step.kind { Some((&step.id, split)) } else { None })
     }
 
     /// The experiments that have a goal: the hold-out first, and then the A/B tests.
-    pub fn experiments(&self) -> Vec<Experiment<'_>> {
-        let obstacle = self.window().is_none().then_some(Obstacle::NoWindow);
-        let experiment = |name, seed| Experiment { name, seed, splits: Vec::new(), obstacle };
+    pub fn experiments(&self) -> Vec<JourneyExperiment<'_>> {
+        let obstacle = self.window().is_none().then_some(VerdictObstacle::NoWindow);
+        let experiment = |name, seed| JourneyExperiment { name, seed, splits: Vec::new(), obstacle };
         let mut all = Vec::new();
         if self.holdout.share > 0.0 && self.has_event_goal() {
-            let obstacle = obstacle.or(self.sends_too_late(0).then_some(Obstacle::LateMessages));
-            all.push(Experiment { obstacle, ..experiment(&self.holdout.experiment, &self.holdout.seed) });
+            let obstacle = obstacle.or(self.sends_too_late(0).then_some(VerdictObstacle::LateMessages));
+            all.push(JourneyExperiment { obstacle, ..experiment(&self.holdout.experiment, &self.holdout.seed) });
         }
         let ends_in_goal = self.steps.iter().any(|step| matches!(&step.kind, StepKind::Exit(exit) if exit.goal));
         if self.goal.is_none() && !ends_in_goal && !self.exits.iter().any(|exit| exit.goal) {
             return all;
         }
         for (step, split) in self.splits() {
-            let known =
-                all.iter().position(|known| known.splits.first().is_some_and(|(_, first)| first.is_with(split)));
+            let known = all
+                .iter()
+                .position(|known| known.splits.first().is_some_and(|(_, first)| first.is_same_experiment(split)));
             let place = known.unwrap_or_else(|| {
                 all.push(experiment(&split.experiment, &split.seed));
                 all.len() - 1
@@ -143,9 +144,9 @@ impl Journey {
             let is_late = split
                 .variants
                 .iter()
-                .any(|it| matches!(it.then, Target::Step(start) if self.sends_too_late(start.0.into())));
-            found.obstacle = found.obstacle.or(is_late.then_some(Obstacle::LateMessages));
-            found.obstacle = found.obstacle.or(split.has_shared_units().then_some(Obstacle::SharedUnits));
+                .any(|it| matches!(it.then, StepTarget::Step(start) if self.sends_too_late(start.0.into())));
+            found.obstacle = found.obstacle.or(is_late.then_some(VerdictObstacle::LateMessages));
+            found.obstacle = found.obstacle.or(split.has_shared_units().then_some(VerdictObstacle::SharedUnits));
         }
         all
     }
@@ -163,8 +164,10 @@ impl Journey {
             let leaves = match &step.kind {
                 StepKind::Message(_) => return seconds >= window.nominal_seconds(),
                 StepKind::Delay(delay) => match &delay.deadline {
-                    Deadline::For(span) | Deadline::Random { min: span, .. } => seconds + span.nominal_seconds(),
-                    Deadline::SinceEntry(span) if start == 0 => span.nominal_seconds().max(seconds),
+                    DelayDeadline::For(span) | DelayDeadline::Random { min: span, .. } => {
+                        seconds + span.nominal_seconds()
+                    }
+                    DelayDeadline::SinceEntry(span) if start == 0 => span.nominal_seconds().max(seconds),
                     _ => seconds,
                 },
                 _ => seconds,
@@ -176,24 +179,30 @@ impl Journey {
     }
 }
 
-impl Split {
+impl SplitStep {
     /// Whether both belong to the same experiment.
-    pub fn is_with(&self, other: &Self) -> bool {
+    pub fn is_same_experiment(&self, other: &Self) -> bool {
         (&self.experiment, &self.seed) == (&other.experiment, &other.seed)
     }
 
     /// Whether several customers can have the same unit.
     pub fn has_shared_units(&self) -> bool {
-        matches!(&self.unit, Unit::Expression(unit) if unit.source().trim() != "customer.id")
+        matches!(&self.unit, SplitUnit::Expression(unit) if unit.source().trim() != "customer.id")
     }
 }
 
-impl Experiment<'_> {
-    /// Its strata from its start up to `version`, at which it is part of `journey`. The newest is first. May load old versions.
-    pub fn strata(&self, library: &Library, journey: &Journey, version: DefinitionsVersion) -> Vec<Stratum> {
+impl JourneyExperiment<'_> {
+    /// Its strata from its start up to `version`, at which it is part of `journey`. The newest is first. May load old
+    /// versions.
+    pub fn strata(
+        &self,
+        library: &DefinitionsLibrary,
+        journey: &Journey,
+        version: DefinitionsVersion,
+    ) -> Vec<ExperimentStratum> {
         let newest = self.weights(journey).swap_remove(0).1;
-        let mut strata: Vec<Stratum> = Vec::new();
-        for (since, form) in library.forms(&journey.id, DefinitionsVersion(0), version) {
+        let mut strata: Vec<ExperimentStratum> = Vec::new();
+        for (since, form) in library.revisions(&journey.id, DefinitionsVersion(0), version) {
             let has_goal = (form.window(), goal_name(form)) == (journey.window(), goal_name(journey));
             let mut experiments = form.experiments().into_iter();
             let Some(earlier) = experiments.find(|earlier| has_goal && self.continues(earlier)) else { break };
@@ -203,27 +212,28 @@ impl Experiment<'_> {
             for (step, weights) in earlier.weights(form) {
                 let arms = aligned(&newest, weights);
                 match strata.iter_mut().find(|known| known.arms == arms && known.has_value == has_value) {
-                    Some(known) => known.places.push((since, step)),
-                    None => strata.push(Stratum { arms, has_value, places: vec![(since, step)] }),
+                    Some(known) => known.versions.push((since, step)),
+                    None => strata.push(ExperimentStratum { arms, has_value, versions: vec![(since, step)] }),
                 }
             }
         }
         strata
     }
 
-    fn continues(&self, earlier: &Experiment<'_>) -> bool {
+    fn continues(&self, earlier: &JourneyExperiment<'_>) -> bool {
         let identity =
-            |it: &Experiment<'_>| (it.splits.is_empty(), it.splits.iter().any(|(_, it)| it.has_shared_units()));
+            |it: &JourneyExperiment<'_>| (it.splits.is_empty(), it.splits.iter().any(|(_, it)| it.has_shared_units()));
         (self.name, self.seed, identity(self)) == (earlier.name, earlier.seed, identity(earlier))
     }
 
-    /// The names and shares of the arms, with the control first, for each place that assigns them.
-    fn weights(&self, journey: &Journey) -> Vec<(Option<StepId>, Weights)> {
+    /// Returns the names and shares of the arms, control first, for each step that assigns them. The step is `None` for
+    /// a hold-out.
+    fn weights(&self, journey: &Journey) -> Vec<(Option<StepId>, ArmWeights)> {
         if self.splits.is_empty() {
             let share = journey.holdout.share;
             return vec![(None, vec![(HELD_OUT.to_owned(), share), (ENTERED.to_owned(), 1.0 - share)])];
         }
-        let of_step = |&(step, split): &(&StepId, &Split)| {
+        let of_step = |&(step, split): &(&StepId, &SplitStep)| {
             let mut arms: Vec<_> = split.variants.iter().map(|variant| (variant.id.clone(), variant.weight)).collect();
             arms[..=split.control].rotate_right(1);
             (Some(step.clone()), arms)
@@ -241,7 +251,7 @@ fn value_source(journey: &Journey) -> Option<&str> {
 }
 
 /// The `weights` in the order of the `newest` arms. An arm that did not exist has no share.
-fn aligned(newest: &[(String, f64)], mut weights: Weights) -> Weights {
+fn aligned(newest: &[(String, f64)], mut weights: ArmWeights) -> ArmWeights {
     let take = |(name, _): &(String, f64)| {
         let place = weights.iter().position(|(known, _)| known == name);
         place.map_or_else(|| (name.clone(), 0.0), |place| weights.remove(place))

@@ -1,4 +1,4 @@
-//! The days on which a journey can send, as far as its document tells.
+//! Predicts from a journey's document on which days it can send messages.
 
 use std::collections::BTreeSet;
 
@@ -9,28 +9,28 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, ToSpan};
 
-use crate::journey::{Journey, Trigger};
-use crate::schedule::Calendar;
-use crate::step::delay::{Deadline, Delay};
-use crate::step::{Step, StepKind, Target};
+use crate::journey::{EntryTrigger, Journey};
+use crate::schedule::ScheduleKind;
+use crate::step::delay::{DelayDeadline, DelayStep};
+use crate::step::{JourneyStep, StepKind, StepTarget};
 
 /// The most pairs of step and time that are followed through the branches and loops of a journey.
 const VISITS_MAX: usize = 10_000;
 
 /// A period of whole days that begins today.
 #[derive(Debug, Clone)]
-pub struct Horizon {
-    /// The present.
+pub struct ForecastHorizon {
+    /// The current time.
     pub now: Timestamp,
-    /// Its length.
+    /// The number of days.
     pub days: u32,
-    /// The zone of its days.
+    /// The time zone that defines the days.
     pub zone: TimeZone,
 }
 
 /// When a scheduled or segment journey can send.
 #[derive(Debug, Clone)]
-pub struct Forecast {
+pub struct SendForecast {
     /// The days, unless they depend on a date of each customer.
     pub days: Option<BTreeSet<Date>>,
     /// The channels of its messages.
@@ -39,20 +39,20 @@ pub struct Forecast {
     offsets: BTreeSet<i64>,
 }
 
-impl Horizon {
-    fn length(&self) -> SignedDuration {
+impl ForecastHorizon {
+    fn duration(&self) -> SignedDuration {
         SignedDuration::from_hours(24 * i64::from(self.days))
     }
 }
 
-impl Forecast {
-    /// `None` if events start the journey.
-    pub fn of(journey: &Journey, horizon: &Horizon) -> Option<Self> {
+impl SendForecast {
+    /// Returns the forecast, or `None` if events start the journey.
+    pub fn for_journey(journey: &Journey, horizon: &ForecastHorizon) -> Option<Self> {
         let zone = journey.timezone.as_ref().unwrap_or(&horizon.zone);
-        let offsets = offsets(journey, horizon.length().as_secs());
+        let offsets = offsets(journey, horizon.duration().as_secs());
         let earliest = saturating_add(horizon.now, -SignedDuration::from_secs(offsets.last().copied().unwrap_or(0)));
-        let next = |after: &Timestamp| match journey.entry.schedule.as_ref().map(|schedule| &schedule.calendar) {
-            Some(Calendar::Common(times)) => times.next_unserved(zone.to_datetime(*after), *after, zone),
+        let next = |after: &Timestamp| match journey.entry.schedule.as_ref().map(|schedule| &schedule.kind) {
+            Some(ScheduleKind::Recurring(times)) => times.next_unfired(zone.to_datetime(*after), *after, zone),
             // A segment can change at any hour.
             _ => Some(saturating_add(*after, SignedDuration::from_hours(1))),
         };
@@ -62,12 +62,12 @@ impl Forecast {
         });
         let mut forecast = Self { days: None, channels: channels.cloned().collect(), offsets };
         match journey.entry.on {
-            Trigger::Event(_) | Trigger::Started(_) => return None,
-            Trigger::Scheduled if journey.entry.is_dated() => {}
-            Trigger::Scheduled | Trigger::Segment { .. } => {
-                let end = saturating_add(horizon.now, horizon.length());
+            EntryTrigger::Event(_) | EntryTrigger::Started(_) => return None,
+            EntryTrigger::Scheduled if journey.entry.is_dated() => {}
+            EntryTrigger::Scheduled | EntryTrigger::Segment { .. } => {
+                let end = saturating_add(horizon.now, horizon.duration());
                 let entries = std::iter::successors(next(&earliest), next).take_while(|entry| *entry < end);
-                // The first and the last entry of a day lead to all days that its other entries lead to.
+                // The first and the last entry of a day cover all the days on which its other entries lead to messages.
                 let entries: Vec<_> = entries.filter(|entry| journey.valid.contains(*entry, zone)).collect();
                 let days =
                     entries.chunk_by(|one, other| zone.to_datetime(*one).date() == zone.to_datetime(*other).date());
@@ -79,7 +79,7 @@ impl Forecast {
     }
 
     /// The days within the horizon on which an entry at that time leads to a message.
-    pub fn days_after(&self, entry: Timestamp, horizon: &Horizon) -> BTreeSet<Date> {
+    pub fn days_after(&self, entry: Timestamp, horizon: &ForecastHorizon) -> BTreeSet<Date> {
         let day = |time| horizon.zone.to_datetime(time).date();
         let end = day(horizon.now).saturating_add(i64::from(horizon.days).days());
         let times = self.offsets.iter().map(|offset| saturating_add(entry, SignedDuration::from_secs(*offset)));
@@ -87,7 +87,8 @@ impl Forecast {
     }
 }
 
-/// Follows every way through the steps, for at most `limit` seconds. A wait whose length the document does not fix takes no time.
+/// Returns the seconds from entry to each message, following every path through the steps for at most `limit` seconds.
+/// A wait without a fixed duration counts as zero.
 fn offsets(journey: &Journey, limit: i64) -> BTreeSet<i64> {
     let mut visited = BTreeSet::new();
     let mut pending = BTreeSet::from([(0, Journey::FIRST_STEP)]);
@@ -100,7 +101,7 @@ fn offsets(journey: &Journey, limit: i64) -> BTreeSet<i64> {
             offsets.insert(elapsed);
         }
         for (_, target) in step.edges() {
-            if let Target::Step(next) = target {
+            if let StepTarget::Step(next) = target {
                 pending.insert((elapsed_after(step, target, elapsed), next));
             }
         }
@@ -109,13 +110,14 @@ fn offsets(journey: &Journey, limit: i64) -> BTreeSet<i64> {
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "a duration has far fewer seconds")]
-fn elapsed_after(step: &Step, target: Target, elapsed: i64) -> i64 {
+fn elapsed_after(step: &JourneyStep, target: StepTarget, elapsed: i64) -> i64 {
     let seconds = |span: &CalendarSpan| span.nominal_seconds() as i64;
     match &step.kind {
-        StepKind::Delay(Delay { deadline: Deadline::For(span) | Deadline::Random { min: span, .. }, .. }) => {
-            elapsed + seconds(span)
-        }
-        StepKind::Delay(Delay { deadline: Deadline::SinceEntry(span), .. }) => elapsed.max(seconds(span)),
+        StepKind::Delay(DelayStep {
+            deadline: DelayDeadline::For(span) | DelayDeadline::Random { min: span, .. },
+            ..
+        }) => elapsed + seconds(span),
+        StepKind::Delay(DelayStep { deadline: DelayDeadline::SinceEntry(span), .. }) => elapsed.max(seconds(span)),
         StepKind::WaitFor(wait) if target == wait.on_timeout => elapsed + wait.timeout.as_ref().map_or(0, seconds),
         _ => elapsed,
     }

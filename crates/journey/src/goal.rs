@@ -1,4 +1,4 @@
-//! What a journey is for.
+//! The compiled goal of a journey, which defines a conversion.
 
 use std::sync::Arc;
 
@@ -13,26 +13,27 @@ use crate::revenue::Revenue;
 /// What counts as a conversion.
 #[derive(Debug, Clone)]
 pub struct Goal {
-    /// What reaches it.
+    /// The event or message status that reaches the goal.
     pub trigger: GoalTrigger,
-    /// Only within that time of the entry, also after the enrolment's end; without one, only while it is live.
+    /// How long after entry the goal counts, even if the enrolment has ended. With `None`, it counts only while the
+    /// enrolment is active.
     pub within: Option<CalendarSpan>,
-    /// What it is worth.
+    /// Computes the value of a conversion.
     pub value: Option<Expression>,
-    /// The definition that its event and value come from, if they do.
+    /// The `Revenue` document that supplies the event and the value, if the goal uses it.
     pub revenue: Option<Arc<Revenue>>,
-    /// What decides the findings of experiments.
-    pub outcome: Outcome,
+    /// The metric that experiments compare.
+    pub outcome: GoalMetric,
 }
 
-/// What reaches a goal.
+/// The event or message status that reaches a goal.
 #[derive(Debug, Clone)]
 pub enum GoalTrigger {
     /// An event.
     Event(Box<EventPattern>),
     /// A report about a message of the enrolment.
     Status {
-        /// What is reported.
+        /// The reported status.
         status: MessageStatus,
         /// The only step whose messages count, if there is one.
         step: Option<StepId>,
@@ -42,7 +43,8 @@ pub enum GoalTrigger {
 /// What the experiments of a journey compare.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Outcome {
+#[schemars(rename = "Outcome")]
+pub enum GoalMetric {
     /// The share of participants who reach the goal.
     #[default]
     Conversion,

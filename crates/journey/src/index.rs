@@ -8,36 +8,37 @@ use baton_model::event::Event;
 use baton_model::history::StoredEvent;
 use baton_model::sensitive::SensitiveValues;
 use baton_model::text_id::{EventName, JourneyId, SegmentId};
-use baton_rules::{Reads, Rule};
+use baton_rules::{Rule, RuleReads};
 
 use crate::due_date::DueDate;
-use crate::journey::{Journey, Trigger, started};
+use crate::journey::{EntryTrigger, Journey, journey_started_by};
 use crate::measure::EventMeasure;
 
 /// The index of one version of the documents.
 #[derive(Debug, Clone, Default)]
-pub struct Index {
-    by_event: BTreeMap<EventName, Triggered>,
-    sensitive: BTreeMap<Trigger, BTreeSet<String>>,
-    /// The segments by what they read, as positions in [`Definitions::segments`](crate::definitions::Definitions::segments).
-    pub segments: Readers,
+pub struct DependencyIndex {
+    by_event: BTreeMap<EventName, TriggeredJourneys>,
+    sensitive: BTreeMap<EntryTrigger, BTreeSet<String>>,
+    /// The segments by what they read, as positions in
+    /// [`Definitions::segments`](crate::definitions::Definitions::segments).
+    pub segments: ReadersByFact,
     /// The journeys that have a schedule.
     pub scheduled: Vec<Arc<Journey>>,
     /// The measures by the names of the events that they read.
     pub measures: BTreeMap<EventName, Vec<Arc<EventMeasure>>>,
     /// The scheduled journeys by what their dates and audiences read, as positions in `scheduled`.
-    pub schedules: Readers,
+    pub schedules: ReadersByFact,
 }
 
 /// The journeys that events of one name trigger.
 #[derive(Debug, Clone, Default)]
-struct Triggered {
-    /// Those whose filter requires a property to equal a string, by its path and that string.
+struct TriggeredJourneys {
+    /// The journeys whose filter requires a property to equal a string, by the property's path and that string.
     by_property: BTreeMap<Vec<String>, BTreeMap<String, Vec<Arc<Journey>>>>,
     others: Vec<Arc<Journey>>,
 }
 
-impl Index {
+impl DependencyIndex {
     /// Indexes journeys, the rules of segments in their order, and measures.
     pub fn new<'d>(
         journeys: &[Arc<Journey>],
@@ -57,8 +58,8 @@ impl Index {
             for name in &journey.sensitive {
                 index.sensitive.entry(journey.entry.on.clone()).or_default().insert(name.clone());
             }
-            if let Trigger::Event(name) = &journey.entry.on {
-                let Triggered { by_property, others } = index.by_event.entry(name.clone()).or_default();
+            if let EntryTrigger::Event(name) = &journey.entry.on {
+                let TriggeredJourneys { by_property, others } = index.by_event.entry(name.clone()).or_default();
                 let list = match journey.entry.filter.as_ref().and_then(Rule::required_property) {
                     Some((path, text)) => {
                         by_property.entry(path.to_vec()).or_default().entry(text.to_owned()).or_default()
@@ -68,7 +69,7 @@ impl Index {
                 list.push(Arc::clone(journey));
             }
             if let Some(schedule) = &journey.entry.schedule {
-                let mut reads = journey.entry.own_date().and_then(DueDate::reads).cloned().unwrap_or_default();
+                let mut reads = journey.entry.customer_date().and_then(DueDate::reads).cloned().unwrap_or_default();
                 reads.merge(&schedule.candidates.reads);
                 index.schedules.push(&reads);
                 index.scheduled.push(Arc::clone(journey));
@@ -82,20 +83,23 @@ impl Index {
         self.sensitive.values().flatten().map(String::as_str)
     }
 
-    /// Takes the properties out of an event that any journey with its trigger marks as sensitive, whether or not the customer enters.
-    pub fn conceal(&self, event: &mut Event) -> SensitiveValues {
+    /// Removes and returns the event properties that any journey with this trigger marks as sensitive, whether or not
+    /// the customer enters.
+    pub fn extract_sensitive(&self, event: &mut Event) -> SensitiveValues {
         if self.sensitive.is_empty() {
             return SensitiveValues::default();
         }
-        let triggers =
-            [Some(Trigger::Event(event.name.clone())), started(&event.name, &event.properties).map(Trigger::Started)];
+        let triggers = [
+            Some(EntryTrigger::Event(event.name.clone())),
+            journey_started_by(&event.name, &event.properties).map(EntryTrigger::Started),
+        ];
         let names = triggers.iter().flatten().filter_map(|trigger| self.sensitive.get(trigger)).flatten();
         SensitiveValues::take(&mut event.properties, names)
     }
 
     /// The journeys whose entry the event may match, highest priority first, then by id.
     pub fn triggered_by(&self, event: &StoredEvent) -> Vec<&Arc<Journey>> {
-        let Some(Triggered { by_property, others }) = self.by_event.get(&event.name) else { return Vec::new() };
+        let Some(TriggeredJourneys { by_property, others }) = self.by_event.get(&event.name) else { return Vec::new() };
         let matching = by_property
             .iter()
             .filter_map(|(path, by_text)| by_text.get(event.properties.at(path.iter().map(String::as_str))?.as_str()?));
@@ -105,27 +109,27 @@ impl Index {
     }
 }
 
-/// The positions of a list's items, by the facts that each reads.
+/// Maps each fact about a customer to the segments or schedules that read it, as positions in their list.
 #[derive(Debug, Clone, Default)]
-pub struct Readers {
+pub struct ReadersByFact {
     /// The length of the list.
     pub count: usize,
-    /// Those that read events of a name.
-    pub of_event: BTreeMap<EventName, Vec<usize>>,
-    /// Those that read a segment membership.
-    pub of_segment: BTreeMap<SegmentId, Vec<usize>>,
-    /// Those that read whether the customer is in a journey.
-    pub of_journey: BTreeMap<JourneyId, Vec<usize>>,
-    /// Those that read the profile.
-    pub of_profile: Vec<usize>,
-    /// Those that read messages.
-    pub of_sends: Vec<usize>,
-    /// Those that read all events, or all segment memberships.
-    pub of_all: Vec<usize>,
+    /// The readers of events, by event name.
+    pub by_event: BTreeMap<EventName, Vec<usize>>,
+    /// The readers of each segment membership.
+    pub by_segment: BTreeMap<SegmentId, Vec<usize>>,
+    /// The readers of whether the customer is in a journey.
+    pub by_journey: BTreeMap<JourneyId, Vec<usize>>,
+    /// The readers of the profile.
+    pub profile: Vec<usize>,
+    /// The readers of the customer's messages.
+    pub sends: Vec<usize>,
+    /// The readers of all events, or of all segment memberships.
+    pub wildcard: Vec<usize>,
 }
 
-impl Readers {
-    fn push(&mut self, reads: &Reads) {
+impl ReadersByFact {
+    fn push(&mut self, reads: &RuleReads) {
         fn add<K: Ord + Clone>(map: &mut BTreeMap<K, Vec<usize>>, keys: &BTreeSet<K>, position: usize) {
             for key in keys {
                 map.entry(key.clone()).or_default().push(position);
@@ -133,12 +137,12 @@ impl Readers {
         }
         let position = self.count;
         self.count += 1;
-        add(&mut self.of_event, &reads.events, position);
-        add(&mut self.of_segment, &reads.segments, position);
-        add(&mut self.of_journey, &reads.journeys, position);
+        add(&mut self.by_event, &reads.events, position);
+        add(&mut self.by_segment, &reads.segments, position);
+        add(&mut self.by_journey, &reads.journeys, position);
         let profile = [reads.traits, reads.consents, reads.subscriptions, reads.addresses, reads.tickets, reads.zone];
-        self.of_profile.extend(profile.contains(&true).then_some(position));
-        self.of_sends.extend(reads.sends.then_some(position));
-        self.of_all.extend((reads.all_events || reads.all_segments).then_some(position));
+        self.profile.extend(profile.contains(&true).then_some(position));
+        self.sends.extend(reads.sends.then_some(position));
+        self.wildcard.extend((reads.all_events || reads.all_segments).then_some(position));
     }
 }

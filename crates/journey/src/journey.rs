@@ -1,7 +1,7 @@
-//! A compiled journey: who enters, who leaves, and the steps between.
+//! A compiled journey: its entry, exit rules and steps. An *enrolment* is one customer's run through it.
 //!
-//! Every target is the index of a step of the same journey, every rule is compiled, every id names something that was
-//! published with it.
+//! Every target is the index of a step of the same journey, every rule is compiled, and every id refers to a document
+//! of the same version.
 
 use std::collections::BTreeMap;
 
@@ -11,26 +11,26 @@ use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
 use baton_model::value::{EncodedFields, Fields, Value};
-use baton_rules::{Expression, Moment, Rule};
+use baton_rules::{DateOrInstant, Expression, Rule};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use crate::broadcast::Broadcast;
-use crate::design::Designs;
-use crate::digest::Digest;
+use crate::design::ExperimentDesigns;
+use crate::digest::DocumentDigest;
 use crate::due_date::DueDate;
 use crate::experiment::Holdout;
 use crate::goal::Goal;
-use crate::schedule::{Calendar, Schedule};
-use crate::step::message::Message;
-use crate::step::{Step, StepIndex, StepKind, Target};
+use crate::schedule::{EntrySchedule, ScheduleKind};
+use crate::step::message::MessageStep;
+use crate::step::{JourneyStep, StepIndex, StepKind, StepTarget};
 
 /// One journey of one version.
 #[derive(Debug, Clone)]
 pub struct Journey {
     /// Its id.
     pub id: JourneyId,
-    /// Who answers for it.
+    /// The responsible person or team.
     pub owner: Option<Owner>,
     /// Which checks its messages pass.
     pub category: Category,
@@ -40,19 +40,19 @@ pub struct Journey {
     pub purpose: Option<PurposeId>,
     /// 0–100; higher wins.
     pub priority: u8,
-    /// What lets a customer in.
-    pub entry: Entry,
+    /// The trigger and conditions that enrol a customer.
+    pub entry: JourneyEntry,
     /// The properties of its entry event that only the recipient may see.
     pub sensitive: Vec<String>,
-    /// Who may enter at all, tested at entry.
+    /// A rule that a customer must match at entry.
     pub audience: Option<Rule>,
     /// The customers who are kept out, to compare with.
     pub holdout: Holdout,
-    /// Who may come back.
-    pub reentry: Reentry,
-    /// What ends an enrolment early, tested on every input, in order.
+    /// Whether and how often a customer can enter again.
+    pub reentry: ReentryRules,
+    /// The rules that end an enrolment early. They are evaluated in order on every input.
     pub exits: Vec<ExitRule>,
-    /// What the journey is for.
+    /// What counts as a conversion.
     pub goal: Option<Goal>,
     /// The segments by which its statistics are broken down.
     pub compare: Vec<SegmentId>,
@@ -62,36 +62,36 @@ pub struct Journey {
     pub why: Option<String>,
     /// The policies its messages pass besides those that apply to all.
     pub policies: Vec<PolicyId>,
-    /// How long and how often.
-    pub limits: Limits,
+    /// Limits on an enrolment's age and on its visits to one step.
+    pub limits: EnrolmentLimits,
     /// When customers may enter.
-    pub valid: Validity,
-    /// The zone of customers whose own is not known.
+    pub valid: ValidityPeriod,
+    /// The time zone for customers whose own is unknown.
     pub timezone: Option<TimeZone>,
     /// How long a message may wait, from its first decision.
     pub max_defer: CalendarSpan,
-    /// What it means for enrolments of the versions before.
-    pub running: Running,
-    /// What its document says.
-    pub digest: Digest,
-    /// What its experiments test.
-    pub designs: Designs,
+    /// What happens to the active enrolments of earlier versions.
+    pub running: RunningEnrolments,
+    /// The content hash of the journey's document.
+    pub digest: DocumentDigest,
+    /// Hashes of the parts of the journey that its experiments test.
+    pub designs: ExperimentDesigns,
     /// The steps, in list order; never empty. The first is where an enrolment starts.
-    pub steps: Vec<Step>,
+    pub steps: Vec<JourneyStep>,
 }
 
 impl Journey {
     /// Where an enrolment starts.
     pub const FIRST_STEP: StepIndex = StepIndex(0);
 
-    /// What the template of a step sees in `message` beside the facts of the send: `why`, `confirm_url`, and the survey's `question` and
-    /// `answers`. `link` gives the URL of a form, if there is a public one.
+    /// Returns the extra fields of the template variable `message` for a step: `why`, `confirm_url`, and the survey's
+    /// `question` and `answers`. `link` returns the public URL of a form, if there is one.
     pub fn message_fields(&self, step: &StepId, link: impl Fn(FormLink) -> Option<String>) -> Fields {
         let mut fields: Fields = self.why.iter().map(|why| ("why".to_owned(), Value::from(why.as_str()))).collect();
-        let Some((_, Step { kind: StepKind::Message(message), .. })) = self.find(step) else { return fields };
+        let Some((_, JourneyStep { kind: StepKind::Message(message), .. })) = self.find(step) else { return fields };
         let confirm_url = message.confirm.as_ref().and_then(|_| link(FormLink::Confirmation));
         fields.extend(confirm_url.map(|url| ("confirm_url".to_owned(), Value::String(url))));
-        if let Some(ask) = &message.ask {
+        if let Some(ask) = &message.question {
             let answer = |answer: u8| {
                 let url = link(FormLink::Answer(answer)).map(|url| ("url".to_owned(), Value::String(url)));
                 Value::Map([("value".to_owned(), Value::Int(answer.into()))].into_iter().chain(url).collect())
@@ -103,12 +103,12 @@ impl Journey {
     }
 
     /// Whether it has a message step.
-    pub fn sends(&self) -> bool {
+    pub fn has_message_step(&self) -> bool {
         self.steps.iter().any(|step| matches!(step.kind, StepKind::Message(_)))
     }
 
     /// Its message steps.
-    pub fn messages(&self) -> impl Iterator<Item = (&StepId, &Message)> {
+    pub fn messages(&self) -> impl Iterator<Item = (&StepId, &MessageStep)> {
         self.steps.iter().filter_map(|step| match &step.kind {
             StepKind::Message(message) => Some((&step.id, &**message)),
             _ => None,
@@ -116,10 +116,10 @@ impl Journey {
     }
 
     /// Whether it is a broadcast that sends at most one message to each customer, without waiting first.
-    pub fn is_single_mailing(&self) -> bool {
+    pub fn is_single_message_broadcast(&self) -> bool {
         let ends = |target| match target {
-            Target::End => true,
-            Target::Step(next) => self.step(next).is_some_and(|next| matches!(next.kind, StepKind::Exit(_))),
+            StepTarget::End => true,
+            StepTarget::Step(next) => self.step(next).is_some_and(|next| matches!(next.kind, StepKind::Exit(_))),
         };
         self.entry.broadcast().is_some()
             && self.steps.iter().all(|step| match step.kind {
@@ -131,7 +131,7 @@ impl Journey {
 
     /// The step of this version that takes over the waiting messages of an `earlier` one on a channel. There is none if
     /// enrolments keep their version, or if it would be another kind of message.
-    pub fn correction(&self, earlier: &Self, step: &StepId, channel: &ChannelId) -> Option<&Message> {
+    pub fn replacement_message_step(&self, earlier: &Self, step: &StepId, channel: &ChannelId) -> Option<&MessageStep> {
         if self.entry.broadcast().is_none() && self.running.policy == RunningPolicy::Pin {
             return None;
         }
@@ -141,99 +141,101 @@ impl Journey {
     }
 
     /// The step at `index`; `None` only for an index of another journey or version.
-    pub fn step(&self, index: StepIndex) -> Option<&Step> {
+    pub fn step(&self, index: StepIndex) -> Option<&JourneyStep> {
         self.steps.get(usize::from(index.0))
     }
 
     /// The step of that id.
-    pub fn find(&self, id: &StepId) -> Option<(StepIndex, &Step)> {
-        let place = self.steps.iter().position(|step| step.id == *id)?;
-        Some((StepIndex(u16::try_from(place).ok()?), &self.steps[place]))
+    pub fn find(&self, id: &StepId) -> Option<(StepIndex, &JourneyStep)> {
+        let index = self.steps.iter().position(|step| step.id == *id)?;
+        Some((StepIndex(u16::try_from(index).ok()?), &self.steps[index]))
     }
 }
 
-/// The event that starts the journey which its property [`STARTED_JOURNEY`] names. Services send it, and steps.
+/// The event that starts the journey named in its property [`JOURNEY_PROPERTY`]. Services and `start_journey` steps
+/// send it.
 pub const JOURNEY_STARTED: &str = "Journey Started";
 /// The property that names the journey.
-pub const STARTED_JOURNEY: &str = "journey";
+pub const JOURNEY_PROPERTY: &str = "journey";
 
 /// The journey that the event is to start; `None` for any other event.
-pub fn started(event: &EventName, properties: &EncodedFields) -> Option<JourneyId> {
-    let journey = || properties.text(STARTED_JOURNEY).and_then(|id| JourneyId::new(id.trim()).ok());
+pub fn journey_started_by(event: &EventName, properties: &EncodedFields) -> Option<JourneyId> {
+    let journey = || properties.text(JOURNEY_PROPERTY).and_then(|id| JourneyId::new(id.trim()).ok());
     if event.as_str() == JOURNEY_STARTED { journey() } else { None }
 }
 
-/// What may let a customer in.
+/// The occurrence that can enrol a customer.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Trigger {
+pub enum EntryTrigger {
     /// An event of that name.
     Event(EventName),
     /// [`JOURNEY_STARTED`] with the id of this journey.
     Started(JourneyId),
-    /// Its schedule says so.
+    /// The journey's schedule fires.
     Scheduled,
     /// The customer enters or leaves a segment.
     Segment {
-        /// Which.
+        /// The segment.
         segment: SegmentId,
-        /// In or out.
+        /// `true` for entering the segment, and `false` for leaving it.
         entered: bool,
     },
 }
 
-/// What lets a customer in.
+/// The trigger and conditions that enrol a customer in a journey.
 #[derive(Debug, Clone)]
-pub struct Entry {
-    /// What happens.
-    pub on: Trigger,
-    /// Which of its events; all without one.
+pub struct JourneyEntry {
+    /// The trigger.
+    pub on: EntryTrigger,
+    /// A rule that must be true for the trigger to count.
     pub filter: Option<Rule>,
     /// The part of the filter that reads only the event. An event that fails it leaves no record.
     pub event_filter: Option<Rule>,
-    /// Tells the enrolments of one customer apart: computed from the event. Without one, one enrolment per customer.
+    /// Computes the correlation key, which distinguishes a customer's enrolments, from the event. Without it, a
+    /// customer has at most one active enrolment.
     pub key: Option<Expression>,
-    /// When, for [`Trigger::Scheduled`].
-    pub schedule: Option<Schedule>,
-    /// Who is in the segment when the journey is published enters, too.
-    pub existing: Option<Existing>,
+    /// The schedule, for [`EntryTrigger::Scheduled`].
+    pub schedule: Option<EntrySchedule>,
+    /// If set, customers who are already in the segment when the journey is published also enter.
+    pub existing: Option<ExistingMembers>,
 }
 
-impl Entry {
-    /// The date of the customer that lets them in, if it is one.
-    pub fn own_date(&self) -> Option<&DueDate> {
-        match &self.schedule.as_ref()?.calendar {
-            Calendar::Own(date) => Some(date),
-            Calendar::Common(_) | Calendar::Once(_) => None,
+impl JourneyEntry {
+    /// Returns the per-customer date at which customers enter, if the schedule uses one.
+    pub fn customer_date(&self) -> Option<&DueDate> {
+        match &self.schedule.as_ref()?.kind {
+            ScheduleKind::CustomerDate(date) => Some(date),
+            ScheduleKind::Recurring(_) | ScheduleKind::Once(_) => None,
         }
     }
 
     /// Its time, if the journey is a broadcast.
     pub fn broadcast(&self) -> Option<&Broadcast> {
-        if let Calendar::Once(broadcast) = &self.schedule.as_ref()?.calendar { Some(broadcast) } else { None }
+        if let ScheduleKind::Once(broadcast) = &self.schedule.as_ref()?.kind { Some(broadcast) } else { None }
     }
 
     /// Whether its schedule is a date, as opposed to a recurrence.
     pub fn is_dated(&self) -> bool {
-        self.own_date().is_some() || self.broadcast().is_some()
+        self.customer_date().is_some() || self.broadcast().is_some()
     }
 }
 
-/// The entries of those who were in the segment already.
+/// How to enrol the customers who are already in the entry segment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Existing {
-    /// Over how long they are spread; all at once without one.
+pub struct ExistingMembers {
+    /// The period over which their entries are spread. With `None`, all enter at once.
     pub spread: Option<CalendarSpan>,
 }
 
-/// What a publish means for the enrolments of earlier versions.
+/// What happens to the active enrolments of earlier versions when a journey is published.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Running {
-    /// What becomes of them.
+pub struct RunningEnrolments {
+    /// Which version they continue on.
     pub policy: RunningPolicy,
-    /// For steps of earlier versions, where their enrolments go.
+    /// Maps step ids of earlier versions to the steps at which their enrolments continue.
     pub redirects: BTreeMap<StepId, StepId>,
-    /// When those that stay on their version end.
-    pub drain_by: Option<Moment>,
+    /// When enrolments that are still on an earlier version are ended.
+    pub drain_by: Option<DateOrInstant>,
 }
 
 /// Which version active enrolments continue on after a journey is published again.
@@ -254,22 +256,22 @@ pub enum RunningPolicy {
 pub struct EventPattern {
     /// The event.
     pub event: EventName,
-    /// Which of its events; all without one.
+    /// A rule that the event must match.
     pub filter: Option<Rule>,
-    /// Only an event whose value at the entry's key equals the enrolment's key. True only if the entry has a key.
+    /// Whether the event's correlation key must equal the enrolment's. It can be true only if the entry has a key.
     pub match_key: bool,
 }
 
-/// Who may come back.
+/// Whether and how often a customer can enter a journey again.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reentry {
+pub struct ReentryRules {
     /// Whether a key may enter again.
     pub policy: ReentryPolicy,
     /// The least time between two entries of one key.
     pub min_interval: Option<CalendarSpan>,
     /// The most live enrolments of this journey one customer may have, over all keys.
     pub max_concurrent: Option<u32>,
-    /// What an entry does while one with its key is live.
+    /// What a trigger does while an enrolment with the same key is active.
     pub on_duplicate_key: OnDuplicateKey,
 }
 
@@ -297,45 +299,45 @@ pub enum OnDuplicateKey {
     Update,
 }
 
-/// One way out, open at every step.
+/// A condition that ends an enrolment at any step.
 #[derive(Debug, Clone)]
 pub struct ExitRule {
-    /// What opens it.
+    /// The event or rule that causes the exit.
     pub trigger: ExitTrigger,
-    /// What the enrolment's end is called.
+    /// The exit reason.
     pub reason: String,
-    /// Leaving by it is the goal.
+    /// Whether the exit counts as a conversion.
     pub goal: bool,
 }
 
-/// What opens a way out.
+/// The cause of an early exit.
 #[derive(Debug, Clone)]
 pub enum ExitTrigger {
     /// An event arrives.
     Event(EventPattern),
-    /// A rule holds. One that holds at entry refuses the entry.
+    /// A rule is true. If it is already true at entry, the customer does not enter.
     When(Rule),
 }
 
-/// How long and how often.
+/// Limits on one enrolment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Limits {
-    /// The most visits to one step; one more exits `max_visits`.
+pub struct EnrolmentLimits {
+    /// The maximum number of visits to one step. One more ends the enrolment with the reason `max_visits`.
     pub max_visits: Option<u32>,
-    /// The longest life of an enrolment, from its entry; then it exits `max_age`.
+    /// The maximum time since entry, after which the enrolment ends with the reason `max_age`.
     pub max_age: Option<CalendarSpan>,
 }
 
 /// When customers may enter: `[from, until)`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Validity {
-    /// Not before.
-    pub from: Option<Moment>,
-    /// No longer from here on.
-    pub until: Option<Moment>,
+pub struct ValidityPeriod {
+    /// The inclusive start.
+    pub from: Option<DateOrInstant>,
+    /// The exclusive end.
+    pub until: Option<DateOrInstant>,
 }
 
-impl Validity {
+impl ValidityPeriod {
     /// Whether no customer in that zone can enter at that instant or later.
     pub fn has_ended(&self, at: Timestamp, zone: &TimeZone) -> bool {
         self.until.is_some_and(|until| until.instant(zone) <= at)

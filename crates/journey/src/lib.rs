@@ -10,19 +10,19 @@
 //! [`parse()`] reads a file into [`Document`](document::Document)s, and [`publish()`] validates them as one set and
 //! compiles them into [`Definitions`](definitions::Definitions). Both report problems as [`DocumentError`]s. Compiled
 //! definitions never refer to a step, template, segment or policy that they do not contain. A
-//! [`Library`](library::Library) provides the current version and loads older ones on demand.
+//! [`DefinitionsLibrary`](library::DefinitionsLibrary) provides the current version and loads older ones on demand.
 //! [`schema`] describes the documents as a JSON Schema, for editors.
 //!
 //! This crate does not run journeys: `baton-customer` moves enrolments through their steps. It is pure, and must not
 //! depend on an async runtime, a clock, randomness or I/O.
 
+pub mod affected_customers;
 mod annual_day;
 pub mod binding;
 pub mod broadcast;
 pub mod catalog;
 pub mod changes;
 pub mod classifier;
-pub mod concerned;
 pub mod definitions;
 pub mod design;
 pub mod digest;
@@ -37,7 +37,6 @@ pub mod index;
 pub mod journey;
 pub mod library;
 pub mod measure;
-pub mod nearest;
 pub mod outline;
 pub mod parse;
 pub mod property_path;
@@ -52,6 +51,7 @@ pub mod score;
 pub mod segment;
 mod selectors;
 pub mod step;
+pub mod suggestions;
 pub mod sync;
 pub mod template;
 pub mod text;

@@ -1,7 +1,8 @@
-//! Every version of the documents: the newest, which new enrolments use, and the older ones, which are loaded on demand.
+//! Provides every version of the documents: the newest, which new enrolments use, and older ones, which are loaded on
+//! demand.
 //!
-//! A version is immutable, so loading it again gives the same answers. A library is a snapshot that lends out its versions without a
-//! lock; idle versions leave memory when it is replaced by [its successor](Library::swept).
+//! Versions are immutable, so reloading one gives the same result. A library is a snapshot that lends out its versions
+//! without a lock. A *sweep* replaces it with [a successor](DefinitionsLibrary::swept) that lacks the idle versions.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -15,13 +16,13 @@ use baton_model::money::Money;
 use baton_model::send::{Category, SendAttributes};
 use baton_model::taxonomy::Channel;
 use baton_model::text_id::{ChannelId, JourneyId, StepId};
-use baton_rules::Reads;
+use baton_rules::RuleReads;
 
-use crate::concerned::Concerned;
+use crate::affected_customers::AffectedCustomers;
 use crate::definitions::Definitions;
 use crate::journey::Journey;
-use crate::step::message::Message;
-use crate::step::{Step, StepKind};
+use crate::step::message::MessageStep;
+use crate::step::{JourneyStep, StepKind};
 
 /// The most versions that stay in memory although they were not used since the last sweep: the most recently used ones.
 const IDLE_VERSIONS_MAX: usize = 32;
@@ -29,30 +30,32 @@ const IDLE_VERSIONS_MAX: usize = 32;
 /// After this many sweeps without use a version leaves memory in any case.
 const IDLE_SWEEPS_MAX: u32 = 60;
 
-/// The most versions that are compared to learn whom publishes concern. More than that are taken to concern every customer.
+/// The maximum number of versions that are compared to find the customers affected by publishes. Beyond it, every
+/// customer counts as affected.
 const COMPARED_MAX: u64 = 32;
 
 /// The versions of the documents.
 #[derive(Debug, Clone)]
-pub struct Library {
-    current: Arc<Version>,
+pub struct DefinitionsLibrary {
+    current: Arc<CompiledVersion>,
     /// Versions that are never unloaded, the current one included.
-    resident: BTreeMap<DefinitionsVersion, Arc<Version>>,
-    archive: Option<Arc<dyn Archive>>,
+    resident: BTreeMap<DefinitionsVersion, Arc<CompiledVersion>>,
+    archive: Option<Arc<dyn VersionArchive>>,
     /// The archive's versions before the current one, by number.
-    slots: Vec<Arc<Slot>>,
+    slots: Vec<Arc<VersionSlot>>,
 }
 
 /// Where published versions are stored.
-pub trait Archive: fmt::Debug + Send + Sync {
-    /// Compiles a published version. It shares with `base`, an older or a newer one, what did not change in between. May block.
-    fn load(&self, version: DefinitionsVersion, base: &Version) -> Result<Version, LoadError>;
+pub trait VersionArchive: fmt::Debug + Send + Sync {
+    /// Compiles a published version. It shares with `base`, an older or a newer one, what did not change in between.
+    /// May block.
+    fn load(&self, version: DefinitionsVersion, base: &CompiledVersion) -> Result<CompiledVersion, LoadVersionError>;
 }
 
 /// A published version cannot be read or compiled.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("version {version} of the documents cannot be compiled: {reason}")]
-pub struct LoadError {
+pub struct LoadVersionError {
     /// The version.
     pub version: DefinitionsVersion,
     /// What is wrong.
@@ -61,43 +64,49 @@ pub struct LoadError {
 
 /// One compiled version.
 #[derive(Debug)]
-pub struct Version {
+pub struct CompiledVersion {
     /// Its documents.
     pub definitions: Arc<Definitions>,
     /// The version that last changed each journey.
-    pub since: BTreeMap<JourneyId, DefinitionsVersion>,
-    dates: Option<Reads>,
+    pub last_changed: BTreeMap<JourneyId, DefinitionsVersion>,
+    date_reads: Option<RuleReads>,
 }
 
-impl Version {
-    /// `since` has the version that last changed each journey.
-    pub fn new(definitions: Arc<Definitions>, since: BTreeMap<JourneyId, DefinitionsVersion>) -> Self {
-        let mut dates: Option<Reads> = None;
-        for reads in definitions.journeys.values().flat_map(|journey| &journey.steps).filter_map(Step::date_reads) {
+impl CompiledVersion {
+    /// Creates a version. `last_changed` maps each journey to the version that last changed it.
+    pub fn new(definitions: Arc<Definitions>, last_changed: BTreeMap<JourneyId, DefinitionsVersion>) -> Self {
+        let mut dates: Option<RuleReads> = None;
+        for reads in
+            definitions.journeys.values().flat_map(|journey| &journey.steps).filter_map(JourneyStep::date_reads)
+        {
             dates.get_or_insert_default().merge(reads);
         }
-        Self { definitions, since, dates }
+        Self { definitions, last_changed, date_reads: dates }
     }
 }
 
-/// The place of an archived version. Successive libraries share it until its version is unloaded.
+/// The cache entry of an archived version. Successive libraries share it until the version is unloaded.
 #[derive(Debug, Default)]
-struct Slot {
-    version: OnceLock<Arc<Version>>,
+struct VersionSlot {
+    version: OnceLock<Arc<CompiledVersion>>,
     is_used: AtomicBool,
     idle_sweeps: AtomicU32,
 }
 
-impl Library {
+impl DefinitionsLibrary {
     /// A library before the first publish: its current version is the empty set, 0.
     pub fn new() -> Self {
-        let current = Arc::new(Version::new(Arc::new(Definitions::empty()), BTreeMap::new()));
+        let current = Arc::new(CompiledVersion::new(Arc::new(Definitions::empty()), BTreeMap::new()));
         let resident = BTreeMap::from([(DefinitionsVersion(0), Arc::clone(&current))]);
         Self { current, resident, archive: None, slots: Vec::new() }
     }
 
     /// The successor of this library in which the archive's `version` is the current one. Loads only that version.
-    pub fn advanced(&self, archive: Arc<dyn Archive>, version: DefinitionsVersion) -> Result<Self, LoadError> {
+    pub fn advanced(
+        &self,
+        archive: Arc<dyn VersionArchive>,
+        version: DefinitionsVersion,
+    ) -> Result<Self, LoadVersionError> {
         let current = Arc::new(archive.load(version, &self.current)?);
         let mut slots = self.swept().slots;
         slots.resize_with(index(version), Arc::default);
@@ -110,7 +119,8 @@ impl Library {
         Ok(Self { current, resident, archive: Some(archive), slots })
     }
 
-    /// The successor of this library without the versions that are idle. One that was used since the last sweep always stays.
+    /// The successor of this library without the versions that are idle. One that was used since the last sweep always
+    /// stays.
     #[must_use]
     pub fn swept(&self) -> Self {
         let mut idle = Vec::new();
@@ -136,13 +146,13 @@ impl Library {
         &self.current.definitions
     }
 
-    /// That version, if it was published. Blocks if it has to be loaded.
-    pub fn load(&self, version: DefinitionsVersion) -> Result<Option<&Arc<Definitions>>, LoadError> {
+    /// Returns a version, or `None` if it was never published. Blocks if it has to be loaded.
+    pub fn load(&self, version: DefinitionsVersion) -> Result<Option<&Arc<Definitions>>, LoadVersionError> {
         Ok(self.find(version)?.map(|found| &found.definitions))
     }
 
-    /// The same for decisions. Panics if the version cannot be loaded, which sets the decision aside: deciding as if the version did not
-    /// exist would drop messages.
+    /// Like [`Self::load`], but for use within a decision. Panics if the version cannot be loaded, which makes the
+    /// command a dead letter. Deciding as if the version did not exist would drop messages.
     pub fn version(&self, version: DefinitionsVersion) -> Option<&Arc<Definitions>> {
         self.get(version).map(|found| &found.definitions)
     }
@@ -153,7 +163,12 @@ impl Library {
     }
 
     /// The message step that a send came from.
-    pub fn message_step(&self, version: DefinitionsVersion, journey: &JourneyId, step: &StepId) -> Option<&Message> {
+    pub fn message_step(
+        &self,
+        version: DefinitionsVersion,
+        journey: &JourneyId,
+        step: &StepId,
+    ) -> Option<&MessageStep> {
         let (_, step) = self.version(version)?.journeys.get(journey)?.find(step)?;
         if let StepKind::Message(message) = &step.kind { Some(message) } else { None }
     }
@@ -180,19 +195,19 @@ impl Library {
         self.resident.contains_key(&version) || self.loaded(index(version)).is_some()
     }
 
-    /// What the dates are computed from that the delays of a version wait for; `None` if none waits for a date.
-    pub fn dates(&self, version: DefinitionsVersion) -> Option<&Reads> {
-        self.get(version)?.dates.as_ref()
+    /// Returns the facts from which a version's delay steps compute their dates, or `None` if no step waits for a date.
+    pub fn date_reads(&self, version: DefinitionsVersion) -> Option<&RuleReads> {
+        self.get(version)?.date_reads.as_ref()
     }
 
-    /// Since which version a journey has been what it is at that version: a publish of other documents makes no other journey of it.
-    pub fn since(&self, journey: &JourneyId, version: DefinitionsVersion) -> DefinitionsVersion {
-        self.get(version).and_then(|found| found.since.get(journey)).copied().unwrap_or(version)
+    /// Returns the version that last changed a journey, as of `version`. Publishes of other documents do not count.
+    pub fn last_changed(&self, journey: &JourneyId, version: DefinitionsVersion) -> DefinitionsVersion {
+        self.get(version).and_then(|found| found.last_changed.get(journey)).copied().unwrap_or(version)
     }
 
-    /// The forms that a journey has had at `version` and before it, newest first, each with the version that published it. They end
-    /// with the last one that was published after `after`, or at a version without the journey.
-    pub fn forms<'l>(
+    /// Returns the revisions of a journey up to `version`, newest first, each with the version that published it. Stops
+    /// after the oldest one published after `after`, or at a version without the journey.
+    pub fn revisions<'l>(
         &'l self,
         journey: &'l JourneyId,
         after: DefinitionsVersion,
@@ -201,24 +216,25 @@ impl Library {
         std::iter::from_fn(move || {
             let at = Some(version).filter(|at| *at > after)?;
             let form = self.version(at)?.journeys.get(journey)?;
-            let since = self.since(journey, at);
+            let since = self.last_changed(journey, at);
             version = DefinitionsVersion(since.0.saturating_sub(1));
             (since > after).then_some((since, form))
         })
     }
 
-    /// The customers whom the publishes after that version concern, also one that was taken back: some may have adopted it.
-    pub fn concerned_since(&self, version: DefinitionsVersion) -> Concerned {
+    /// Returns the customers affected by the publishes after `version`. Reverted publishes count, because some
+    /// customers may have switched to them.
+    pub fn affected_since(&self, version: DefinitionsVersion) -> AffectedCustomers {
         let current = self.current().version.0;
         if current.saturating_sub(version.0) > COMPARED_MAX {
-            return Concerned::Everybody;
+            return AffectedCustomers::All;
         }
-        let Ok(Some(mut before)) = self.load(version) else { return Concerned::Everybody };
-        let mut concerned = Concerned::Nobody;
+        let Ok(Some(mut before)) = self.load(version) else { return AffectedCustomers::All };
+        let mut concerned = AffectedCustomers::None;
         for later in (version.0 + 1..=current).filter_map(|later| self.load(DefinitionsVersion(later)).transpose()) {
-            let Ok(later) = later else { return Concerned::Everybody };
-            concerned = concerned.union(later.concerned_since(before));
-            if concerned == Concerned::Everybody {
+            let Ok(later) = later else { return AffectedCustomers::All };
+            concerned = concerned.union(later.affected_since(before));
+            if concerned == AffectedCustomers::All {
                 break;
             }
             before = later;
@@ -226,7 +242,8 @@ impl Library {
         concerned
     }
 
-    /// Adds a version that stays in memory; it becomes the current one if it is newer. A version that is there already stays as it is.
+    /// Adds a version that stays in memory; it becomes the current one if it is newer. A version that is there already
+    /// stays as it is.
     pub fn insert(&mut self, definitions: Arc<Definitions>) {
         let version = definitions.version;
         if self.resident.contains_key(&version) {
@@ -236,10 +253,10 @@ impl Library {
         let since = |(id, journey): (&JourneyId, &Arc<Journey>)| {
             let is_same = |known: &Arc<Journey>| known.digest == journey.digest;
             let same = before.filter(|before| before.definitions.journeys.get(id).is_some_and(is_same));
-            (id.clone(), same.and_then(|before| before.since.get(id)).copied().unwrap_or(version))
+            (id.clone(), same.and_then(|before| before.last_changed.get(id)).copied().unwrap_or(version))
         };
         let since = definitions.journeys.iter().map(since).collect();
-        let inserted = Arc::new(Version::new(definitions, since));
+        let inserted = Arc::new(CompiledVersion::new(definitions, since));
         if version > self.current().version {
             self.current = Arc::clone(&inserted);
         }
@@ -247,14 +264,14 @@ impl Library {
     }
 
     #[inline]
-    fn get(&self, version: DefinitionsVersion) -> Option<&Version> {
+    fn get(&self, version: DefinitionsVersion) -> Option<&CompiledVersion> {
         if version == self.current().version {
             return Some(&self.current);
         }
         self.find(version).unwrap_or_else(|error| panic!("{error}"))
     }
 
-    fn find(&self, version: DefinitionsVersion) -> Result<Option<&Version>, LoadError> {
+    fn find(&self, version: DefinitionsVersion) -> Result<Option<&CompiledVersion>, LoadVersionError> {
         if let Some(found) = self.resident.get(&version) {
             return Ok(Some(found));
         }
@@ -271,19 +288,19 @@ impl Library {
     }
 
     /// The archived version in memory from which the fewest publishes lead to `number`.
-    fn nearest(&self, number: usize) -> &Version {
+    fn nearest(&self, number: usize) -> &CompiledVersion {
         let newest = DefinitionsVersion(self.slots.len() as u64);
         let mut around =
             (1..self.slots.len() - number).flat_map(|distance| [number + distance, number.saturating_sub(distance)]);
         around.find_map(|other| self.loaded(other)).unwrap_or_else(|| &self.resident[&newest])
     }
 
-    fn loaded(&self, number: usize) -> Option<&Version> {
+    fn loaded(&self, number: usize) -> Option<&CompiledVersion> {
         self.slots.get(number)?.version.get().map(Arc::as_ref)
     }
 }
 
-impl Default for Library {
+impl Default for DefinitionsLibrary {
     fn default() -> Self {
         Self::new()
     }

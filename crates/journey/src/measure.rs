@@ -14,15 +14,16 @@ pub const MEASURES_MAX: usize = 100;
 pub struct EventMeasure {
     /// Its id.
     pub id: MeasureId,
-    /// What its results are stored under: a digest of what it measures. Results from before format 9 are under 0.
+    /// The key of the stored results: a hash of the measure's definition. Results from before data format 9 are stored
+    /// under 0.
     pub edition: DefinitionsVersion,
     /// The events that are observations.
-    pub observed: Events,
+    pub observed: EventFilter,
     /// What is observed.
-    pub quantity: Quantity,
+    pub quantity: MeasuredQuantity,
     /// Each customer, or each key, is observed only once.
     pub first: bool,
-    /// Tells apart several things of one customer, such as tickets.
+    /// Distinguishes several subjects of one customer, such as tickets.
     pub key: Option<Expression>,
     /// Groups the results.
     pub by: Option<Expression>,
@@ -32,7 +33,7 @@ pub struct EventMeasure {
 
 /// The events of one name that match a rule.
 #[derive(Debug, Clone)]
-pub struct Events {
+pub struct EventFilter {
     /// The name.
     pub name: EventName,
     /// The rule; all match without one.
@@ -41,15 +42,15 @@ pub struct Events {
 
 /// What a measure observes in its event.
 #[derive(Debug, Clone)]
-pub enum Quantity {
-    /// Only that it happened.
+pub enum MeasuredQuantity {
+    /// Only the number of events.
     Count,
     /// A number.
     Value(Expression),
     /// The time since another event.
     Duration {
         /// The earlier event.
-        since: Events,
+        since: EventFilter,
         /// The durations that count.
         seconds: RangeInclusive<f64>,
     },
@@ -57,8 +58,8 @@ pub enum Quantity {
 
 impl EventMeasure {
     /// The events that it reads: the observed ones, and those that start a duration.
-    pub fn events(&self) -> impl Iterator<Item = &Events> {
-        let since = if let Quantity::Duration { since, .. } = &self.quantity { Some(since) } else { None };
+    pub fn events(&self) -> impl Iterator<Item = &EventFilter> {
+        let since = if let MeasuredQuantity::Duration { since, .. } = &self.quantity { Some(since) } else { None };
         [&self.observed].into_iter().chain(since)
     }
 }

@@ -1,58 +1,60 @@
-//! A journey for people to look at: what each step does, in a few words, and where it leads.
+//! A human-readable outline of a journey: a short description of each step, and its outgoing edges.
 
 use baton_model::text_id::{ChannelId, StepId};
 
-use crate::journey::{Journey, Trigger};
-use crate::schedule::Calendar;
-use crate::step::delay::Deadline;
+use crate::journey::{EntryTrigger, Journey};
+use crate::schedule::ScheduleKind;
+use crate::step::delay::DelayDeadline;
 use crate::step::message::ChannelStrategy;
-use crate::step::wait_for::WaitFor;
-use crate::step::{Step, StepKind, Target};
+use crate::step::wait_for::WaitForStep;
+use crate::step::{JourneyStep, StepKind, StepTarget};
 
-/// A way on from a step.
+/// A transition out of a step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Edge {
-    /// When it is taken; empty for the usual one.
+pub struct OutlineEdge {
+    /// The condition under which the edge is taken. Empty for the default edge.
     pub when: String,
-    /// Where it leads; `None` is the end.
+    /// The target step, or `None` for the end of the journey.
     pub to: Option<StepId>,
 }
 
 impl Journey {
-    /// What lets customers in.
-    pub fn entry_in_words(&self) -> String {
-        match (&self.entry.on, self.entry.schedule.as_ref().map(|schedule| &schedule.calendar)) {
-            (Trigger::Event(name), _) => name.to_string(),
-            (Trigger::Started(_), _) => "Started through the API".to_owned(),
-            (Trigger::Scheduled, Some(Calendar::Own(_))) => "A customer-specific date".to_owned(),
-            (Trigger::Scheduled, Some(Calendar::Once(_))) => "A broadcast".to_owned(),
-            (Trigger::Scheduled, _) => "A schedule".to_owned(),
-            (Trigger::Segment { segment, entered }, _) => {
+    /// Describes the entry trigger in a few words.
+    pub fn describe_entry(&self) -> String {
+        match (&self.entry.on, self.entry.schedule.as_ref().map(|schedule| &schedule.kind)) {
+            (EntryTrigger::Event(name), _) => name.to_string(),
+            (EntryTrigger::Started(_), _) => "Started through the API".to_owned(),
+            (EntryTrigger::Scheduled, Some(ScheduleKind::CustomerDate(_))) => "A customer-specific date".to_owned(),
+            (EntryTrigger::Scheduled, Some(ScheduleKind::Once(_))) => "A broadcast".to_owned(),
+            (EntryTrigger::Scheduled, _) => "A schedule".to_owned(),
+            (EntryTrigger::Segment { segment, entered }, _) => {
                 format!("{} {segment}", if *entered { "Enters" } else { "Leaves" })
             }
         }
     }
 }
 
-impl Step {
-    /// What it does.
-    pub fn in_words(&self) -> String {
+impl JourneyStep {
+    /// Describes the step in a few words.
+    pub fn describe(&self) -> String {
         match &self.kind {
             StepKind::Message(message) => {
                 let channels: Vec<_> = message.channels.iter().map(ChannelId::as_str).collect();
                 channels.join(if message.strategy == ChannelStrategy::All { " and " } else { " or " })
             }
             StepKind::Delay(delay) => match &delay.deadline {
-                Deadline::For(span) => format!("wait {}", span.in_words()),
-                Deadline::SinceEntry(span) => format!("wait until {} after entry", span.in_words()),
-                Deadline::At(_) => "wait for a date".to_owned(),
-                Deadline::LocalTime { time, .. } => format!("wait until {}", time.strftime("%H:%M")),
-                Deadline::Random { min, max } => format!("wait {} to {}", min.in_words(), max.in_words()),
+                DelayDeadline::For(span) => format!("wait {}", span.in_words()),
+                DelayDeadline::SinceEntry(span) => format!("wait until {} after entry", span.in_words()),
+                DelayDeadline::At(_) => "wait for a date".to_owned(),
+                DelayDeadline::LocalTime { time, .. } => format!("wait until {}", time.strftime("%H:%M")),
+                DelayDeadline::Random { min, max } => format!("wait {} to {}", min.in_words(), max.in_words()),
             },
             StepKind::TimeWindow(window) => {
                 format!("from {} to {}", window.from.strftime("%H:%M"), window.to.strftime("%H:%M"))
             }
-            StepKind::WaitFor(WaitFor { timeout: Some(timeout), .. }) => format!("wait up to {}", timeout.in_words()),
+            StepKind::WaitFor(WaitForStep { timeout: Some(timeout), .. }) => {
+                format!("wait up to {}", timeout.in_words())
+            }
             StepKind::WaitFor(_) => "wait".to_owned(),
             StepKind::Branch(_) => "branch".to_owned(),
             StepKind::Split(split) if split.winner.is_some() => {
@@ -71,7 +73,7 @@ impl Step {
             StepKind::Emit(_) => "emit an event".to_owned(),
             StepKind::Digest(_) => "collect a digest".to_owned(),
             StepKind::Throttle(throttle) => format!("at most {} in {}", throttle.limit, throttle.window.in_words()),
-            StepKind::Approval(approval) => format!("ask {}", approval.who),
+            StepKind::Approval(approval) => format!("ask {}", approval.assignee),
             StepKind::Recommend(recommend) => format!("recommendation from {}", recommend.model),
             StepKind::Call(_) => "call a service".to_owned(),
             StepKind::Goto(_) => "go to another step".to_owned(),
@@ -82,9 +84,10 @@ impl Step {
 
 impl Journey {
     /// The edges that leave one of its steps, in the order in which they are tested.
-    pub fn edges(&self, step: &Step) -> Vec<Edge> {
-        let to =
-            |target| if let Target::Step(index) = target { self.step(index).map(|step| step.id.clone()) } else { None };
-        step.edges().into_iter().map(|(when, target)| Edge { when, to: to(target) }).collect()
+    pub fn edges(&self, step: &JourneyStep) -> Vec<OutlineEdge> {
+        let to = |target| {
+            if let StepTarget::Step(index) = target { self.step(index).map(|step| step.id.clone()) } else { None }
+        };
+        step.edges().into_iter().map(|(when, target)| OutlineEdge { when, to: to(target) }).collect()
     }
 }

@@ -1,4 +1,4 @@
-//! Text to documents: every document that has the right form, or every error of every one.
+//! Parses source text into documents, and reports the errors of all documents together.
 
 use baton_governance::PolicyDocument;
 use baton_model::diagnostic::DiagnosticCode;
@@ -6,98 +6,98 @@ use serde::de::DeserializeOwned;
 
 use crate::document::journey::JourneyDocument;
 use crate::document::step::{StepDocument, TYPE_KEYS};
-use crate::document::{Body, Document, DocumentKind};
-use crate::error::{DocumentError, Faults, Reporter};
-use crate::text::deserializer::{ReadError, WrongField, read_fields};
-use crate::text::node::{Data, Node};
-use crate::text::path::Path;
-use crate::text::{Position, Source, yaml};
-use size::Size;
+use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::error::{DocumentError, DocumentErrors, DocumentReporter};
+use crate::text::deserializer::{DeserializeError, FieldMismatch, read_fields};
+use crate::text::node::{YamlNode, YamlValue};
+use crate::text::path::DocumentPath;
+use crate::text::{SourcePosition, SourceText, yaml};
+use size::ExpandedSize;
 
 mod size;
 
-/// The kinds of the language that this version does not have.
-const KINDS_TO_COME: [&str; 1] = ["Proposal"];
+/// Document kinds that are reserved, but not supported by this release.
+const RESERVED_KINDS: [&str; 1] = ["Proposal"];
 
-/// Parses one text: YAML with any number of documents, or JSON. Either all of them have the right form, or every error of
-/// every document is told, at most 100.
-pub fn parse(source: &Source) -> Result<Vec<Document>, Vec<DocumentError>> {
+/// Parses JSON, or YAML with any number of documents. If any document is malformed, returns the errors of all
+/// documents, up to 100.
+pub fn parse(source: &SourceText) -> Result<Vec<Document>, Vec<DocumentError>> {
     parse_within(std::slice::from_ref(source), None)
 }
 
-/// Parses the files of a request, as [`parse`] does one text, and refuses them if compiling them would take too much memory.
-pub fn parse_all(sources: &[Source]) -> Result<Vec<Document>, Vec<DocumentError>> {
-    parse_within(sources, Some(Size::default()))
+/// Parses the files of a request like [`parse`], but rejects them if compiling them would take too much memory.
+pub fn parse_all(sources: &[SourceText]) -> Result<Vec<Document>, Vec<DocumentError>> {
+    parse_within(sources, Some(ExpandedSize::default()))
 }
 
-fn parse_within(sources: &[Source], mut size: Option<Size>) -> Result<Vec<Document>, Vec<DocumentError>> {
-    let mut faults = Faults::default();
+fn parse_within(sources: &[SourceText], mut size: Option<ExpandedSize>) -> Result<Vec<Document>, Vec<DocumentError>> {
+    let mut errors = DocumentErrors::default();
     let mut documents = Vec::new();
     for source in sources {
-        if source.text.len() > Source::BYTES_MAX {
+        if source.text.len() > SourceText::BYTES_MAX {
             let message = format!(
                 "the file has {} bytes, but the limit is {}: split it into several files",
                 source.text.len(),
-                Source::BYTES_MAX
+                SourceText::BYTES_MAX
             );
-            faults.push(whole(source, Position { line: 1, column: 1 }, message));
+            errors.push(file_error(source, SourcePosition { line: 1, column: 1 }, message));
             continue;
         }
-        for text in yaml::cut(source) {
-            if faults.len() == Faults::MAX {
-                return faults.finish(documents);
+        for text in yaml::split_documents(source) {
+            if errors.len() == DocumentErrors::MAX {
+                return errors.finish(documents);
             }
             let tree = match yaml::parse(&text) {
                 Ok(tree) => tree,
                 Err(error) => {
-                    faults.push(whole(&text, error.at, error.message));
+                    errors.push(file_error(&text, error.at, error.message));
                     continue;
                 }
             };
             if let Some(Err(message)) = size.as_mut().map(|size| size.add(&tree)) {
-                faults.push(whole(&text, tree.at, message));
-                return faults.finish(documents);
+                errors.push(file_error(&text, tree.at, message));
+                return errors.finish(documents);
             }
-            documents.extend(document(&text, tree, &mut faults));
+            documents.extend(parse_document(&text, tree, &mut errors));
         }
     }
-    faults.finish(documents)
+    errors.finish(documents)
 }
 
-/// An error of a whole text.
-fn whole(source: &Source, at: Position, message: String) -> DocumentError {
-    DocumentError { code: DiagnosticCode::Syntax, file: source.name.clone(), at, path: Path::root(), message }
+/// Creates a syntax error that belongs to no particular field.
+fn file_error(source: &SourceText, at: SourcePosition, message: String) -> DocumentError {
+    DocumentError { code: DiagnosticCode::Syntax, file: source.name.clone(), at, path: DocumentPath::root(), message }
 }
 
-/// One document, if nothing is wrong with its form.
-fn document(source: &Source, tree: Node, faults: &mut Faults) -> Option<Document> {
-    let mut reporter = Reporter { file: &source.name, tree: &tree, faults };
-    let kind = kind(&tree, &mut reporter)?;
-    let body = body(kind, &tree.without(&["kind"]), &mut reporter)?;
-    let id = tree.get("id").and_then(Node::as_str).unwrap_or_default().to_owned();
+/// Parses one document. Returns `None` if it is malformed.
+fn parse_document(source: &SourceText, tree: YamlNode, errors: &mut DocumentErrors) -> Option<Document> {
+    let mut reporter = DocumentReporter { file: &source.name, tree: &tree, errors };
+    let kind = parse_kind(&tree, &mut reporter)?;
+    let body = parse_body(kind, &tree.without(&["kind"]), &mut reporter)?;
+    let id = tree.get("id").and_then(YamlNode::as_str).unwrap_or_default().to_owned();
     Some(Document { source: source.clone(), kind, id, tree, body })
 }
 
-/// What `kind` says.
-fn kind(tree: &Node, reporter: &mut Reporter<'_>) -> Option<DocumentKind> {
+/// Parses the `kind` field.
+fn parse_kind(tree: &YamlNode, reporter: &mut DocumentReporter<'_>) -> Option<DocumentKind> {
     let known = DocumentKind::ALL.map(DocumentKind::name);
     let all = format!("expected one of {}", known.join(", "));
-    let path = Path::root().field("kind");
-    let Data::Map(_) = tree.data else {
+    let path = DocumentPath::root().field("kind");
+    let YamlValue::Map(_) = tree.data else {
         reporter.add_coded(
             DiagnosticCode::InvalidField,
-            &Path::root(),
+            &DocumentPath::root(),
             "expected a document: a map with `kind`, `id` and the fields of that kind",
         );
         return None;
     };
-    let Some(name) = tree.get("kind").and_then(Node::as_str) else {
-        let fault = if tree.get("kind").is_some() { "`kind` must be a string" } else { "the document has no `kind`" };
-        reporter.add_coded(DiagnosticCode::InvalidField, &path, format!("{fault}: {all}"));
+    let Some(name) = tree.get("kind").and_then(YamlNode::as_str) else {
+        let error = if tree.get("kind").is_some() { "`kind` must be a string" } else { "the document has no `kind`" };
+        reporter.add_coded(DiagnosticCode::InvalidField, &path, format!("{error}: {all}"));
         return None;
     };
     let found = DocumentKind::from_name(name);
-    if found.is_none() && KINDS_TO_COME.contains(&name) {
+    if found.is_none() && RESERVED_KINDS.contains(&name) {
         reporter.add_coded(
             DiagnosticCode::InvalidField,
             &path,
@@ -109,67 +109,71 @@ fn kind(tree: &Node, reporter: &mut Reporter<'_>) -> Option<DocumentKind> {
     found
 }
 
-/// What the document says, apart from its kind.
-fn body(kind: DocumentKind, tree: &Node, reporter: &mut Reporter<'_>) -> Option<Body> {
-    let root = Path::root();
+/// Parses all fields except `kind`.
+fn parse_body(kind: DocumentKind, tree: &YamlNode, reporter: &mut DocumentReporter<'_>) -> Option<DocumentBody> {
+    let root = DocumentPath::root();
     match kind {
-        DocumentKind::Journey => journey(tree, reporter).map(Box::new).map(Body::Journey),
-        DocumentKind::Segment => typed(tree, &root, reporter).map(Body::Segment),
-        DocumentKind::Policy => typed::<PolicyDocument>(tree, &root, reporter).map(Box::new).map(Body::Policy),
-        DocumentKind::Template => typed(tree, &root, reporter).map(Body::Template),
-        DocumentKind::Topic => typed(tree, &root, reporter).map(Body::Topic),
-        DocumentKind::Purpose => typed(tree, &root, reporter).map(Body::Purpose),
-        DocumentKind::Channel => typed(tree, &root, reporter).map(Body::Channel),
-        DocumentKind::Source => typed(tree, &root, reporter).map(Box::new).map(Body::Source),
-        DocumentKind::Catalog => typed(tree, &root, reporter).map(Body::Catalog),
-        DocumentKind::Measure => typed(tree, &root, reporter).map(Box::new).map(Body::Measure),
-        DocumentKind::Score => typed(tree, &root, reporter).map(Box::new).map(Body::Score),
-        DocumentKind::Classifier => typed(tree, &root, reporter).map(Box::new).map(Body::Classifier),
-        DocumentKind::Recommender => typed(tree, &root, reporter).map(Box::new).map(Body::Recommender),
-        DocumentKind::Brand => typed(tree, &root, reporter).map(Box::new).map(Body::Brand),
-        DocumentKind::Revenue => typed(tree, &root, reporter).map(Box::new).map(Body::Revenue),
-        DocumentKind::Sync => typed(tree, &root, reporter).map(Box::new).map(Body::Sync),
-        DocumentKind::Fit => typed(tree, &root, reporter).map(Box::new).map(Body::Fit),
+        DocumentKind::Journey => parse_journey(tree, reporter).map(Box::new).map(DocumentBody::Journey),
+        DocumentKind::Segment => deserialize_map(tree, &root, reporter).map(DocumentBody::Segment),
+        DocumentKind::Policy => {
+            deserialize_map::<PolicyDocument>(tree, &root, reporter).map(Box::new).map(DocumentBody::Policy)
+        }
+        DocumentKind::Template => deserialize_map(tree, &root, reporter).map(DocumentBody::Template),
+        DocumentKind::Topic => deserialize_map(tree, &root, reporter).map(DocumentBody::Topic),
+        DocumentKind::Purpose => deserialize_map(tree, &root, reporter).map(DocumentBody::Purpose),
+        DocumentKind::Channel => deserialize_map(tree, &root, reporter).map(DocumentBody::Channel),
+        DocumentKind::Source => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Source),
+        DocumentKind::Catalog => deserialize_map(tree, &root, reporter).map(DocumentBody::Catalog),
+        DocumentKind::Measure => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Measure),
+        DocumentKind::Score => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Score),
+        DocumentKind::Classifier => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Classifier),
+        DocumentKind::Recommender => {
+            deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Recommender)
+        }
+        DocumentKind::Brand => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Brand),
+        DocumentKind::Revenue => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Revenue),
+        DocumentKind::Sync => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Sync),
+        DocumentKind::Fit => deserialize_map(tree, &root, reporter).map(Box::new).map(DocumentBody::Fit),
     }
 }
 
-/// A journey: its head and each of its steps are read on their own, so that every step tells its error.
-fn journey(tree: &Node, reporter: &mut Reporter<'_>) -> Option<JourneyDocument> {
-    let head = typed::<JourneyDocument>(&tree.without(&["steps"]), &Path::root(), reporter);
-    let path = Path::root().field("steps");
+/// Parses a journey. The top-level fields and each step are parsed separately, so that every step reports its errors.
+fn parse_journey(tree: &YamlNode, reporter: &mut DocumentReporter<'_>) -> Option<JourneyDocument> {
+    let head = deserialize_map::<JourneyDocument>(&tree.without(&["steps"]), &DocumentPath::root(), reporter);
+    let path = DocumentPath::root().field("steps");
     match tree.get("steps").map(|steps| &steps.data) {
         None => reporter.add_coded(
             DiagnosticCode::InvalidField,
             &path,
             "missing field `steps`: a journey needs a list of at least one step",
         ),
-        Some(Data::List(items)) if items.is_empty() => {
+        Some(YamlValue::List(items)) if items.is_empty() => {
             reporter.add_coded(
                 DiagnosticCode::InvalidField,
                 &path,
                 "the list is empty: a journey needs at least one step",
             );
         }
-        Some(Data::List(_)) => (),
+        Some(YamlValue::List(_)) => (),
         Some(_) => reporter.add_coded(
             DiagnosticCode::InvalidField,
             &path,
             "expected a list of steps, each written as `- {id: ..., ...}`",
         ),
     }
-    let items = tree.get("steps").map(Node::items).unwrap_or_default();
+    let items = tree.get("steps").map(YamlNode::items).unwrap_or_default();
     let steps: Vec<_> =
-        items.iter().enumerate().filter_map(|(index, item)| step(item, &path.item(index), reporter)).collect();
+        items.iter().enumerate().filter_map(|(index, item)| parse_step(item, &path.item(index), reporter)).collect();
     let complete = !items.is_empty() && steps.len() == items.len();
     head.filter(|_| complete).map(|head| JourneyDocument { steps, ..head })
 }
 
-/// One step, with exactly one key that says what it does.
-fn step(item: &Node, path: &Path, reporter: &mut Reporter<'_>) -> Option<StepDocument> {
-    let step = typed::<StepDocument>(item, path, reporter)?;
+/// Parses a step, which must have exactly one key that determines its type.
+fn parse_step(item: &YamlNode, path: &DocumentPath, reporter: &mut DocumentReporter<'_>) -> Option<StepDocument> {
+    let step = deserialize_map::<StepDocument>(item, path, reporter)?;
     let keys: Vec<_> = TYPE_KEYS.into_iter().filter(|key| item.field(key).is_some()).collect();
     match keys.as_slice() {
-        [key] if item.get(key).is_some_and(|value| value.data == Data::Null) => {
+        [key] if item.get(key).is_some_and(|value| value.data == YamlValue::Null) => {
             reporter.add_coded(
                 DiagnosticCode::InvalidField,
                 &path.field(key),
@@ -194,8 +198,12 @@ fn step(item: &Node, path: &Path, reporter: &mut Reporter<'_>) -> Option<StepDoc
     }
 }
 
-/// A map of a type that knows its fields.
-fn typed<T: DeserializeOwned>(map: &Node, path: &Path, reporter: &mut Reporter<'_>) -> Option<T> {
+/// Deserialises a map into `T`, and reports the error of each field.
+fn deserialize_map<T: DeserializeOwned>(
+    map: &YamlNode,
+    path: &DocumentPath,
+    reporter: &mut DocumentReporter<'_>,
+) -> Option<T> {
     match read_fields(map) {
         Ok(document) => Some(document),
         Err(errors) => {
@@ -207,15 +215,16 @@ fn typed<T: DeserializeOwned>(map: &Node, path: &Path, reporter: &mut Reporter<'
     }
 }
 
-/// Notes an error of the reader. Its own place is nearer than what its path leads to: it may be of a key.
-fn report(error: ReadError, below: &Path, reporter: &mut Reporter<'_>) {
+/// Records a deserialisation error. Prefers the error's own position to that of its path, because it may point at a
+/// key.
+fn report(error: DeserializeError, below: &DocumentPath, reporter: &mut DocumentReporter<'_>) {
     let path = below.join(&error.path.to_string());
     let at = error.at.unwrap_or_else(|| reporter.tree.locate(&path));
     let path = match &error.field {
-        Some(WrongField::Unknown(name)) => path.field(name),
-        Some(WrongField::Missing(name)) => path.field(name),
+        Some(FieldMismatch::Unknown(name)) => path.field(name),
+        Some(FieldMismatch::Missing(name)) => path.field(name),
         None => path,
     };
     let file = reporter.file.clone();
-    reporter.faults.push(DocumentError { code: DiagnosticCode::InvalidField, file, at, path, message: error.message });
+    reporter.errors.push(DocumentError { code: DiagnosticCode::InvalidField, file, at, path, message: error.message });
 }

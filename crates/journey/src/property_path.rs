@@ -1,4 +1,4 @@
-//! A place in the properties of events, which may lead through lists.
+//! A path into the properties of an event. It may lead through lists.
 
 use baton_model::value::{EncodedFields, Value};
 
@@ -7,7 +7,7 @@ use baton_model::value::{EncodedFields, Value};
 pub struct PropertyPath(Vec<String>);
 
 impl PropertyPath {
-    /// The path that is written like `event.properties.cart.skus`.
+    /// Parses a path such as `event.properties.cart.skus`.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let names: Vec<_> =
             text.trim().strip_prefix("event.properties.").unwrap_or("").split('.').map(str::to_owned).collect();
@@ -17,26 +17,26 @@ impl PropertyPath {
         Ok(Self(names))
     }
 
-    /// The strings and whole numbers at this place, as text.
-    pub fn texts(&self, properties: &EncodedFields) -> Vec<String> {
-        let mut texts = Vec::new();
+    /// Returns the strings and integers at this path, all as strings.
+    pub fn strings(&self, properties: &EncodedFields) -> Vec<String> {
+        let mut strings = Vec::new();
         if let Some(value) = properties.get(&self.0[0]) {
-            collect(&value, &self.0[1..], &mut texts);
+            collect(&value, &self.0[1..], &mut strings);
         }
-        texts
+        strings
     }
 }
 
-fn collect(value: &Value, names: &[String], texts: &mut Vec<String>) {
+fn collect(value: &Value, names: &[String], strings: &mut Vec<String>) {
     match (value, names) {
-        (Value::List(all), _) => all.iter().for_each(|one| collect(one, names, texts)),
+        (Value::List(all), _) => all.iter().for_each(|one| collect(one, names, strings)),
         (Value::Map(fields), [name, rest @ ..]) => {
             if let Some(inner) = fields.get(name.as_str()) {
-                collect(inner, rest, texts);
+                collect(inner, rest, strings);
             }
         }
-        (Value::String(text), []) if !text.trim().is_empty() => texts.push(text.trim().to_owned()),
-        (Value::Int(number), []) => texts.push(number.to_string()),
+        (Value::String(text), []) if !text.trim().is_empty() => strings.push(text.trim().to_owned()),
+        (Value::Int(number), []) => strings.push(number.to_string()),
         _ => {}
     }
 }

@@ -1,7 +1,7 @@
-//! Documents to definitions: everything that one set says is checked against the rest of it, then compiled.
+//! Validates a set of documents against each other, and compiles them into `Definitions`.
 //!
-//! The order is that of what may be named: taxonomy, templates, scores, segments, policies, journeys. A document with a fault does
-//! not stop the others, so that one publish tells all there is to correct.
+//! Kinds are compiled in dependency order: taxonomy (topics, purposes and channels), templates, scores, segments,
+//! policies, journeys. An invalid document does not stop the others, so that one publish reports all errors.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,19 +12,19 @@ use baton_model::ids::DefinitionsVersion;
 use baton_model::printable::one_line;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{JourneyId, TemplateId};
-use baton_rules::Names;
+use baton_rules::RuleNames;
 
 use crate::definitions::Definitions;
-use crate::design::Designs;
-use crate::digest::Digest;
+use crate::design::ExperimentDesigns;
+use crate::digest::DocumentDigest;
 use crate::document::topic::NAME_MAX;
-use crate::document::{Body, Document, DocumentKind};
-use crate::error::{DocumentError, Faults, Reporter};
-use crate::index::Index;
-use crate::journey::{Journey, Trigger};
+use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::error::{DocumentError, DocumentErrors, DocumentReporter};
+use crate::index::DependencyIndex;
+use crate::journey::{EntryTrigger, Journey};
 use crate::revenue::Revenue;
 use crate::template::Template;
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
 mod blocks;
 mod brand;
@@ -37,7 +37,6 @@ mod event_sources;
 mod goal;
 pub(crate) mod graph;
 mod journey;
-pub(crate) mod known;
 mod links;
 mod measures;
 mod migrations;
@@ -53,12 +52,13 @@ mod syncs;
 mod taxonomy;
 mod template;
 mod topic_texts;
+pub(crate) mod unknown_ids;
 mod unknown_names;
 mod unmeasurable;
 mod warnings;
 
 use compile_context::CompileContext;
-use names::AllNames;
+use names::DocumentIds;
 
 pub use broadcasts::broadcast_warnings;
 pub use due_date::check_dates;
@@ -69,32 +69,34 @@ pub use topic_texts::TopicTexts;
 pub use unknown_names::unseen_names;
 pub use warnings::likely_mistakes;
 
-/// The most documents of one set; a larger one is refused, because every version in use is held in memory on every node.
+/// The most documents of one set; a larger one is refused, because every version in use is held in memory on every
+/// node.
 pub const DOCUMENTS_MAX: usize = 2_000;
 
-/// Validates a whole set and compiles it as that version. `history` is how long events are kept; a rule that looks back
-/// further is refused. Either the set is right, or every error is told, at most 100.
+/// Validates a whole set and compiles it as `version`, or returns up to 100 errors. `history` is the retention period
+/// of events: a rule that looks back further is rejected.
 pub fn publish(
     documents: &[Document],
     version: DefinitionsVersion,
     history: CalendarSpan,
 ) -> Result<Definitions, Vec<DocumentError>> {
-    let mut faults = Faults::default();
-    check_set(documents, &mut faults);
+    let mut errors = DocumentErrors::default();
+    check_set(documents, &mut errors);
 
-    charter::check(documents, &mut faults);
-    journey::check_sensitive_keys(documents, &mut faults);
-    let set = compile(Definitions { version, ..Definitions::empty() }, documents, &mut faults);
-    requirements::check_history(documents, &set, history, &mut faults);
-    faults.finish(set)
+    charter::check(documents, &mut errors);
+    journey::check_sensitive_keys(documents, &mut errors);
+    let set = compile(Definitions { version, ..Definitions::empty() }, documents, &mut errors);
+    requirements::check_history(documents, &set, history, &mut errors);
+    errors.finish(set)
 }
 
-/// Derives a published version from another one, `base`, with which it shares every compiled document that is not `removed`.
+/// Derives a published version from another one, `base`, with which it shares every compiled document that is not
+/// `removed`.
 ///
-/// `removed` names the documents that differ, and `documents` has their forms in the new version. Only these are compiled and checked.
-/// Compiled rules contain the channels that they name: if a channel differs, so do all journeys, segments, policies, measures and scores.
-/// Segments also contain the scores that they read, scores the points of their fits, goals the definition of revenue, and
-/// templates the brand.
+/// `removed` names the documents that differ, and `documents` has their forms in the new version. Only these are
+/// compiled and checked. Compiled rules contain the channels that they name: if a channel differs, so do all journeys,
+/// segments, policies, measures and scores. Segments also contain the scores that they read, scores the points of their
+/// fits, goals the definition of revenue, and templates the brand.
 pub fn revise(
     base: &Definitions,
     version: DefinitionsVersion,
@@ -105,68 +107,75 @@ pub fn revise(
     for (kind, id) in removed {
         set.remove(*kind, id);
     }
-    let mut faults = Faults::default();
-    let set = compile(set, documents, &mut faults);
-    faults.finish(set)
+    let mut errors = DocumentErrors::default();
+    let set = compile(set, documents, &mut errors);
+    errors.finish(set)
 }
 
 /// Adds documents to a set, and rebuilds its indexes.
-fn compile(mut set: Definitions, documents: &[Document], faults: &mut Faults) -> Definitions {
-    let all = AllNames::of(&set, documents);
-    taxonomy::compile(documents, &mut set.taxonomy, faults);
-    set.topic_texts.extend(topic_texts::compile(documents, faults));
-    for brand in documents.iter().filter_map(|document| brand::compile(document, faults)) {
+fn compile(mut set: Definitions, documents: &[Document], errors: &mut DocumentErrors) -> Definitions {
+    let all = DocumentIds::collect(&set, documents);
+    taxonomy::compile(documents, &mut set.taxonomy, errors);
+    set.topic_texts.extend(topic_texts::compile(documents, errors));
+    for brand in documents.iter().filter_map(|document| brand::compile(document, errors)) {
         set.brand = Arc::new(brand);
     }
-    set.names.extend(documents.iter().filter_map(|document| display_name(document, faults)));
-    set.catalogs.extend(catalogs::compile(documents, faults));
-    models::compile(documents, &mut set, faults);
-    let templates = template::compile(documents, &set, faults);
+    set.names.extend(documents.iter().filter_map(|document| display_name(document, errors)));
+    set.catalogs.extend(catalogs::compile(documents, errors));
+    models::compile(documents, &mut set, errors);
+    let templates = template::compile(documents, &set, errors);
     set.templates.extend(templates);
-    let names = Names { segments: &all.segments, journeys: &all.journeys, taxonomy: &set.taxonomy, scores: None };
-    for revenue in documents.iter().filter_map(|document| revenue::compile(document, &names, faults)) {
+    let names = RuleNames { segments: &all.segments, journeys: &all.journeys, taxonomy: &set.taxonomy, scores: None };
+    for revenue in documents.iter().filter_map(|document| revenue::compile(document, &names, errors)) {
         set.revenue = Some(Arc::new(revenue));
     }
     let revenue = set.revenue.as_ref();
-    let shared = Shared { names, started: &all.started, policies: &all.policies, templates: &set.templates, revenue };
+    let shared = ReferenceTargets {
+        names,
+        api_journeys: &all.api_journeys,
+        policies: &all.policies,
+        templates: &set.templates,
+        revenue,
+    };
     set.fits.extend(documents.iter().filter_map(Document::fit).map(|fit| (fit.id.clone(), Arc::new(fit.clone()))));
-    set.scores.extend(scores::compile(documents, &names, &set.fits, faults));
-    set.segments = segments::compile(&set.segments, documents, &names, &set.scores, faults);
-    set.policies.extend(compile_policies(documents, &shared, faults));
-    set.measures.extend(measures::compile(documents, &shared.names, faults));
-    syncs::compile(documents, &shared.names, &mut set.syncs, faults);
-    let compiled = compile_journeys(documents, &shared, faults);
+    set.scores.extend(scores::compile(documents, &names, &set.fits, errors));
+    set.segments = segments::compile(&set.segments, documents, &names, &set.scores, errors);
+    set.policies.extend(compile_policies(documents, &shared, errors));
+    set.measures.extend(measures::compile(documents, &shared.names, errors));
+    syncs::compile(documents, &shared.names, &mut set.syncs, errors);
+    let compiled = compile_journeys(documents, &shared, errors);
     set.journeys.extend(compiled.into_iter().map(|journey| (journey.id.clone(), journey)));
-    set.event_sources.extend(event_sources::compile(documents, faults));
+    set.event_sources.extend(event_sources::compile(documents, errors));
     let journeys: Vec<_> = set.journeys.values().cloned().collect();
-    set.index = Index::new(&journeys, set.segments.iter().map(|segment| &segment.rule), set.measures.values());
+    set.index =
+        DependencyIndex::new(&journeys, set.segments.iter().map(|segment| &segment.rule), set.measures.values());
     set.entered_by = by_entry(&journeys);
-    set.selectors = Arc::new(crate::selectors::of(&set));
-    set.references.extend(std::mem::take(&mut faults.references));
+    set.selectors = Arc::new(crate::selectors::collect(&set));
+    set.references.extend(std::mem::take(&mut errors.references));
     set
 }
 
-/// What every document of the set may name.
-pub(crate) struct Shared<'a> {
-    names: Names<'a>,
-    started: &'a BTreeSet<JourneyId>,
+/// Everything that the documents of a set can refer to.
+pub(crate) struct ReferenceTargets<'a> {
+    names: RuleNames<'a>,
+    api_journeys: &'a BTreeSet<JourneyId>,
     policies: &'a BTreeSet<baton_model::text_id::PolicyId>,
     templates: &'a BTreeMap<TemplateId, Template>,
     revenue: Option<&'a Arc<Revenue>>,
 }
 
-/// Ids are unique, and the set is not too large.
-fn check_set(documents: &[Document], faults: &mut Faults) {
+/// Checks that ids are unique, and that the set is not too large.
+fn check_set(documents: &[Document], errors: &mut DocumentErrors) {
     let mut first: BTreeMap<_, &Document> = BTreeMap::new();
     for (index, document) in documents.iter().enumerate() {
-        let mut reporter = reporter(document, faults);
+        let mut reporter = reporter(document, errors);
         if index == DOCUMENTS_MAX {
             reporter.add(
-                &Path::root(),
+                &DocumentPath::root(),
                 format!("too many documents: at most {DOCUMENTS_MAX} can be published in total, so delete some"),
             );
         }
-        let path = Path::root().field("id");
+        let path = DocumentPath::root().field("id");
         if document.id == baton_model::conversation::AGENT_REPLY_ID {
             reporter.add(&path, "this id is reserved for the replies of agents: choose another");
         }
@@ -180,49 +189,53 @@ fn check_set(documents: &[Document], faults: &mut Faults) {
     }
 }
 
-/// The name that people have given a document.
-fn display_name(document: &Document, faults: &mut Faults) -> Option<((DocumentKind, String), String)> {
+/// Returns the kind and id of a document with its display name, if it has one.
+fn display_name(document: &Document, errors: &mut DocumentErrors) -> Option<((DocumentKind, String), String)> {
     let name = match &document.body {
-        Body::Journey(body) => &body.name,
-        Body::Segment(body) => &body.name,
-        Body::Template(body) => &body.name,
-        Body::Topic(body) => &body.name,
+        DocumentBody::Journey(body) => &body.name,
+        DocumentBody::Segment(body) => &body.name,
+        DocumentBody::Template(body) => &body.name,
+        DocumentBody::Topic(body) => &body.name,
         _ => return None,
     };
     let name = one_line(name.as_ref()?, NAME_MAX);
     if document.kind != DocumentKind::Topic {
-        reporter(document, faults).require(DataFormat::BLOCKS, &Path::root(), &["name"]);
+        reporter(document, errors).require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["name"]);
     }
     Some(((document.kind, document.id.clone()), name))
 }
 
-/// Notes faults of a document.
-fn reporter<'a>(document: &'a Document, faults: &'a mut Faults) -> Reporter<'a> {
-    Reporter { file: &document.source.name, tree: &document.tree, faults }
+/// Creates the error reporter for a document.
+fn reporter<'a>(document: &'a Document, errors: &'a mut DocumentErrors) -> DocumentReporter<'a> {
+    DocumentReporter { file: &document.source.name, tree: &document.tree, errors }
 }
 
-/// The policies; their crate knows what they mean.
-fn compile_policies(documents: &[Document], shared: &Shared<'_>, faults: &mut Faults) -> Policies {
+/// Compiles the policies with `baton-governance`.
+fn compile_policies(documents: &[Document], shared: &ReferenceTargets<'_>, errors: &mut DocumentErrors) -> Policies {
     let mut policies = Policies::new();
     for document in documents {
-        let Body::Policy(policy) = &document.body else {
+        let DocumentBody::Policy(policy) = &document.body else {
             continue;
         };
-        let compiled = reporter(document, faults).compiled(&Path::root(), policy.compile(&shared.names));
+        let compiled = reporter(document, errors).record_result(&DocumentPath::root(), policy.compile(&shared.names));
         policies.extend(compiled.map(|policy| (policy.id.clone(), policy)));
     }
     policies
 }
 
-/// The journeys without a fault.
-fn compile_journeys(documents: &[Document], shared: &Shared<'_>, faults: &mut Faults) -> Vec<Arc<Journey>> {
+/// Compiles the journeys, omitting invalid ones.
+fn compile_journeys(
+    documents: &[Document],
+    shared: &ReferenceTargets<'_>,
+    errors: &mut DocumentErrors,
+) -> Vec<Arc<Journey>> {
     let mut journeys = Vec::new();
     for document in documents {
-        if let Body::Journey(body) = &document.body {
-            let mut cx = CompileContext::new(shared, body, reporter(document, faults));
-            let digest = Digest::of(std::slice::from_ref(document));
+        if let DocumentBody::Journey(body) = &document.body {
+            let mut cx = CompileContext::new(shared, body, reporter(document, errors));
+            let digest = DocumentDigest::from_documents(std::slice::from_ref(document));
             if let Some(journey) = journey::compile(body, &mut cx) {
-                let designs = Designs::of(&document.tree, &journey, shared.names.taxonomy);
+                let designs = ExperimentDesigns::new(&document.tree, &journey, shared.names.taxonomy);
                 journeys.push(Arc::new(Journey { digest, designs, ..journey }));
             }
         }
@@ -230,9 +243,9 @@ fn compile_journeys(documents: &[Document], shared: &Shared<'_>, faults: &mut Fa
     journeys
 }
 
-/// The journeys by what lets customers in: highest priority first, then by id.
-fn by_entry(journeys: &[Arc<Journey>]) -> BTreeMap<Trigger, Vec<Arc<Journey>>> {
-    let mut by_entry: BTreeMap<Trigger, Vec<Arc<Journey>>> = BTreeMap::new();
+/// Groups journeys by entry trigger: highest priority first, then by id.
+fn by_entry(journeys: &[Arc<Journey>]) -> BTreeMap<EntryTrigger, Vec<Arc<Journey>>> {
+    let mut by_entry: BTreeMap<EntryTrigger, Vec<Arc<Journey>>> = BTreeMap::new();
     for journey in journeys {
         by_entry.entry(journey.entry.on.clone()).or_default().push(Arc::clone(journey));
     }

@@ -1,6 +1,7 @@
-//! Segments whose score has no fit that applies, and the policies that depend on them.
+//! Tracks the segments that read a score without an applicable fit (its learned points), and the policies that depend
+//! on them.
 //!
-//! Other changes of a segment leave no gap, because each customer adopts them before their next decision.
+//! Other changes to a segment need no such state, because each customer applies them before their next decision.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +14,7 @@ use crate::segment::Segment;
 
 /// The state of a segment that waits for a fit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Rebuild {
+pub enum SegmentRebuild {
     /// It keeps its previous membership, unless its other conditions decide by themselves.
     Frozen,
     /// It has no previous membership.
@@ -22,10 +23,14 @@ pub enum Rebuild {
 
 impl Definitions {
     /// The segments that wait for a fit, if this set replaces `before`.
-    pub fn rebuilds_after(&self, before: &Self) -> BTreeMap<SegmentId, Rebuild> {
+    pub fn rebuilds_after(&self, before: &Self) -> BTreeMap<SegmentId, SegmentRebuild> {
         let state = |id: &SegmentId| {
             let was_built = before.segments.iter().any(|earlier| earlier.id == *id && !before.lacks_fit(earlier));
-            if was_built { Rebuild::Frozen } else { before.rebuilds.get(id).copied().unwrap_or(Rebuild::Unbuilt) }
+            if was_built {
+                SegmentRebuild::Frozen
+            } else {
+                before.rebuilds.get(id).copied().unwrap_or(SegmentRebuild::Unbuilt)
+            }
         };
         self.segments
             .iter()
@@ -35,10 +40,12 @@ impl Definitions {
     }
 
     /// Sets [`Self::rebuilds`], and tells each policy which segments it waits for.
-    pub fn set_rebuilds(&mut self, rebuilds: BTreeMap<SegmentId, Rebuild>) {
+    pub fn set_rebuilds(&mut self, rebuilds: BTreeMap<SegmentId, SegmentRebuild>) {
         self.policies.values_mut().for_each(|policy| policy.awaited.clear());
-        for segment in self.segments.iter().filter(|segment| rebuilds.get(&segment.id) == Some(&Rebuild::Unbuilt)) {
-            let dependants = self.references.users().closure(&(DocumentKind::Segment, segment.id.to_string()));
+        for segment in
+            self.segments.iter().filter(|segment| rebuilds.get(&segment.id) == Some(&SegmentRebuild::Unbuilt))
+        {
+            let dependants = self.references.dependents().closure(&(DocumentKind::Segment, segment.id.to_string()));
             for policy in self
                 .policies
                 .values_mut()
@@ -66,7 +73,7 @@ impl Definitions {
                 policy.id
             ))
         });
-        let frozen = self.rebuilds.iter().filter(|(_, state)| **state == Rebuild::Frozen);
+        let frozen = self.rebuilds.iter().filter(|(_, state)| **state == SegmentRebuild::Frozen);
         deferring
             .chain(frozen.map(|(id, _)| format!("segment `{id}` keeps its previous members until its score is fitted")))
             .collect()

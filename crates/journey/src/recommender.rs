@@ -15,22 +15,22 @@ use crate::property_path::PropertyPath;
 /// The most items of one recommendation.
 pub const COUNT_MAX: usize = 20;
 
-/// So many items are recommended unless somebody says otherwise.
+/// The default number of recommended items.
 pub const COUNT_DEFAULT: usize = 3;
 
-/// So many of a customer's latest items are not recommended again.
-const OWN_MAX: usize = 1_000;
+/// How many of a customer's most recent items are excluded from recommendations.
+const OWN_ITEMS_MAX: usize = 1_000;
 
 /// One compiled recommender.
 #[derive(Debug, Clone)]
-pub struct Recommender {
-    /// Where its items are.
+pub struct RecommenderDefinition {
+    /// The catalog that contains the items.
     pub catalog: CatalogId,
-    /// The events that name items, where they do, and how long they count.
+    /// For each source of items: the event name, the property with the item ids, and how long an event counts.
     pub sources: Vec<(EventName, PropertyPath, Option<CalendarSpan>)>,
-    /// What the variable `item` must pass.
+    /// An expression over `item` that a recommended item must satisfy.
     pub filter: Option<Formula>,
-    /// What it recommends last.
+    /// The items to recommend when there are too few others.
     pub fallback: Vec<ItemId>,
     /// The time between fits.
     pub every: CalendarSpan,
@@ -38,15 +38,19 @@ pub struct Recommender {
     pub is_automatic: bool,
 }
 
-impl Recommender {
-    /// The field of a variable in which a customer passes their own items, if the step gives none.
-    pub const OWN: &str = "own_items";
+impl RecommenderDefinition {
+    /// The field of a template variable that carries the customer's own items, if the step supplies none.
+    pub const OWN_ITEMS_FIELD: &str = "own_items";
 
     /// The items in a customer's events.
     pub fn basket(&self, history: &EventHistory, now: Timestamp) -> Basket {
         let before = |span: CalendarSpan| span.before(now, &TimeZone::UTC);
         let events = self.sources.iter().flat_map(|(name, path, within)| {
-            history.named_within(name, within.map(before), now).rev().take(OWN_MAX).map(move |event| (event, path))
+            history
+                .named_within(name, within.map(before), now)
+                .rev()
+                .take(OWN_ITEMS_MAX)
+                .map(move |event| (event, path))
         });
         let mut events: Vec<_> = events.collect();
         events.sort_by_key(|(event, _)| std::cmp::Reverse((event.occurred_at, event.number)));
@@ -54,16 +58,16 @@ impl Recommender {
         let mut known = BTreeSet::new();
         let recent = before(jiff::Span::new().days(RECENT_DAYS).into());
         for (event, path) in events {
-            let mut items = path.texts(&event.properties);
+            let mut items = path.strings(&event.properties);
             let is_latest = basket.items.is_empty();
             basket.newest.retain(|id| !items.contains(id));
-            items.retain(|id| ItemId::new(id).is_ok() && known.len() < OWN_MAX && known.insert(id.clone()));
+            items.retain(|id| ItemId::new(id).is_ok() && known.len() < OWN_ITEMS_MAX && known.insert(id.clone()));
             basket.recent += if event.occurred_at > recent { items.len() } else { 0 };
             if is_latest {
                 basket.newest.clone_from(&items);
             }
             basket.items.extend(items);
-            if known.len() == OWN_MAX {
+            if known.len() == OWN_ITEMS_MAX {
                 break;
             }
         }

@@ -6,17 +6,18 @@ use baton_model::text_id::EventName;
 use baton_rules::Expression;
 use jiff::SignedDuration;
 
-use crate::digest::Digest;
-use crate::measure::Events;
+use crate::digest::DocumentDigest;
+use crate::measure::EventFilter;
 
-/// For how long after the end of a window an order or a refund can arrive and still count. Customers remember the window until then.
+/// For how long after the end of a window an order or a refund can arrive and still count. Customers remember the
+/// window until then.
 pub const LATENESS_MAX: SignedDuration = SignedDuration::from_hours(30 * 24);
 
 /// What counts as revenue.
 #[derive(Debug, Clone)]
 pub struct Revenue {
     /// The events that are orders.
-    pub orders: Events,
+    pub orders: EventFilter,
     /// The amount of an order, in its own currency.
     pub value: Expression,
     /// The currency of reports.
@@ -31,8 +32,9 @@ pub struct Revenue {
     pub grace: SignedDuration,
     /// What reduces the value of an order.
     pub refund: Option<Refund>,
-    /// Of all but the rates, margin and grace period, which can change without making results incomparable.
-    pub digest: Digest,
+    /// A hash of all fields except the rates, margin and grace period, which can change without making results
+    /// incomparable.
+    pub digest: DocumentDigest,
 }
 
 /// An event that refunds an order.
@@ -42,6 +44,6 @@ pub struct Refund {
     pub event: EventName,
     /// Its amount, in the currency of the order.
     pub value: Option<Expression>,
-    /// What is equal for an order and its refunds.
+    /// An expression that has the same value for an order and its refunds.
     pub key: Option<Expression>,
 }

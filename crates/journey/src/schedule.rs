@@ -1,14 +1,14 @@
-//! Entries by the calendar: a crontab, a recurrence rule or a date of the customer, each read off the customer's own clock.
+//! Scheduled entries into a journey: a cron expression, a recurrence rule or a date, each in the customer's time zone.
 //!
-//! The former two are evaluated as if every day had 24 hours, and what they give is then looked up in the zone: a time that does not exist there
-//! takes the offset before the gap, one that comes twice is the first.
+//! Cron expressions and recurrence rules are evaluated as if every day had 24 hours, and the result is then resolved in
+//! the zone. A skipped local time takes the offset before the gap, and a repeated one takes its first occurrence.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use baton_model::text_id::SegmentId;
 use baton_model::time::to_millis;
-use baton_rules::{Reads, Rule};
+use baton_rules::{Rule, RuleReads};
 use cronexpr::{Crontab, MakeTimestamp, parse_crontab};
 use jiff::civil::DateTime;
 use jiff::tz::TimeZone;
@@ -18,88 +18,88 @@ use rrule::{Frequency, RRule, RRuleSet, Tz};
 use crate::broadcast::Broadcast;
 use crate::due_date::DueDate;
 
-/// The least time between two entries: everybody wakes for each.
-const APART_MIN: SignedDuration = SignedDuration::from_hours(1);
+/// The minimum time between two occurrences, because each wakes all of the schedule's customers.
+const INTERVAL_MIN: SignedDuration = SignedDuration::from_hours(1);
 
-/// How many occurrences are looked at to see how far apart they are: a day of hours.
-const LOOKED_AT: usize = 24;
+/// How many occurrences are checked against the minimum interval. This covers one day of an hourly schedule.
+const SAMPLED_OCCURRENCES: usize = 24;
 
-/// How many occurrences may lie in an hour that comes twice, or in one that was skipped.
+/// The maximum number of occurrences to try, since those in a repeated or skipped hour may already have passed.
 const TRIES_MAX: usize = 100;
 
 /// When customers enter.
 #[derive(Debug, Clone)]
-pub struct Schedule {
-    /// When.
-    pub calendar: Calendar,
-    /// Who enters; everybody without one.
+pub struct EntrySchedule {
+    /// The times of entry.
+    pub kind: ScheduleKind,
+    /// A rule that selects the customers who enter. With `None`, all do.
     pub audience: Option<Rule>,
-    /// Who needs a timer for it.
-    pub candidates: Candidates,
+    /// The customers who need a timer for this schedule.
+    pub candidates: ScheduleCandidates,
 }
 
 /// The customers whom a schedule may admit, derived from its `audience`, the journey's `audience` and `entry.where`.
 #[derive(Debug, Clone, Default)]
-pub struct Candidates {
-    /// The conjuncts of those rules that could define a segment, so that it is known when they change. A customer who fails one that
-    /// only an input can change is no candidate.
+pub struct ScheduleCandidates {
+    /// The conjuncts of those rules that would be valid in a segment, so that the time of their next change is known. A
+    /// customer is not a candidate if one is false and only an input can change it.
     pub conditions: Vec<Rule>,
     /// What the conditions read.
-    pub reads: Reads,
+    pub reads: RuleReads,
     /// Every candidate is in at least one of these segments; `None` if the rules do not require one.
     pub segments: Option<BTreeSet<SegmentId>>,
 }
 
-/// What lets customers in.
+/// How a schedule determines its times.
 #[derive(Debug, Clone)]
-pub enum Calendar {
-    /// Dates and times that are the same for everybody.
-    Common(Recurrence),
-    /// A date that is known of the customer.
-    Own(Box<DueDate>),
+pub enum ScheduleKind {
+    /// Recurring local times that are the same for all customers.
+    Recurring(Recurrence),
+    /// A date in the customer's data, such as a birthday.
+    CustomerDate(Box<DueDate>),
     /// One fixed time.
     Once(Box<Broadcast>),
 }
 
-/// Instants that come again and again, on a clock on the wall.
+/// A recurring local date and time.
 #[derive(Debug, Clone)]
 pub enum Recurrence {
     /// A crontab.
     Cron(Box<Crontab>),
     /// A rule of RFC 5545.
-    Rule(Arc<Dates>),
+    Rule(Arc<RecurrenceDates>),
 }
 
-/// The dates of a rule. To go through them from the first one takes long, and everybody asks for the same one: what was found last is
-/// kept.
+/// The occurrences of a recurrence rule. Iterating from the first one is slow, and all customers need the same next
+/// one, so the last result is cached.
 #[derive(Debug)]
-pub struct Dates {
+pub struct RecurrenceDates {
     all: RRuleSet,
-    found: Mutex<Found>,
+    cache: Mutex<CachedOccurrence>,
 }
 
-/// The next date after any second from `since` on and before it.
+/// The result of the last lookup: `next` is the next occurrence for any second in `since..next`.
 #[derive(Debug, Clone, Copy)]
-struct Found {
+struct CachedOccurrence {
     since: i64,
     next: Option<i64>,
 }
 
-impl Dates {
-    /// The next one after a second, on a clock without zones.
+impl RecurrenceDates {
+    /// Returns the next occurrence after `second`. Both are local times, encoded as if they were Unix times.
     fn after(&self, second: i64) -> Option<i64> {
-        let mut found = self.found.lock().unwrap_or_else(PoisonError::into_inner);
-        if second < found.since || found.next.is_some_and(|next| next <= second) {
+        let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
+        if second < cache.since || cache.next.is_some_and(|next| next <= second) {
             let from = chrono::DateTime::from_timestamp(second + 1, 0)?.with_timezone(&Tz::UTC);
             let dates = self.all.clone().after(from).all(1).dates;
-            *found = Found { since: second, next: dates.first().map(chrono::DateTime::timestamp) };
+            *cache = CachedOccurrence { since: second, next: dates.first().map(chrono::DateTime::timestamp) };
         }
-        found.next
+        cache.next
     }
 }
 
 impl Recurrence {
-    /// Reads the five fields of a crontab. The error says what to write.
+    /// Parses a cron expression with five fields. The error is a message for the author.
     pub(crate) fn cron(text: &str) -> Result<Self, String> {
         if text.split_whitespace().count() != 5 {
             let message = "a cron expression needs five fields (minute, hour, day, month, weekday), such as \
@@ -110,7 +110,7 @@ impl Recurrence {
         Self::Cron(Box::new(crontab)).checked(DateTime::constant(2024, 1, 1, 0, 0, 0, 0))
     }
 
-    /// Reads a rule of RFC 5545 that counts from an instant.
+    /// Parses an RFC 5545 recurrence rule that starts at `from`.
     pub(crate) fn rule(text: &str, from: DateTime) -> Result<Self, String> {
         let start = from.strftime("%Y%m%dT%H%M%SZ");
         let rule: RRuleSet =
@@ -121,17 +121,17 @@ impl Recurrence {
                            frequency, or use `cron`";
             return Err(message.to_owned());
         }
-        let found = Mutex::new(Found { since: i64::MAX, next: None });
-        Self::Rule(Arc::new(Dates { all: rule.limit(), found }))
+        let cache = Mutex::new(CachedOccurrence { since: i64::MAX, next: None });
+        Self::Rule(Arc::new(RecurrenceDates { all: rule.limit(), cache }))
             .checked(from.saturating_sub(SignedDuration::from_secs(1)))
     }
 
-    /// Refuses what comes too often, or never.
+    /// Rejects a schedule that fires too often or never.
     fn checked(self, from: DateTime) -> Result<Self, String> {
         let mut last = self.after(from).ok_or("the schedule never fires: choose a date that occurs")?;
-        for _ in 0..LOOKED_AT {
+        for _ in 0..SAMPLED_OCCURRENCES {
             let Some(next) = self.after(last) else { break };
-            if next.duration_since(last) < APART_MIN {
+            if next.duration_since(last) < INTERVAL_MIN {
                 let message = "the schedule fires more than once an hour, and every run wakes all of its customers: \
                                specify a single minute of the hour";
                 return Err(message.to_owned());
@@ -141,9 +141,10 @@ impl Recurrence {
         Ok(self)
     }
 
-    /// The next occurrence after an instant whose date and time come after those that were `served` last, perhaps in another zone.
-    pub fn next_unserved(&self, served: DateTime, after: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-        let mut local = served;
+    /// Returns the first occurrence after `after` whose local date and time are later than `last_fired`. Local times
+    /// are compared because the customer's time zone may have changed since then.
+    pub fn next_unfired(&self, last_fired: DateTime, after: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+        let mut local = last_fired;
         for _ in 0..TRIES_MAX {
             local = self.after(local)?;
             let instant = to_millis(zone.to_ambiguous_zoned(local).compatible().ok()?.timestamp());
@@ -154,7 +155,7 @@ impl Recurrence {
         None
     }
 
-    /// The next occurrence on the clock on the wall.
+    /// Returns the next occurrence in local time.
     fn after(&self, local: DateTime) -> Option<DateTime> {
         let as_utc = local.to_zoned(TimeZone::UTC).ok()?.timestamp();
         match self {
@@ -173,7 +174,7 @@ mod tests {
 
     /// The next occurrence after an instant.
     fn next(recurrence: &Recurrence, after: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
-        recurrence.next_unserved(zone.to_datetime(after), after, zone)
+        recurrence.next_unfired(zone.to_datetime(after), after, zone)
     }
 
     #[track_caller]
@@ -187,14 +188,14 @@ mod tests {
     }
 
     #[test]
-    fn a_crontab_is_read_off_the_customers_clock() {
+    fn cron_uses_the_customers_time_zone() {
         let mondays = Recurrence::cron("0 9 * * mon").unwrap();
         check(&mondays, "Europe/Prague", "2024-03-25T08:00:00Z", &["2024-04-01T07:00:00Z", "2024-04-08T07:00:00Z"]);
         check(&mondays, "Asia/Tokyo", "2024-03-24T23:59:59Z", &["2024-03-25T00:00:00Z"]);
     }
 
     #[test]
-    fn a_time_that_does_not_exist_or_comes_twice_happens_once() {
+    fn skipped_and_repeated_local_times_fire_once() {
         let nights = Recurrence::cron("30 2 * * *").unwrap();
         check(&nights, "Europe/Prague", "2024-03-30T12:00:00Z", &["2024-03-31T01:30:00Z", "2024-04-01T00:30:00Z"]);
         check(&nights, "Europe/Prague", "2024-10-26T12:00:00Z", &["2024-10-27T00:30:00Z", "2024-10-28T01:30:00Z"]);
@@ -216,7 +217,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_or_too_frequent_is_refused() {
+    fn invalid_or_too_frequent_schedules_are_rejected() {
         let from = "2024-01-01T09:00".parse().unwrap();
         for (refused, part) in [
             (Recurrence::cron("0 9 * *"), "five fields"),

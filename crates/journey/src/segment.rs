@@ -3,15 +3,15 @@
 use baton_model::text_id::SegmentId;
 use baton_rules::Rule;
 
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 
 /// One compiled segment.
 #[derive(Debug, Clone)]
 pub struct Segment {
     /// Its id.
     pub id: SegmentId,
-    /// Who is in it.
+    /// The rule that members match.
     pub rule: Rule,
-    /// What its document and its scores say.
-    pub digest: Digest,
+    /// The content hash of the document and of the scores that it reads.
+    pub digest: DocumentDigest,
 }

@@ -1,21 +1,22 @@
-//! What the rules of a version read from the history, so that customers can keep it as incremental state.
+//! Collects the events that a version's rules read from the history, so that each customer can track them
+//! incrementally.
 
-use baton_rules::{Rule, Selectors};
+use baton_rules::{EventSelectors, Rule};
 
 use crate::definitions::Definitions;
 use crate::goal::Goal;
 use crate::journey::{ExitTrigger, Journey};
 use crate::step::StepKind;
-use crate::step::wait_for::Condition;
+use crate::step::wait_for::WaitCondition;
 
-/// What the segments, journeys, measures and policies of a set read.
-pub(crate) fn of(set: &Definitions) -> Selectors {
+/// Returns the event selectors of all segments, journeys, measures and policies in a set.
+pub(crate) fn collect(set: &Definitions) -> EventSelectors {
     let segments = set.segments.iter().map(|segment| &segment.rule);
     let orders = set.revenue.iter().map(|revenue| &revenue.orders);
     let events = set.measures.values().flat_map(|measure| measure.events()).chain(orders);
     let measures = events.filter_map(|events| events.filter.as_ref());
 
-    let mut selectors = Selectors::default();
+    let mut selectors = EventSelectors::default();
     for rule in segments.chain(measures).chain(set.policies.values().flat_map(baton_governance::Policy::rules)) {
         selectors.add(rule);
     }
@@ -39,9 +40,11 @@ fn rules_of(journey: &Journey) -> Vec<&Rule> {
             StepKind::Branch(branch) => rules.extend(branch.cases.iter().map(|case| &case.when)),
             StepKind::WaitFor(wait) => {
                 rules.extend(wait.branches.iter().filter_map(|branch| match &branch.condition {
-                    Condition::Event(pattern) => pattern.filter.as_ref(),
-                    Condition::When(rule) => Some(rule),
-                    Condition::Message { .. } | Condition::SegmentEnters(_) | Condition::SegmentExits(_) => None,
+                    WaitCondition::Event(pattern) => pattern.filter.as_ref(),
+                    WaitCondition::When(rule) => Some(rule),
+                    WaitCondition::Message { .. }
+                    | WaitCondition::SegmentEnters(_)
+                    | WaitCondition::SegmentExits(_) => None,
                 }));
             }
             _ => {}

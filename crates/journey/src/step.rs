@@ -2,8 +2,9 @@
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{PurposeId, StepId, TopicId};
-use baton_rules::Reads;
+use baton_rules::RuleReads;
 
+pub mod add_or_remove;
 pub mod approval;
 pub mod branch;
 pub mod call;
@@ -15,109 +16,109 @@ pub mod exit;
 pub mod message;
 pub mod recommend;
 pub mod split;
-pub mod statement;
 pub mod throttle;
 pub mod time_window;
 pub mod update_profile;
 pub mod wait_for;
 
-use approval::Approval;
-use branch::Branch;
-use call::Call;
-use delay::{Deadline, Delay};
-use digest::Digest;
-use emit::Emit;
-use exit::Exit;
-use message::Message;
-use recommend::Recommend;
-use split::Split;
-use statement::{ListChange, Statement};
-use throttle::Throttle;
-use time_window::TimeWindow;
-use update_profile::UpdateProfile;
-use wait_for::WaitFor;
+use add_or_remove::{ListStep, PreferenceStep};
+use approval::ApprovalStep;
+use branch::BranchStep;
+use call::CallStep;
+use delay::{DelayDeadline, DelayStep};
+use digest::DigestStep;
+use emit::EmitStep;
+use exit::ExitStep;
+use message::MessageStep;
+use recommend::RecommendStep;
+use split::SplitStep;
+use throttle::ThrottleStep;
+use time_window::TimeWindowStep;
+use update_profile::UpdateProfileStep;
+use wait_for::WaitForStep;
 
-/// The place of a step in its journey of one version. Never stored: across versions a step is known by its id.
+/// The position of a step in one version of its journey. It is never stored, because only step ids are stable across
+/// versions.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StepIndex(pub u16);
 
-/// Where an enrolment goes.
+/// Where an enrolment continues.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Target {
-    /// To a step.
+pub enum StepTarget {
+    /// At a step.
     Step(StepIndex),
-    /// To the end: it exits `completed`.
+    /// The enrolment ends with the reason `completed`.
     End,
 }
 
 /// One step.
 #[derive(Debug, Clone)]
-pub struct Step {
+pub struct JourneyStep {
     /// Its id, stable across versions.
     pub id: StepId,
-    /// What people call it.
+    /// The display name.
     pub name: Option<String>,
-    /// Where an enrolment goes that leaves it by no other way: the step that `next` names, else the following one.
-    pub next: Target,
-    /// What happens when it cannot do its work: an expression that gives no value, or one of the wrong type.
-    pub on_error: OnError,
-    /// What it does.
+    /// The default target: the step that the document's `next` names, or else the following step.
+    pub next: StepTarget,
+    /// What happens if the step fails, because an expression has no value or has the wrong type.
+    pub on_error: OnStepError,
+    /// The type of the step, with its settings.
     pub kind: StepKind,
 }
 
-impl Step {
-    /// What the date is computed from, if it is a delay until one.
-    pub(crate) fn date_reads(&self) -> Option<&Reads> {
+impl JourneyStep {
+    /// Returns the facts that the date is computed from, if the step is a delay until a computed date.
+    pub(crate) fn date_reads(&self) -> Option<&RuleReads> {
         match &self.kind {
-            StepKind::Delay(Delay { deadline: Deadline::At(date), .. }) => date.reads(),
+            StepKind::Delay(DelayStep { deadline: DelayDeadline::At(date), .. }) => date.reads(),
             _ => None,
         }
     }
 }
 
-/// What a step does.
+/// The type of a step, with its settings.
 #[derive(Debug, Clone)]
 pub enum StepKind {
-    /// Asks for a message.
-    Message(Box<Message>),
+    /// Sends a message, subject to the policies.
+    Message(Box<MessageStep>),
     /// Waits for an instant.
-    Delay(Delay),
+    Delay(DelayStep),
     /// Waits until a window of the week is open.
-    TimeWindow(TimeWindow),
-    /// Waits for something to happen.
-    WaitFor(WaitFor),
-    /// Chooses by rules.
-    Branch(Branch),
-    /// Chooses by an experiment.
-    Split(Split),
+    TimeWindow(TimeWindowStep),
+    /// Waits for an event, a rule, a message status or a segment change.
+    WaitFor(WaitForStep),
+    /// Chooses the next step by rules.
+    Branch(BranchStep),
+    /// Assigns a variant of an A/B test.
+    Split(SplitStep),
     /// Changes the profile.
-    UpdateProfile(UpdateProfile),
-    /// States a consent.
-    Consent(Statement<PurposeId>),
-    /// States a subscription.
-    Subscription(Statement<TopicId>),
+    UpdateProfile(UpdateProfileStep),
+    /// Grants or withdraws a consent.
+    Consent(PreferenceStep<PurposeId>),
+    /// Subscribes to a topic, or unsubscribes from it.
+    Subscription(PreferenceStep<TopicId>),
     /// Puts the customer on a list, or takes them off.
-    List(ListChange),
-    /// Has an event happen.
-    Emit(Emit),
-    /// Gathers what several enrolments carry.
-    Digest(Digest),
-    /// Lets only so many through.
-    Throttle(Throttle),
-    /// Asks a person.
-    Approval(Approval),
-    /// Has a model choose.
-    Recommend(Recommend),
-    /// Asks a service.
-    Call(Box<Call>),
-    /// Goes elsewhere.
-    Goto(Target),
+    List(ListStep),
+    /// Records an event for the customer.
+    Emit(EmitStep),
+    /// Combines several enrolments into one.
+    Digest(DigestStep),
+    /// Limits how often enrolments pass.
+    Throttle(ThrottleStep),
+    /// Waits for a person's decision.
+    Approval(ApprovalStep),
+    /// Lets an external model choose a candidate.
+    Recommend(RecommendStep),
+    /// Makes an HTTP request.
+    Call(Box<CallStep>),
+    /// Continues at another step.
+    Goto(StepTarget),
     /// Ends the enrolment.
-    Exit(Exit),
+    Exit(ExitStep),
 }
 
 impl StepKind {
-    /// The key that writes it in a document.
+    /// Returns the key that selects this type of step in a document.
     pub fn name(&self) -> &'static str {
         match self {
             Self::Message(_) => "message",
@@ -142,25 +143,25 @@ impl StepKind {
     }
 }
 
-/// What happens when a step cannot do its work.
+/// What happens when a step fails.
 #[derive(Debug, Clone, PartialEq)]
-pub enum OnError {
-    /// It is tried again later; when the tries are used up, the enrolment exits `step_error`.
-    Retry(Retry),
-    /// The enrolment goes on to `next`.
+pub enum OnStepError {
+    /// The step is retried. After the last retry, the enrolment ends with the reason `step_error`.
+    Retry(StepRetry),
+    /// The enrolment continues at `next`.
     Continue,
-    /// The enrolment exits `step_error`.
+    /// The enrolment ends with the reason `step_error`.
     Exit,
-    /// The enrolment goes there.
-    Goto(Target),
+    /// The enrolment continues at this target.
+    Goto(StepTarget),
 }
 
 /// When a step is tried again: after `backoff`, then `backoff × factor`, and so on, at most `max_backoff` apart.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Retry {
-    /// The most tries after the first.
+pub struct StepRetry {
+    /// The maximum number of retries after the first attempt.
     pub max: u32,
-    /// The time before the first of them.
+    /// The wait before the first retry.
     pub backoff: CalendarSpan,
     /// What each further wait is multiplied by; at least 1.
     pub factor: f64,

@@ -12,10 +12,10 @@ use baton_model::sync::ExternalList;
 use baton_model::taxonomy::{Channel, ChannelKind, Taxonomy, text_or_number};
 use baton_model::text_id::{CustomerId, PurposeId, SegmentId, SyncId};
 use baton_model::value::{Fields, Value, weight};
-use baton_rules::{Budget, Formula};
+use baton_rules::{EvaluationBudget, Formula};
 
 use crate::definitions::Definitions;
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 
 /// The default of `every`.
 pub const EVERY: Duration = Duration::from_mins(1);
@@ -23,11 +23,13 @@ pub const EVERY: Duration = Duration::from_mins(1);
 /// The default of `repeat_after`. It exceeds the longest timeout that a provider can have.
 pub const REPEAT_AFTER: Duration = Duration::from_mins(15);
 
-/// Every node stores the keys, and a request has the fields of thousands of members. A larger member is [invalid](Exclusion::Invalid).
+/// The maximum size of a member's key. Keys and fields are limited because every node stores the keys, and one request
+/// carries the fields of thousands of members. A larger member is [invalid](SyncExclusion::Invalid).
 pub const KEY_BYTES_MAX: usize = 256;
 const FIELDS_BYTES_MAX: usize = 4_096;
 
-/// All fields of a member share these evaluation steps, because they are computed for the whole segment. Later fields have no value.
+/// The evaluation budget that all fields of a member share, since they are computed for the whole segment. Once it is
+/// spent, the remaining fields have no value.
 const STEPS_MAX: u64 = 20_000;
 
 /// A published `Sync` document.
@@ -35,8 +37,8 @@ const STEPS_MAX: u64 = 20_000;
 pub struct ListSync {
     /// Its id.
     pub id: SyncId,
-    /// Changes with the document.
-    pub digest: Digest,
+    /// The content hash of the document.
+    pub digest: DocumentDigest,
     /// The segment.
     pub segment: SegmentId,
     /// The list.
@@ -45,7 +47,7 @@ pub struct ListSync {
     pub every: Duration,
     /// How long a request may take to be applied.
     pub repeat_after: Duration,
-    /// `None` with `ignore_consent`.
+    /// The purpose that members must have consented to. `None` with `ignore_consent`.
     pub purpose: Option<PurposeId>,
     /// Whether an edit that would remove most of the list needs a confirmation.
     pub has_brake: bool,
@@ -54,7 +56,7 @@ pub struct ListSync {
 
 /// Why a member of the segment does not belong on the list.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Exclusion {
+pub enum SyncExclusion {
     /// The customer has not consented, has unsubscribed from all marketing, or is paused.
     NoConsent,
     /// The key is missing or malformed, or the fields are too large.
@@ -62,27 +64,28 @@ pub enum Exclusion {
 }
 
 impl ListSync {
-    /// The keys and the fields of a member of the segment. Traits from unsigned events are ignored, because anybody can set them.
+    /// Returns the keys and fields of a segment member. Traits from unsigned events are ignored, because they can be
+    /// forged.
     pub fn member(
         &self,
         id: &CustomerId,
         profile: &Profile,
         default_country: Option<&str>,
         with_second_key: bool,
-    ) -> Result<(Vec<String>, Fields), Exclusion> {
-        // A pause is also how processing is restricted.
+    ) -> Result<(Vec<String>, Fields), SyncExclusion> {
+        // Pausing a customer is also how a restriction of data processing is recorded.
         if profile.pause.is_some() {
-            return Err(Exclusion::NoConsent);
+            return Err(SyncExclusion::NoConsent);
         }
         if self.purpose.is_some()
             && !self.may_share(Some(CustomerRecipient { id, profile }), RecipientSuppressions::default())
         {
-            return Err(Exclusion::NoConsent);
+            return Err(SyncExclusion::NoConsent);
         }
         let traits = profile.trusted().traits;
         let customer = [("id".to_owned(), id.as_str().into()), ("traits".to_owned(), Value::Map(traits.clone()))];
         let customer = Value::Map(Fields::from_iter(customer));
-        let mut budget = Budget::new(STEPS_MAX);
+        let mut budget = EvaluationBudget::new(STEPS_MAX);
         let evaluate = |(name, formula): &(String, Formula)| {
             let value = formula.evaluate(&[&customer], &mut budget).ok()?.into_owned();
             (value != Value::Null).then(|| (name.clone(), value))
@@ -93,7 +96,7 @@ impl ListSync {
         let keys: Vec<_> =
             first.iter().cloned().chain(self.target.second_key().filter(|_| with_second_key).and_then(key)).collect();
         if keys.is_empty() || weight(&fields) > FIELDS_BYTES_MAX {
-            return Err(Exclusion::Invalid);
+            return Err(SyncExclusion::Invalid);
         }
         if let Some(first) = first {
             fields.insert(self.target.key.clone(), first.as_str().into());
@@ -101,17 +104,17 @@ impl ListSync {
         Ok((keys, fields))
     }
 
-    /// The name of each field, and a hash of it and its expression. After an edit, a field counts as never filled, so a typo clears
-    /// nothing at the provider.
+    /// The name of each field, and a hash of it and its expression. After an edit, a field counts as never filled, so a
+    /// typo clears nothing at the provider.
     pub fn field_hashes(&self) -> impl Iterator<Item = (&String, u32)> {
         self.fields.iter().map(|(name, formula)| {
             (name, (xxhash_rust::xxh3::xxh3_64(format!("{name}\0{}", formula.source()).as_bytes()) >> 32) as u32)
         })
     }
 
-    /// Whether a customer was never asked about the purpose, and has not objected to anything else either. Only an edit of `purpose`
-    /// removes such a member.
-    pub fn was_never_asked(&self, person: CustomerRecipient<'_>) -> bool {
+    /// Whether a customer has no consent record for the purpose, and has not objected to anything else either. Only an
+    /// edit of `purpose` removes such a member.
+    pub fn lacks_consent_record(&self, person: CustomerRecipient<'_>) -> bool {
         let Profile { consents, pause, .. } = person.profile;
         self.purpose.as_ref().is_some_and(|purpose| !consents.contains_key(purpose))
             && pause.is_none()
@@ -119,7 +122,7 @@ impl ListSync {
             && self.permits(None, Some(person), RecipientSuppressions::default())
     }
 
-    /// Changes with this sync, its segment, and the segments which that reads.
+    /// Returns a hash that changes with this sync, its segment, and the segments that this segment reads.
     pub fn revision(&self, definitions: &Definitions) -> u64 {
         let mut revision = self.digest.0;
         let mut read = BTreeSet::new();
@@ -142,7 +145,8 @@ impl ListSync {
         (revision >> 64) as u64
     }
 
-    /// Whether a recipient permits the marketing that the list is for. A bounce does not matter, because no message is sent.
+    /// Whether a recipient permits the marketing that the list is for. A bounce does not matter, because no message is
+    /// sent.
     pub fn may_share(&self, person: Option<CustomerRecipient<'_>>, listed: RecipientSuppressions) -> bool {
         self.permits(self.purpose.clone(), person, listed)
     }
@@ -172,7 +176,8 @@ pub fn address_kind(field: &str) -> Option<ChannelKind> {
     }
 }
 
-/// Addresses get their canonical form. Otherwise removing one spelling would remove a member who has another.
+/// Returns a member's key. Addresses are canonicalised, because otherwise removing one spelling would remove a member
+/// who has another.
 fn key(field: &str, fields: &Fields, traits: &Fields, default_country: Option<&str>) -> Option<String> {
     let written = text_or_number(fields.get(field)?)?;
     let Some(kind) = address_kind(field) else { return Some(written.into_owned()) };

@@ -1,6 +1,7 @@
-//! A message template: the texts of one message, by language, and the variables they are rendered with.
+//! A message template: its content in each language, and its variables.
 //!
-//! The texts are Liquid. This crate checks that every message step gives the variables; whoever renders checks the texts.
+//! The content is Liquid, which `baton-templates` checks. This crate checks that every message step supplies the
+//! variables.
 
 pub mod email;
 pub(crate) mod layout;
@@ -22,39 +23,39 @@ pub(crate) const PARAMETERS_MAX: usize = 100;
 pub struct Template {
     /// Its id.
     pub id: TemplateId,
-    /// For customers in whose language there are no others.
-    pub texts: Arc<Texts>,
-    /// By language. Each has every text that [`Template::texts`] has.
-    pub languages: Arc<BTreeMap<Language, Variant>>,
-    /// The variables of the texts, by name.
-    pub variables: Arc<BTreeMap<String, Variable>>,
-    /// What is noted of how its mails are read.
+    /// The default content, for customers whose language has no translation.
+    pub content: Arc<TemplateContent>,
+    /// The translations. Each has every part that [`Self::content`] has.
+    pub languages: Arc<BTreeMap<Language, TemplateTranslation>>,
+    /// The declared variables, by name.
+    pub variables: Arc<BTreeMap<String, TemplateVariable>>,
+    /// The open and click tracking of emails.
     pub tracking: Option<Tracking>,
 }
 
 impl Template {
-    /// Whether a variable stands for catalog items.
+    /// Whether any variable resolves to catalog items.
     pub fn has_items(&self) -> bool {
         self.lookups().next().is_some() || self.recommendations().next().is_some()
     }
 
-    /// The variables that stand for items, with their catalogs.
+    /// Returns the variables that are looked up in a catalog, with their catalogs.
     pub fn lookups(&self) -> impl Iterator<Item = (&String, &CatalogId)> {
         self.variables.iter().filter_map(|(name, variable)| Some((name, variable.catalog.as_ref()?)))
     }
 
-    /// The variables that stand for recommendations, with their recommenders and numbers of items.
+    /// Returns the variables that a recommender fills, each with its recommender and number of items.
     pub fn recommendations(&self) -> impl Iterator<Item = (&String, &(RecommenderId, usize))> {
         self.variables.iter().filter_map(|(name, variable)| Some((name, variable.recommender.as_ref()?)))
     }
 }
 
-/// What a message is made of.
+/// The Liquid sources of a message's parts in one language.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Texts {
-    /// The mailbox that a mail comes from; without one, the provider's own.
+pub struct TemplateContent {
+    /// The sender of an email. Defaults to the provider's sender.
     pub from: Option<String>,
-    /// The mailbox that answers go to, if not to the sender.
+    /// The address for replies. Defaults to the sender.
     pub reply_to: Option<String>,
     /// The subject line of an email, the title of a push message.
     pub subject: Option<String>,
@@ -62,19 +63,20 @@ pub struct Texts {
     pub text: String,
     /// The HTML part of an email.
     pub html: Option<String>,
-    /// What the HTML part is made from, where there is no `html`.
+    /// The MJML source of the HTML part, as an alternative to `html`.
     pub mjml: Option<String>,
-    /// What goes out in place of the text where the provider holds templates.
-    pub held: Option<Held>,
-    /// Empty in a translation, which uses those of the template.
+    /// The template to send instead of `text`, for providers that store their own templates.
+    pub provider_template: Option<ProviderTemplateDocument>,
+    /// Copies, headers, attachments and UTM parameters. Empty in a translation, which uses those of the default
+    /// content.
     pub email: email::EmailOptions,
     /// If `text` and `mjml` are derived from blocks, the fields that their pieces come from, in order.
-    pub origins: Vec<Origin>,
+    pub origins: Vec<BlockOrigin>,
 }
 
 /// Where the output of a field begins in the derived bodies.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Origin {
+pub struct BlockOrigin {
     /// Such as `blocks[2]`.
     pub field: String,
     /// A byte offset in `text`.
@@ -87,7 +89,7 @@ pub struct Origin {
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "ProviderTemplate")]
-pub struct Held {
+pub struct ProviderTemplateDocument {
     /// The name of the template at the provider.
     pub name: String,
     /// The language code that the provider uses, such as `en_US`.
@@ -98,22 +100,22 @@ pub struct Held {
     pub parameters: Vec<String>,
 }
 
-/// The texts of one language.
+/// The content of a template in one language.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Variant {
+pub struct TemplateTranslation {
     /// The language as the document writes it.
     pub name: String,
-    /// In that language. A sender and an address for answers that are not here are those for everybody.
-    pub texts: Texts,
+    /// The translated content. A missing `from` or `reply_to` falls back to the default content.
+    pub content: TemplateContent,
 }
 
 /// One variable of a template.
 #[derive(Debug, Clone, PartialEq, Default)]
-pub struct Variable {
-    /// What stands for it where a message does not give it; without one, every message must.
+pub struct TemplateVariable {
+    /// The value to use if a message step supplies none. Without a default, every step must supply one.
     pub default: Option<Value>,
-    /// It is given the id of an item of this catalog, or a list of such, and the texts see the items.
+    /// If set, the step supplies one or more item ids of this catalog, and the template sees the items.
     pub catalog: Option<CatalogId>,
-    /// The texts see so many items of this recommender. No message has to give it.
+    /// The recommender that fills the variable, and the number of items. A step need not supply a value.
     pub recommender: Option<(RecommenderId, usize)>,
 }

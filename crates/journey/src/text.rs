@@ -1,7 +1,7 @@
-//! The text of documents, with the name and the place under which people know it, and the tree it parses to.
+//! The source text of documents, and the tree that it parses to.
 //!
-//! Every error about a document is a path into its tree; the tree knows the line and column of every key and value. So
-//! whoever finds an error needs no positions, only the path.
+//! The tree has the line and column of every key and value. Code that finds an error therefore only needs to report a
+//! path into the tree.
 
 use std::fmt;
 use std::sync::Arc;
@@ -14,10 +14,10 @@ pub mod node;
 pub mod path;
 pub mod yaml;
 
-/// One file, one of its documents, or what came instead of one.
+/// A file, one document within a file, or text that was submitted without a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Source {
-    /// What errors call it, such as `journeys/welcome.yaml`.
+pub struct SourceText {
+    /// The name that errors show, such as `journeys/welcome.yaml`.
     pub name: Arc<str>,
     /// The line of the file on which the text starts, from 1.
     pub first_line: u32,
@@ -25,26 +25,26 @@ pub struct Source {
     pub text: Arc<str>,
 }
 
-impl Source {
-    /// The most bytes of one text. A larger one is refused whole: documents are written by people.
+impl SourceText {
+    /// The maximum size of a source. Documents are written by hand, so a larger one is rejected entirely.
     pub const BYTES_MAX: usize = 1024 * 1024;
 
-    /// A whole file.
+    /// Creates the source of a whole file.
     pub fn new(name: &str, text: &str) -> Self {
         Self { name: Arc::from(name), first_line: 1, text: Arc::from(text) }
     }
 }
 
-/// A place in a file.
+/// A position in a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Position {
-    /// From 1.
+pub struct SourcePosition {
+    /// The 1-based line.
     pub line: u32,
-    /// In characters, from 1.
+    /// The 1-based column, in characters.
     pub column: u32,
 }
 
-impl fmt::Display for Position {
+impl fmt::Display for SourcePosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.line, self.column)
     }

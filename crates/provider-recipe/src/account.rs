@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_journey::nearest::{nearest, one_of};
+use baton_journey::suggestions::{closest_name, one_of};
 use baton_model::value::{Fields, Value};
 
 use crate::answers::{HttpAnswer, Verdict};
@@ -39,7 +39,7 @@ impl Account {
     pub fn new(recipe: Recipe, given: &BTreeMap<&str, &str>) -> Result<Self, AccountError> {
         let known: Vec<&str> = recipe.keys.keys().map(String::as_str).collect();
         if let Some(key) = given.keys().find(|key| !known.contains(key)) {
-            let meant = nearest(key, &known).map_or_else(|| one_of(&known), |meant| format!("`{meant}`"));
+            let meant = closest_name(key, &known).map_or_else(|| one_of(&known), |meant| format!("`{meant}`"));
             return Err(AccountError::new(key, format!("is not a key of this provider's recipe: expected {meant}")));
         }
         let value =

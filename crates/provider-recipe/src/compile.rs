@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use baton_journey::DocumentError;
 use baton_journey::text::deserializer::read_fields;
-use baton_journey::text::node::Node;
-use baton_journey::text::path::Path;
-use baton_journey::text::{Source, yaml};
+use baton_journey::text::node::YamlNode;
+use baton_journey::text::path::DocumentPath;
+use baton_journey::text::{SourceText, yaml};
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::span::CalendarSpan;
 use baton_model::taxonomy::ChannelKind;
@@ -46,7 +46,7 @@ const BATCH_MAX: usize = 10_000;
 impl Recipe {
     /// Reads a recipe; errors call it `name`.
     pub fn read(name: &str, text: &str) -> Result<Self, Vec<DocumentError>> {
-        let source = Source::new(name, text.trim_start_matches('\u{feff}'));
+        let source = SourceText::new(name, text.trim_start_matches('\u{feff}'));
         let fault = |at, path, message| DocumentError {
             code: DiagnosticCode::InvalidValue,
             file: source.name.clone(),
@@ -54,7 +54,7 @@ impl Recipe {
             path,
             message,
         };
-        let tree = yaml::parse(&source).map_err(|error| vec![fault(error.at, Path::root(), error.message)])?;
+        let tree = yaml::parse(&source).map_err(|error| vec![fault(error.at, DocumentPath::root(), error.message)])?;
         let mut compiler = Compiler { tree: &tree, faults: Vec::new() };
         let recipe = match read_fields::<RecipeDocument>(&tree) {
             Ok(document) => compiler.recipe(document),
@@ -87,8 +87,8 @@ fn idempotency(written: &Value) -> Result<(bool, Option<Duration>), String> {
 
 /// Collects what is wrong. What returns `None` has said why.
 struct Compiler<'t> {
-    tree: &'t Node,
-    faults: Vec<(Path, String)>,
+    tree: &'t YamlNode,
+    faults: Vec<(DocumentPath, String)>,
 }
 
 impl Compiler<'_> {
@@ -104,11 +104,11 @@ impl Compiler<'_> {
         let list = self.list(&document, &main, &names);
         let of_request = names.iter().copied().filter(|name| !OF_ANSWERS.contains(name));
         let of_answers: Vec<&str> = OF_ANSWERS.into_iter().chain(of_request).collect();
-        let path = Path::root().field("answers");
+        let path = DocumentPath::root().field("answers");
         let lines = document.answers.iter().enumerate();
         let answers: Vec<_> = lines.filter_map(|(at, line)| self.answer(line, &path.item(at), &of_answers)).collect();
         let variables = names.into_iter().map(str::to_owned).collect();
-        let idempotency = self.take(&Path::root().field("idempotent"), idempotency(&document.idempotent));
+        let idempotency = self.take(&DocumentPath::root().field("idempotent"), idempotency(&document.idempotent));
         self.require(
             document.answers.iter().any(|line| line.accepted.is_some()),
             "answers",
@@ -161,9 +161,10 @@ impl Compiler<'_> {
         match (document.channel, document.request.take(), document.add.take(), &document.remove) {
             (Some(_), Some(request), None, None) => Some(("request", request)),
             (None, None, Some(add), Some(_)) => Some(("add", add)),
-            _ => {
-                self.refuse(&Path::root(), "expected either `channel` and `request`, or for a sync `add` and `remove`")
-            }
+            _ => self.refuse(
+                &DocumentPath::root(),
+                "expected either `channel` and `request`, or for a sync `add` and `remove`",
+            ),
         }
     }
 
@@ -238,7 +239,7 @@ impl Compiler<'_> {
 
     fn request(&mut self, field: &str, document: &RequestDocument, names: &[&str]) -> Option<RequestShape> {
         let RequestDocument { post, put, get, patch, delete, headers, json, form, .. } = document;
-        let path = Path::root().field(field);
+        let path = DocumentPath::root().field(field);
         let mut header = |(name, value): (&String, &Value)| {
             let path = path.field("headers").field(name);
             let lower = self.take(&path, baton_source::header_name(name))?;
@@ -270,7 +271,7 @@ impl Compiler<'_> {
         Some(RequestShape { method, url: self.take(&path, Text::compile(url, names))?, headers, body })
     }
 
-    fn shape(&mut self, value: &Value, path: &Path, names: &[&str]) -> Option<Shape> {
+    fn shape(&mut self, value: &Value, path: &DocumentPath, names: &[&str]) -> Option<Shape> {
         Some(match value {
             Value::String(source) => Shape::Text(self.take(path, Text::compile(source, names))?),
             Value::List(items) => Shape::List(
@@ -297,7 +298,7 @@ impl Compiler<'_> {
         })
     }
 
-    fn answer(&mut self, line: &AnswerDocument, path: &Path, names: &[&str]) -> Option<AnswerLine> {
+    fn answer(&mut self, line: &AnswerDocument, path: &DocumentPath, names: &[&str]) -> Option<AnswerLine> {
         let meanings = [
             ("accepted", Meaning::Accepted, &line.accepted),
             ("refused", Meaning::Refused, &line.refused),
@@ -313,7 +314,7 @@ impl Compiler<'_> {
         let written: Vec<_> =
             meanings.iter().filter_map(|(name, meaning, said)| Some((name, *meaning, said.as_ref()?))).collect();
         let [(name, meaning, said)] = written[..] else {
-            let names = baton_journey::nearest::one_of(&meanings.map(|(name, ..)| name));
+            let names = baton_journey::suggestions::one_of(&meanings.map(|(name, ..)| name));
             return self.refuse(path, &format!("must have exactly one of {names}"));
         };
         let said = match said {
@@ -328,21 +329,21 @@ impl Compiler<'_> {
         Some(AnswerLine { when: when?, meaning, said, after })
     }
 
-    fn expression(&mut self, source: &str, path: &Path, names: &[&str]) -> Option<Expression> {
+    fn expression(&mut self, source: &str, path: &DocumentPath, names: &[&str]) -> Option<Expression> {
         self.take(path, Expression::compile(source, names))
     }
 
-    fn take<T>(&mut self, path: &Path, result: Result<T, String>) -> Option<T> {
+    fn take<T>(&mut self, path: &DocumentPath, result: Result<T, String>) -> Option<T> {
         result.map_err(|message| self.faults.push((path.clone(), message))).ok()
     }
 
-    fn refuse<T>(&mut self, path: &Path, message: &str) -> Option<T> {
+    fn refuse<T>(&mut self, path: &DocumentPath, message: &str) -> Option<T> {
         self.take(path, Err(message.to_owned()))
     }
 
     fn require(&mut self, holds: bool, field: &str, message: &str) {
         if !holds {
-            self.faults.push((Path::root().join(field), message.to_owned()));
+            self.faults.push((DocumentPath::root().join(field), message.to_owned()));
         }
     }
 }

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use baton_model::value::Value;
-use baton_rules::{Budget, Formula};
+use baton_rules::{EvaluationBudget, Formula};
 
 /// The steps of one evaluation: answers and items of webhooks are small.
 const STEPS_MAX: u64 = 100_000;
@@ -22,7 +22,7 @@ impl Expression {
 
     /// Its value, unless that is null.
     pub(crate) fn value<'a>(&'a self, values: &[&'a Value]) -> Option<Cow<'a, Value>> {
-        self.0.evaluate(values, &mut Budget::new(STEPS_MAX)).ok().filter(|value| **value != Value::Null)
+        self.0.evaluate(values, &mut EvaluationBudget::new(STEPS_MAX)).ok().filter(|value| **value != Value::Null)
     }
 
     /// Its value as it stands in a text.

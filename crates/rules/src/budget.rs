@@ -1,50 +1,51 @@
 //! The work that one evaluation may do, counted in steps, so that no document and no customer can hold up a shard.
 
-/// Steps left for one evaluation. A step is a node of a rule or expression, an element of a list, an event of the history, 64
-/// bytes of text that are made or searched, or 256 bytes of packed fields that are passed over.
+/// The steps left for one evaluation. A step is one node of a rule or expression, one list element, one event of the
+/// history, 64 bytes of a string that is built or searched, or 256 bytes of encoded fields that are skipped.
 ///
-/// Once a step could not be paid, the budget stays exhausted. What was being evaluated then has no value, and is returned as false.
+/// Once a charge fails, the budget stays exhausted. The rule being evaluated then has no value, and is returned as
+/// false.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Budget {
+pub struct EvaluationBudget {
     granted: u64,
     left: u64,
-    lack: Option<Lack>,
+    failure: Option<NoValueReason>,
 }
 
 /// Why an evaluation has no value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Lack {
+pub(crate) enum NoValueReason {
     /// It is too expensive.
-    Steps,
-    /// Its state is not built yet.
-    State,
+    TooExpensive,
+    /// The rule's incremental state has not been built from the history yet.
+    StateNotBuilt,
     /// It reads a segment that has no value.
-    Segment,
+    UndecidedSegment,
 }
 
-impl Budget {
+impl EvaluationBudget {
     /// The steps of one evaluation: at most about 50 ms.
     pub const STEPS_MAX: u64 = 200_000;
 
     /// A budget of that many steps.
     pub fn new(steps: u64) -> Self {
-        Self { granted: steps, left: steps, lack: None }
+        Self { granted: steps, left: steps, failure: None }
     }
 
-    /// Takes `steps`, to be called before they are made; `false`, and exhausted from then on, if fewer are left.
+    /// Charges `steps` before the work is done. If fewer are left, returns `false` and stays exhausted.
     #[must_use]
     pub fn charge(&mut self, steps: u64) -> bool {
         if self.is_exhausted() || steps > self.left {
-            self.fail(Lack::Steps);
+            self.fail(NoValueReason::TooExpensive);
             return false;
         }
         self.left -= steps;
         true
     }
 
-    /// Whether some step could not be paid: the values computed with this budget must not be acted on.
+    /// Whether the evaluation has failed. If so, values computed with this budget must not be acted on.
     pub fn is_exhausted(&self) -> bool {
-        self.lack.is_some()
+        self.failure.is_some()
     }
 
     /// The steps left.
@@ -56,17 +57,17 @@ impl Budget {
         self.granted - self.left
     }
 
-    /// Exhausts it, unless it is exhausted already.
-    pub(crate) fn fail(&mut self, lack: Lack) {
-        self.lack.get_or_insert(lack);
+    /// Marks the budget as exhausted. The first reason is kept.
+    pub(crate) fn fail(&mut self, reason: NoValueReason) {
+        self.failure.get_or_insert(reason);
     }
 
-    pub(crate) fn lack(&self) -> Option<Lack> {
-        self.lack
+    pub(crate) fn failure(&self) -> Option<NoValueReason> {
+        self.failure
     }
 }
 
-impl Default for Budget {
+impl Default for EvaluationBudget {
     fn default() -> Self {
         Self::new(Self::STEPS_MAX)
     }
@@ -74,11 +75,11 @@ impl Default for Budget {
 
 #[cfg(test)]
 mod tests {
-    use super::Budget;
+    use super::EvaluationBudget;
 
     #[test]
-    fn what_could_not_be_paid_once_stays_unpaid() {
-        let mut budget = Budget::new(10);
+    fn exhausted_budget_stays_exhausted() {
+        let mut budget = EvaluationBudget::new(10);
         assert!(budget.charge(10));
         assert!(budget.charge(0));
         assert!(!budget.charge(1));

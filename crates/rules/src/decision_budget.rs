@@ -1,4 +1,5 @@
-//! The work of all rules of one decision. Each evaluation has a budget of its own, so a rule that is too expensive fails alone.
+//! The work of all rules of one decision. Each evaluation has a budget of its own, so a rule that is too expensive
+//! fails alone.
 
 use baton_model::explain::{RuleExplanation, RuleOperand};
 use baton_model::send::Category;
@@ -6,31 +7,31 @@ use baton_model::time::saturating_add;
 use baton_model::value::Value;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::budget::{Budget, Lack};
+use crate::budget::{EvaluationBudget, NoValueReason};
 use crate::expression::Expression;
-use crate::facts::{Facts, Scope};
-use crate::outcome::Outcome;
+use crate::facts::{CustomerFacts, RuleScope};
+use crate::outcome::RuleOutcome;
 use crate::rule::Rule;
 
-/// After failed evaluations of one kind of document have taken this many steps in a decision, further evaluations of that kind get only
-/// [`REDUCED_STEPS`]. This bounds the time for which many failing rules can delay a shard.
+/// After failed evaluations of one kind of document have taken this many steps in a decision, further evaluations of
+/// that kind get only [`REDUCED_STEPS`]. This bounds the time for which many failing rules can delay a shard.
 const WASTED_STEPS_MAX: u64 = 2_000_000;
 
-/// The same for all evaluations of one kind of document: several seconds.
+/// The corresponding limit for all evaluations of one kind of document, failed or not. It amounts to several seconds.
 const KIND_STEPS_MAX: u64 = 50_000_000;
 
 /// Enough for any ordinary rule, so that expensive rules cannot make it fail.
 const REDUCED_STEPS: u64 = 5_000;
 
-/// When an awaited rule without a value is evaluated again, unless an input concerns it earlier.
+/// How long until an awaited rule without a value is evaluated again, unless an input affects it earlier.
 const RETRY_AFTER: SignedDuration = SignedDuration::from_hours(24);
 
-/// The same for a rule whose state is still being built.
+/// The retry delay for a rule whose incremental state is still being built.
 const CONTINUE_AFTER: SignedDuration = SignedDuration::from_mins(1);
 
 /// The document that a rule belongs to.
 #[derive(Debug, Clone, Copy)]
-pub struct Document<'a> {
+pub struct RuleOwner<'a> {
     /// `journey`, `segment` or `policy`.
     pub kind: &'static str,
     /// Its id.
@@ -39,7 +40,7 @@ pub struct Document<'a> {
     pub is_transactional: bool,
 }
 
-impl<'a> Document<'a> {
+impl<'a> RuleOwner<'a> {
     /// Any document but a transactional journey.
     pub fn new(kind: &'static str, id: &'a str) -> Self {
         Self { kind, id, is_transactional: false }
@@ -50,8 +51,9 @@ impl<'a> Document<'a> {
         Self { kind: "journey", id, is_transactional: category == Category::Transactional }
     }
 
-    /// Each kind has its own limits, so that segments and policies cannot use up the steps of journeys.
-    fn account(self) -> usize {
+    /// Returns the index of this kind's counters. Each kind has its own limits, so that segments and policies cannot
+    /// use up the steps of journeys.
+    fn account_index(self) -> usize {
         match self.kind {
             "journey" if self.is_transactional => 3,
             "journey" => 0,
@@ -63,11 +65,12 @@ impl<'a> Document<'a> {
 
 /// Gives each evaluation of a decision its budget, and notes the evaluations that had no value.
 ///
-/// Such an evaluation returns false or `None`. Where that could cause a message, the caller compares [`DecisionBudget::failures`] before
-/// and after.
+/// Such an evaluation returns false or `None`. Where that could cause a message, the caller compares
+/// [`DecisionBudget::failures`] before and after.
 #[derive(Debug, Clone, Default)]
 pub struct DecisionBudget {
-    /// By [`Document::account`]: all steps, and those of failed evaluations.
+    /// The steps of all evaluations, indexed by [`RuleOwner::account_index`]. `wasted` counts only those of failed
+    /// evaluations.
     spent: [u64; 4],
     wasted: [u64; 4],
     failures: u32,
@@ -77,35 +80,41 @@ pub struct DecisionBudget {
 impl DecisionBudget {
     /// Evaluates a rule.
     #[inline]
-    pub fn evaluate(&mut self, document: Document<'_>, rule: &Rule, facts: &Facts<'_>, scope: &Scope<'_>) -> Outcome {
+    pub fn evaluate(
+        &mut self,
+        document: RuleOwner<'_>,
+        rule: &Rule,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
+    ) -> RuleOutcome {
         let mut budget = self.grant(document);
         let outcome = rule.evaluate(facts, scope, &mut budget);
         self.settle(document, &budget)
-            .map_or(outcome, |lack| Outcome { value: false, next_flip: retry(lack, rule, scope) })
+            .map_or(outcome, |reason| RuleOutcome { value: false, next_flip: retry_at(reason, rule, scope) })
     }
 
     /// Evaluates a rule and explains the result.
     pub fn explain(
         &mut self,
-        document: Document<'_>,
+        document: RuleOwner<'_>,
         rule: &Rule,
-        facts: &Facts<'_>,
-        scope: &Scope<'_>,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
     ) -> RuleExplanation {
         let mut budget = self.grant(document);
         let mut explain = rule.explain(facts, scope, &mut budget);
-        if let Some(lack) = self.settle(document, &budget) {
-            let why = match lack {
-                Lack::Steps => "it is too expensive",
-                Lack::State => "it has not processed the customer's whole history yet",
-                Lack::Segment => "it reads a segment that has no value",
+        if let Some(reason) = self.settle(document, &budget) {
+            let why = match reason {
+                NoValueReason::TooExpensive => "it is too expensive",
+                NoValueReason::StateNotBuilt => "it has not processed the customer's whole history yet",
+                NoValueReason::UndecidedSegment => "it reads a segment that has no value",
             };
-            // What was seen until then is incomplete, and would read as facts.
+            // Drop the operands recorded so far: they are incomplete, and would mislead the reader.
             explain = RuleExplanation {
                 operands: vec![RuleOperand::new("no value because", why)],
                 ..RuleExplanation::leaf(explain.rule, false)
             };
-            explain.next_flip = retry(lack, rule, scope);
+            explain.next_flip = retry_at(reason, rule, scope);
         }
         explain
     }
@@ -114,10 +123,10 @@ impl DecisionBudget {
     #[inline]
     pub fn value(
         &mut self,
-        document: Document<'_>,
+        document: RuleOwner<'_>,
         expression: &Expression,
-        facts: &Facts<'_>,
-        scope: &Scope<'_>,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
     ) -> Option<Value> {
         let mut budget = self.grant(document);
         let value = expression.evaluate(facts, scope, &mut budget);
@@ -140,40 +149,42 @@ impl DecisionBudget {
     }
 
     /// The documents with a rule that was too expensive, each once.
-    pub fn too_expensive(&self) -> impl Iterator<Item = Document<'_>> {
-        self.too_expensive.iter().map(|(kind, id)| Document::new(kind, id))
+    pub fn too_expensive(&self) -> impl Iterator<Item = RuleOwner<'_>> {
+        self.too_expensive.iter().map(|(kind, id)| RuleOwner::new(kind, id))
     }
 
     /// The budget of an evaluation after `spent` steps of others.
-    pub(crate) fn after(spent: u64) -> Budget {
-        Budget::new(if spent < WASTED_STEPS_MAX { Budget::STEPS_MAX } else { REDUCED_STEPS })
+    pub(crate) fn budget_after(spent: u64) -> EvaluationBudget {
+        EvaluationBudget::new(if spent < WASTED_STEPS_MAX { EvaluationBudget::STEPS_MAX } else { REDUCED_STEPS })
     }
 
-    fn grant(&self, document: Document<'_>) -> Budget {
-        let account = document.account();
+    fn grant(&self, document: RuleOwner<'_>) -> EvaluationBudget {
+        let account = document.account_index();
         if self.has_failed(document) || self.spent[account] >= KIND_STEPS_MAX {
-            return Budget::new(REDUCED_STEPS);
+            return EvaluationBudget::new(REDUCED_STEPS);
         }
         // The failures of other journeys must not cost a customer their receipt.
-        Self::after(if document.is_transactional { 0 } else { self.wasted[account] })
+        Self::budget_after(if document.is_transactional { 0 } else { self.wasted[account] })
     }
 
-    fn has_failed(&self, document: Document<'_>) -> bool {
+    fn has_failed(&self, document: RuleOwner<'_>) -> bool {
         self.too_expensive.iter().any(|(kind, id)| *kind == document.kind && id == document.id)
     }
 
-    fn settle(&mut self, document: Document<'_>, budget: &Budget) -> Option<Lack> {
-        self.spent[document.account()] += budget.spent();
-        let lack = budget.lack()?;
-        self.wasted[document.account()] += budget.spent();
+    fn settle(&mut self, document: RuleOwner<'_>, budget: &EvaluationBudget) -> Option<NoValueReason> {
+        self.spent[document.account_index()] += budget.spent();
+        let reason = budget.failure()?;
+        self.wasted[document.account_index()] += budget.spent();
         self.failures += 1;
-        if lack != Lack::Segment && !self.has_failed(document) {
+        if reason != NoValueReason::UndecidedSegment && !self.has_failed(document) {
             self.too_expensive.push((document.kind, document.id.to_owned()));
         }
-        Some(lack)
+        Some(reason)
     }
 }
 
-fn retry(lack: Lack, rule: &Rule, scope: &Scope<'_>) -> Option<Timestamp> {
-    rule.is_awaited().then(|| saturating_add(scope.at, if lack == Lack::State { CONTINUE_AFTER } else { RETRY_AFTER }))
+fn retry_at(reason: NoValueReason, rule: &Rule, scope: &RuleScope<'_>) -> Option<Timestamp> {
+    rule.is_awaited().then(|| {
+        saturating_add(scope.at, if reason == NoValueReason::StateNotBuilt { CONTINUE_AFTER } else { RETRY_AFTER })
+    })
 }

@@ -1,4 +1,4 @@
-//! A rule as its author writes it: a tree with one word per node, or a bare expression.
+//! A rule as its author writes it: a tree with one key per node, or a bare expression.
 //!
 //! ```yaml
 //! all:
@@ -7,7 +7,7 @@
 //!   - not: {ticket: {open: true}}
 //! ```
 //!
-//! Unknown words and fields are errors that say what there is.
+//! An unknown key or field is an error that lists the valid ones.
 
 mod one_or_many;
 mod rule;
@@ -20,12 +20,13 @@ use serde::Deserialize;
 
 pub use one_or_many::OneOrMany;
 
-use crate::moment::Moment;
-use crate::number::Number;
+use crate::moment::DateOrInstant;
+use crate::number::RuleNumber;
 
 /// The fewest events of a `sequence`.
 pub(crate) const STEPS_MIN: usize = 2;
-/// The most steps: one bit each, and a longer story is better told by a journey.
+/// The maximum number of events in a `sequence`. Each needs one bit of a mask, and a longer sequence is better written
+/// as a journey.
 pub(crate) const STEPS_MAX: usize = 16;
 /// How many events a `did` without `times` needs.
 pub(crate) const AT_LEAST_DEFAULT: u32 = 1;
@@ -60,13 +61,13 @@ pub enum RuleDocument {
     /// True if the customer has an open support ticket, or has none.
     Ticket(TicketDocument),
     /// True if a message to the customer reached a certain status.
-    Message(MessageDocument),
+    Message(MessageRuleDocument),
     /// True if the customer has an active enrolment in this journey.
     InJourney(JourneyId),
     /// True if events occurred in a certain order.
     Sequence(SequenceDocument),
     /// True for a fixed random sample of all customers.
-    Random(RandomDocument),
+    Random(RandomRuleDocument),
     /// True if a score is within bounds. Only the rule of a segment can read a score.
     Score(ScoreRuleDocument),
 }
@@ -100,16 +101,16 @@ pub struct DidDocument {
     /// How many events there must be.
     #[serde(default)]
     #[schemars(extend("default" = {"at_least": AT_LEAST_DEFAULT}))]
-    pub times: Option<Times>,
+    pub times: Option<CountBounds>,
     /// Only counts events from this period before now.
     #[serde(default)]
     pub within: Option<CalendarSpan>,
     /// Only counts events from this time on.
     #[serde(default)]
-    pub since: Option<Moment>,
+    pub since: Option<DateOrInstant>,
     /// Only counts events from the first time on and before the second.
     #[serde(default)]
-    pub between: Option<[Moment; 2]>,
+    pub between: Option<[DateOrInstant; 2]>,
 }
 
 /// Requires events to have occurred in a certain order.
@@ -144,7 +145,7 @@ pub struct SequenceStepDocument {
 #[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "RandomRule")]
-pub struct RandomDocument {
+pub struct RandomRuleDocument {
     /// Any string. A different seed selects a different sample.
     pub seed: String,
     /// The fraction of customers to select, such as `0.1` for 10%.
@@ -155,7 +156,8 @@ pub struct RandomDocument {
 /// A number of events or messages. Set `exactly`, or one or both of `at_least` and `at_most`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Times {
+#[schemars(rename = "Times")]
+pub struct CountBounds {
     /// The minimum number of events or messages.
     #[serde(default)]
     pub at_least: Option<u32>,
@@ -179,7 +181,7 @@ pub struct AggregateDocument {
     pub property: Option<String>,
     /// The function to compute.
     #[serde(rename = "fn")]
-    pub function: Function,
+    pub function: AggregateFunction,
     /// A rule that each event must match.
     #[serde(rename = "where", default)]
     pub filter: Option<Box<RuleDocument>>,
@@ -187,14 +189,14 @@ pub struct AggregateDocument {
     #[serde(default)]
     pub within: Option<CalendarSpan>,
     /// The bounds that the result must satisfy.
-    pub is: Bounds,
+    pub is: AggregateBounds,
 }
 
 /// An aggregate function. Events without the property are skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "AggregateFunction")]
-pub enum Function {
+pub enum AggregateFunction {
     /// The number of events, or of those that have the property if one is set.
     Count,
     /// The sum of the numeric values, or 0 if there are none.
@@ -213,7 +215,7 @@ pub enum Function {
     Last,
 }
 
-impl Function {
+impl AggregateFunction {
     /// Its spelling in documents.
     pub fn name(self) -> &'static str {
         match self {
@@ -232,19 +234,20 @@ impl Function {
 /// One or more comparisons, all of which must be true. A comparison between different types is false.
 #[derive(Debug, Clone, PartialEq, Default, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Bounds {
+#[schemars(rename = "Bounds")]
+pub struct AggregateBounds {
     /// The result must be greater than this.
     #[serde(default)]
-    pub gt: Option<Number>,
+    pub gt: Option<RuleNumber>,
     /// The result must be greater than or equal to this.
     #[serde(default)]
-    pub gte: Option<Number>,
+    pub gte: Option<RuleNumber>,
     /// The result must be less than this.
     #[serde(default)]
-    pub lt: Option<Number>,
+    pub lt: Option<RuleNumber>,
     /// The result must be less than or equal to this.
     #[serde(default)]
-    pub lte: Option<Number>,
+    pub lte: Option<RuleNumber>,
     /// The result must equal this number. With `first` and `last`, it can also be a string or a boolean.
     #[serde(default)]
     pub eq: Option<Value>,
@@ -266,7 +269,7 @@ pub struct TicketDocument {
 #[derive(Debug, Clone, PartialEq, Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "MessageRule")]
-pub struct MessageDocument {
+pub struct MessageRuleDocument {
     /// The journey that sent the message.
     #[serde(default)]
     pub journey: Option<JourneyId>,
@@ -283,7 +286,7 @@ pub struct MessageDocument {
     /// How many messages there must be. Each then counts once, at the time when it first reached one of the statuses.
     #[serde(default)]
     #[schemars(extend("default" = {"at_least": AT_LEAST_DEFAULT}))]
-    pub times: Option<Times>,
+    pub times: Option<CountBounds>,
     /// Only counts a status that was reached in this period before now. By default it counts at any time.
     #[serde(default)]
     pub within: Option<CalendarSpan>,

@@ -1,31 +1,31 @@
-//! What is wrong with a rule, found when it is compiled.
+//! Errors that are found when a rule is compiled.
 
 use baton_model::diagnostic::DiagnosticCode;
 
-use crate::reference::{Reference, Referent};
+use crate::reference::{ReferenceTarget, RuleReference};
 
-/// One fault of a document, with where it is and what to write instead.
+/// A compile error in a rule, with its path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{path}: {message}")]
 pub struct RuleError {
     /// What kind of error it is.
     pub code: DiagnosticCode,
-    /// The place within the rule, such as `all[1].did.where`; empty for the rule itself.
+    /// The path within the rule, such as `all[1].did.where`. Empty for the rule itself.
     pub path: String,
     /// What is wrong and what to write instead.
     pub message: String,
 }
 
-/// The errors and references found so far, and the place that is being compiled.
+/// Collects errors and references, and tracks the path that is being compiled.
 #[derive(Debug, Default)]
-pub(crate) struct Faults {
+pub(crate) struct RuleErrors {
     path: Vec<String>,
     errors: Vec<RuleError>,
-    pub(crate) references: Vec<Reference>,
+    pub(crate) references: Vec<RuleReference>,
 }
 
-impl Faults {
-    /// Notes a fault of the current place.
+impl RuleErrors {
+    /// Records an error at the current path.
     pub(crate) fn add(&mut self, message: impl Into<String>) {
         self.add_coded(DiagnosticCode::InvalidValue, message);
     }
@@ -34,17 +34,17 @@ impl Faults {
         self.errors.push(RuleError { code, path: self.path.join("."), message: message.into() });
     }
 
-    /// Notes something that the current place uses.
-    pub(crate) fn refer(&mut self, referent: Referent) {
-        self.references.push(Reference { path: self.path.join("."), referent });
+    /// Records a reference at the current path.
+    pub(crate) fn add_reference(&mut self, referent: ReferenceTarget) {
+        self.references.push(RuleReference { path: self.path.join("."), referent });
     }
 
-    /// Notes something that a field of the current place uses.
-    pub(crate) fn refer_at(&mut self, field: &str, referent: Referent) {
-        self.at(field, |faults| faults.refer(referent));
+    /// Records a reference at a field below the current path.
+    pub(crate) fn add_reference_at(&mut self, field: &str, referent: ReferenceTarget) {
+        self.at(field, |errors| errors.add_reference(referent));
     }
 
-    /// Compiles something at `step` below the current place.
+    /// Runs `compile` with `step` appended to the current path.
     pub(crate) fn at<T>(&mut self, step: impl Into<String>, compile: impl FnOnce(&mut Self) -> T) -> T {
         self.path.push(step.into());
         let compiled = compile(self);
@@ -52,7 +52,7 @@ impl Faults {
         compiled
     }
 
-    /// What was compiled if nothing was wrong with it.
+    /// Returns the compiled value, or the errors if there are any.
     pub(crate) fn finish<T>(self, compiled: Option<T>) -> Result<T, Vec<RuleError>> {
         match compiled {
             Some(compiled) if self.errors.is_empty() => Ok(compiled),

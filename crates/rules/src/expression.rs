@@ -1,19 +1,19 @@
-//! A value computed from what is known, in the Common Expression Language: `event.properties.total * 2`.
+//! Expressions over customer data in the Common Expression Language (CEL), such as `event.properties.total * 2`.
 //!
 //! ```text
 //! text ──parse (cel)──▶ syntax tree ──lower──▶ Node ──evaluate──▶ Datum, and when a comparison with `now` changes
 //! ```
 //!
-//! The language and its parser are CEL's; the evaluation is our own, because it must borrow the customer's data instead of
-//! converting it, charge each step, know when `now` matters, and follow the bundled time zones. A property test compares
-//! it with the evaluator of the `cel` crate.
+//! The language and its parser are CEL's; the evaluation is our own, because it must borrow the customer's data instead
+//! of converting it, charge each step, know when `now` matters, and follow the bundled time zones. A property test
+//! compares it with the evaluator of the `cel` crate.
 //!
-//! * A missing field or an unfit type leaves the whole expression without a value, which as a rule is false. As CEL defines,
-//!   `&&`, `||`, `all` and `exists` are decided by a side that decides, whatever the other side is.
-//! * Wider than CEL where CEL would only fail: numbers of both kinds can be computed with each other; a text that writes an instant,
-//!   or a date on the customer's clock, stands for it where one is needed; `has(a.b.c)` is false if `b` is missing.
-//! * `2026-03-10` is that day and no subtraction.
-//! * Not there: unsigned numbers, bytes, message types, patterns that are computed.
+//! * A missing field or a type mismatch leaves the whole expression without a value, which as a rule is false. As CEL
+//!   defines, `&&`, `||`, `all` and `exists` ignore an operand without a value if another one determines the result.
+//! * Some expressions that fail in CEL have a value: integers and floats can be mixed; a string with a timestamp or a
+//!   local date is converted where an instant is needed; `has(a.b.c)` is false if `b` is missing.
+//! * `2026-03-10` is a date, not a subtraction.
+//! * Not supported: unsigned numbers, bytes, message types, computed regular expressions.
 
 mod brackets;
 mod call;
@@ -24,7 +24,7 @@ mod formula;
 mod function;
 mod kind;
 mod lower;
-mod misfit;
+mod mismatch;
 mod node;
 mod now;
 mod operator;
@@ -35,49 +35,59 @@ mod references;
 use baton_model::value::Value;
 use jiff::Timestamp;
 
-use self::datum::{Datum, Evaluated};
-use self::evaluate::Evaluation;
+use self::datum::{Datum, EvaluationResult};
+use self::evaluate::ExpressionEvaluator;
 use self::kind::ValueKind;
-use self::lower::Lowering;
-use self::node::Node;
-use crate::budget::Budget;
-use crate::error::{Faults, RuleError};
-use crate::facts::{Facts, Scope};
-use crate::outcome::Outcome;
-use crate::place::RulePlace;
-use crate::reads::Reads;
-use crate::trace::{Silent, Trace};
+use self::lower::ExpressionCompiler;
+use self::node::ExpressionNode;
+use crate::budget::EvaluationBudget;
+use crate::error::{RuleError, RuleErrors};
+use crate::facts::{CustomerFacts, RuleScope};
+use crate::outcome::RuleOutcome;
+use crate::reads::RuleReads;
+use crate::site::RuleSite;
+use crate::trace::{EvaluationTrace, NoopTrace};
 
-pub use self::formula::{Formula, NoValue};
+pub use self::formula::{Formula, FormulaError};
 pub(crate) use self::operator::equal_values;
-pub(crate) use self::path::passing;
+pub(crate) use self::path::lookup_steps;
 
 /// A compiled CEL expression.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Expression {
     source: String,
-    node: Node,
-    reads: Reads,
+    node: ExpressionNode,
+    reads: RuleReads,
 }
 
 impl Expression {
-    /// Checks and compiles an expression of that place; every fault is listed.
-    pub fn compile(source: &str, place: RulePlace) -> Result<Self, Vec<RuleError>> {
-        let mut faults = Faults::default();
-        let compiled = Self::lower(source, place, &mut faults);
-        faults.finish(compiled)
+    /// Validates and compiles an expression, or returns all its errors. `site` determines which variables it can use.
+    pub fn compile(source: &str, site: RuleSite) -> Result<Self, Vec<RuleError>> {
+        let mut errors = RuleErrors::default();
+        let compiled = Self::lower(source, site, &mut errors);
+        errors.finish(compiled)
     }
 
-    /// Its value; `None` if a field is missing, a type does not fit, a number is none, or the budget is exhausted. An
-    /// instant is its RFC 3339 text, a duration its ISO 8601 text.
-    pub fn evaluate(&self, facts: &Facts<'_>, scope: &Scope<'_>, budget: &mut Budget) -> Option<Value> {
-        let value = self.run(facts, scope, budget, &mut Silent).0.ok()?.into_value();
+    /// Evaluates the expression. Returns `None` for a missing field, a type mismatch, a non-finite number or an
+    /// exhausted budget. An instant becomes an RFC 3339 string, and a duration an ISO 8601 string.
+    pub fn evaluate(
+        &self,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
+        budget: &mut EvaluationBudget,
+    ) -> Option<Value> {
+        let value = self.run(facts, scope, budget, &mut NoopTrace).0.ok()?.into_value();
         if matches!(value, Value::Double(number) if !number.is_finite()) { None } else { Some(value) }
     }
 
-    /// Its value as an instant: what is one, or a text that writes one.
-    pub fn instant(&self, facts: &Facts<'_>, scope: &Scope<'_>, budget: &mut Budget) -> Option<Timestamp> {
-        let instant = self.run(facts, scope, budget, &mut Silent).0.ok()?.placed(facts.zone).instant()?;
+    /// Evaluates the expression to an instant. A string result is parsed as one.
+    pub fn instant(
+        &self,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
+        budget: &mut EvaluationBudget,
+    ) -> Option<Timestamp> {
+        let instant = self.run(facts, scope, budget, &mut NoopTrace).0.ok()?.resolve_instant(facts.zone).instant()?;
         Some(baton_model::time::to_millis(instant))
     }
 
@@ -86,76 +96,87 @@ impl Expression {
         &self.source
     }
 
-    /// What it looks at.
-    pub fn reads(&self) -> &Reads {
+    /// Returns the facts that the expression reads.
+    pub fn reads(&self) -> &RuleReads {
         &self.reads
     }
 
-    /// Whether its value may be an instant or a text that writes a date, which `is_date` tells: false if it is sure to be none.
+    /// Returns `false` if the value can never be an instant or a date string. `is_date` tests a literal string.
     pub fn may_be_date(&self, is_date: impl Fn(&str) -> bool) -> bool {
         match self.node.kind() {
             None | Some(ValueKind::Instant) => true,
-            Some(ValueKind::Text) => !matches!(&self.node, Node::Literal(Value::String(text)) if !is_date(text)),
-            // Of facts it may be the seconds since 1970. `31-01-2026` is a subtraction.
-            Some(ValueKind::Number) => self.reads != Reads::default(),
+            Some(ValueKind::Text) => {
+                !matches!(&self.node, ExpressionNode::Literal(Value::String(text)) if !is_date(text))
+            }
+            // A number from customer data may be a Unix time. A constant such as `31-01-2026` is just a subtraction.
+            Some(ValueKind::Number) => self.reads != RuleReads::default(),
             Some(_) => false,
         }
     }
 
-    /// Compiles; faults are noted.
-    fn lower(source: &str, place: RulePlace, faults: &mut Faults) -> Option<Self> {
-        let tree = parse::parse(source, faults)?;
-        let mut reads = Reads::default();
-        let node =
-            Lowering { source, place, faults, reads: &mut reads, items: Vec::new(), given: 0, depth: 0 }.node(&tree)?;
+    /// Compiles an expression, and records its errors.
+    fn lower(source: &str, site: RuleSite, errors: &mut RuleErrors) -> Option<Self> {
+        let tree = parse::parse(source, errors)?;
+        let mut reads = RuleReads::default();
+        let node = ExpressionCompiler {
+            source,
+            site,
+            errors,
+            reads: &mut reads,
+            items: Vec::new(),
+            formula_variables: 0,
+            depth: 0,
+        }
+        .node(&tree)?;
         Some(Self { source: source.to_owned(), node, reads })
     }
 
-    /// Compiles what must be true or false; faults are noted.
-    pub(crate) fn condition(source: &str, place: RulePlace, faults: &mut Faults) -> Option<Self> {
-        let expression = Self::lower(source, place, faults)?;
+    /// Compiles an expression that must be boolean, and records its errors.
+    pub(crate) fn compile_condition(source: &str, site: RuleSite, errors: &mut RuleErrors) -> Option<Self> {
+        let expression = Self::lower(source, site, errors)?;
         match expression.node.kind() {
             None | Some(ValueKind::Bool) => Some(expression),
             Some(kind) => {
-                faults.add(format!("`{source}` is {}, not true or false: add a comparison", kind.name()));
+                errors.add(format!("`{source}` is {}, not true or false: add a comparison", kind.name()));
                 None
             }
         }
     }
 
-    /// Whether it is true, and when that can change.
-    pub(crate) fn holds<T: Trace>(
+    /// Returns whether the expression is true, and when that can next change.
+    pub(crate) fn evaluate_condition<T: EvaluationTrace>(
         &self,
-        facts: &Facts<'_>,
-        scope: &Scope<'_>,
-        budget: &mut Budget,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
+        budget: &mut EvaluationBudget,
         trace: &mut T,
-    ) -> Outcome {
+    ) -> RuleOutcome {
         let (evaluated, next_flip) = self.run(facts, scope, budget, trace);
         let value = match evaluated {
             Ok(datum) if datum.value() == Some(&Value::Bool(true)) => true,
             Ok(datum) if datum.value() == Some(&Value::Bool(false)) => false,
             Ok(datum) => {
-                misfit::note(trace, &self.node, &datum, ValueKind::Bool);
+                mismatch::trace_mismatch(trace, &self.node, &datum, ValueKind::Bool);
                 trace.operand("false because", || format!("the value is {}", datum.kind()).as_str().into());
                 false
             }
-            Err(fault) => {
-                trace.operand("false because", || fault.to_string().as_str().into());
+            Err(error) => {
+                trace.operand("false because", || error.to_string().as_str().into());
                 false
             }
         };
-        Outcome { value, next_flip }
+        RuleOutcome { value, next_flip }
     }
 
-    fn run<'a, T: Trace>(
+    fn run<'a, T: EvaluationTrace>(
         &'a self,
-        facts: &Facts<'a>,
-        scope: &Scope<'a>,
-        budget: &mut Budget,
+        facts: &CustomerFacts<'a>,
+        scope: &RuleScope<'a>,
+        budget: &mut EvaluationBudget,
         trace: &mut T,
-    ) -> (Evaluated<'a>, Option<Timestamp>) {
-        let mut evaluation = Evaluation { facts: *facts, scope: *scope, budget, trace, items: Vec::new(), flip: None };
+    ) -> (EvaluationResult<'a>, Option<Timestamp>) {
+        let mut evaluation =
+            ExpressionEvaluator { facts: *facts, scope: *scope, budget, trace, items: Vec::new(), flip: None };
         let evaluated: Result<Datum<'a>, _> = evaluation.node(&self.node);
         (evaluated, evaluation.flip)
     }

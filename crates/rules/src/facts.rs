@@ -1,4 +1,4 @@
-//! What a rule is evaluated against: what is known of one customer, and the input at hand.
+//! The inputs of a rule: one customer's data, and the variables of the current evaluation.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,17 +11,17 @@ use baton_model::value::{EncodedFields, Fields};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use crate::rule::state::Recall;
+use crate::rule::state::RuleHistory;
 
-/// What is known of one customer.
+/// The data of one customer that rules can read.
 #[derive(Debug, Clone, Copy)]
-pub struct Facts<'a> {
-    /// Who it is.
+pub struct CustomerFacts<'a> {
+    /// The customer's id.
     pub customer: &'a CustomerId,
     /// Traits, consents, subscriptions, tickets, addresses.
     pub profile: &'a Profile,
     /// The events.
-    pub history: &'a dyn Recall,
+    pub history: &'a dyn RuleHistory,
     /// The messages.
     pub sends: &'a CustomerSends,
     /// The segments the customer is in, and since when.
@@ -30,15 +30,15 @@ pub struct Facts<'a> {
     pub undecided: &'a [SegmentId],
     /// The journeys the customer is in.
     pub live_journeys: &'a BTreeSet<JourneyId>,
-    /// The topics, purposes and channels there are.
+    /// The published topics, purposes and channels.
     pub taxonomy: &'a Taxonomy,
-    /// The zone whose calendar spans such as `1d` follow.
+    /// The time zone for calendar spans such as `1d`.
     pub zone: &'a TimeZone,
 }
 
-/// The input at hand.
+/// The variables of one evaluation, other than `customer`.
 #[derive(Debug, Clone, Copy)]
-pub struct Scope<'a> {
+pub struct RuleScope<'a> {
     /// The variable `event`; without one its fields are missing.
     pub event: Option<&'a StoredEvent>,
     /// The variable `context`: what the enrolment carries; without one its fields are missing.
@@ -49,7 +49,7 @@ pub struct Scope<'a> {
     pub at: Timestamp,
 }
 
-impl Scope<'_> {
+impl RuleScope<'_> {
     /// A scope with nothing but an instant.
     pub fn at(at: Timestamp) -> Self {
         Self { event: None, context: None, vars: None, at }

@@ -1,4 +1,4 @@
-//! Numbers on one line, as CEL has them: a whole number is exact to 64 bits, also beside one with a fraction.
+//! Integers and floats in one ordering, as in CEL. A 64-bit integer compares exactly, even with a float.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -9,16 +9,16 @@ use serde::de::{self, Deserialize, Deserializer, Visitor};
 /// A number in an event or a document.
 #[derive(Debug, Clone, Copy, schemars::JsonSchema)]
 #[schemars(inline, with = "f64")]
-pub enum Number {
+pub enum RuleNumber {
     /// A whole one.
     Whole(i64),
     /// One with a fraction, or beyond 64 bits.
     Fraction(f64),
 }
 
-impl Number {
-    /// The number that a value is.
-    pub fn of(value: &Value) -> Option<Self> {
+impl RuleNumber {
+    /// Returns the number in `value`, if it is one.
+    pub fn from_value(value: &Value) -> Option<Self> {
         match value {
             Value::Int(number) => Some(Self::Whole(*number)),
             Value::Double(number) => Some(Self::Fraction(*number)),
@@ -26,7 +26,7 @@ impl Number {
         }
     }
 
-    /// Whether it is neither infinite nor no number at all.
+    /// Whether the number is neither infinite nor NaN.
     pub(crate) fn is_finite(self) -> bool {
         match self {
             Self::Whole(_) => true,
@@ -35,7 +35,7 @@ impl Number {
     }
 }
 
-impl PartialOrd for Number {
+impl PartialOrd for RuleNumber {
     fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
         match (*self, *other) {
             (Self::Whole(one), Self::Whole(other)) => Some(one.cmp(&other)),
@@ -46,40 +46,40 @@ impl PartialOrd for Number {
     }
 }
 
-impl PartialEq for Number {
+impl PartialEq for RuleNumber {
     fn eq(&self, other: &Self) -> bool {
         self.partial_cmp(other) == Some(Ordering::Equal)
     }
 }
 
-/// The order of a whole number and one with a fraction.
+/// Compares an integer with a float, without losing precision.
 #[expect(clippy::cast_possible_truncation, reason = "within the range of i64 the cast only cuts the fraction")]
-fn order_mixed(whole: i64, fraction: f64) -> Option<Ordering> {
+fn order_mixed(integer: i64, float: f64) -> Option<Ordering> {
     /// 2⁶³, the first number above every `i64`.
     const ABOVE: f64 = 9_223_372_036_854_775_808.0;
-    if fraction.is_nan() {
+    if float.is_nan() {
         return None;
     }
-    if fraction >= ABOVE {
+    if float >= ABOVE {
         return Some(Ordering::Less);
     }
-    if fraction < -ABOVE {
+    if float < -ABOVE {
         return Some(Ordering::Greater);
     }
-    let rest = 0.0_f64.partial_cmp(&fraction.fract())?;
-    Some(whole.cmp(&(fraction as i64)).then(rest))
+    let rest = 0.0_f64.partial_cmp(&float.fract())?;
+    Some(integer.cmp(&(float as i64)).then(rest))
 }
 
-impl From<Number> for Value {
-    fn from(number: Number) -> Self {
+impl From<RuleNumber> for Value {
+    fn from(number: RuleNumber) -> Self {
         match number {
-            Number::Whole(number) => Self::Int(number),
-            Number::Fraction(number) => Self::Double(number),
+            RuleNumber::Whole(number) => Self::Int(number),
+            RuleNumber::Fraction(number) => Self::Double(number),
         }
     }
 }
 
-impl fmt::Display for Number {
+impl fmt::Display for RuleNumber {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Whole(number) => number.fmt(f),
@@ -88,7 +88,7 @@ impl fmt::Display for Number {
     }
 }
 
-impl<'de> Deserialize<'de> for Number {
+impl<'de> Deserialize<'de> for RuleNumber {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_f64(NumberVisitor)
     }
@@ -97,22 +97,22 @@ impl<'de> Deserialize<'de> for Number {
 struct NumberVisitor;
 
 impl Visitor<'_> for NumberVisitor {
-    type Value = Number;
+    type Value = RuleNumber;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a number")
     }
 
-    fn visit_i64<E: de::Error>(self, number: i64) -> Result<Number, E> {
-        Ok(Number::Whole(number))
+    fn visit_i64<E: de::Error>(self, number: i64) -> Result<RuleNumber, E> {
+        Ok(RuleNumber::Whole(number))
     }
 
     #[expect(clippy::cast_precision_loss, reason = "a number beyond 64 bits is only kept roughly")]
-    fn visit_u64<E: de::Error>(self, number: u64) -> Result<Number, E> {
-        Ok(i64::try_from(number).map_or(Number::Fraction(number as f64), Number::Whole))
+    fn visit_u64<E: de::Error>(self, number: u64) -> Result<RuleNumber, E> {
+        Ok(i64::try_from(number).map_or(RuleNumber::Fraction(number as f64), RuleNumber::Whole))
     }
 
-    fn visit_f64<E: de::Error>(self, number: f64) -> Result<Number, E> {
-        Ok(Number::Fraction(number))
+    fn visit_f64<E: de::Error>(self, number: f64) -> Result<RuleNumber, E> {
+        Ok(RuleNumber::Fraction(number))
     }
 }

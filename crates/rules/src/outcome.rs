@@ -1,19 +1,19 @@
-//! What a rule came to.
+//! The result of evaluating a rule.
 
 use jiff::Timestamp;
 
-/// The value of a rule at one instant, and until when it surely stays.
+/// The value of a rule at one instant, and how long it is certain to stay the same.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Outcome {
+pub struct RuleOutcome {
     /// Whether the rule holds.
     pub value: bool,
-    /// No later than the first instant after `at` at which the value differs if no input comes before; `None`: it never
-    /// changes by itself. May be too early: then nothing has changed at that instant and the next evaluation names a
-    /// later one. Always `None` for a rule of a place where nobody waits for it.
+    /// The earliest instant at which the value may change without new input, or `None` if time alone never changes it.
+    /// It may be too early: the value is then unchanged at that instant, and the next evaluation returns a later one.
+    /// Always `None` for a rule that is evaluated only once, such as an entry filter.
     pub next_flip: Option<Timestamp>,
 }
 
-impl Outcome {
+impl RuleOutcome {
     /// A value that only an input can change.
     pub(crate) fn steady(value: bool) -> Self {
         Self { value, next_flip: None }

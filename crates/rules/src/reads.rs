@@ -1,13 +1,14 @@
-//! What a rule looks at, so that only an input that can change it makes anybody evaluate it again.
+//! The facts that a rule reads, so that it is evaluated again only after an input that can change it.
 
 use std::collections::BTreeSet;
 
 use baton_model::text_id::{EventName, JourneyId, SegmentId};
 
-/// The facts a rule's value depends on. Windows, too, change with time alone; [`crate::Outcome::next_flip`] says when.
+/// The facts a rule's value depends on. Windows, too, change with time alone; [`crate::RuleOutcome::next_flip`] says
+/// when.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 #[expect(clippy::struct_excessive_bools, reason = "each is an independent fact, read by name")]
-pub struct Reads {
+pub struct RuleReads {
     /// Events of these names in the history.
     pub events: BTreeSet<EventName>,
     /// Any event in the history.
@@ -28,11 +29,11 @@ pub struct Reads {
     pub addresses: bool,
     /// The open tickets.
     pub tickets: bool,
-    /// The messages and what became of them.
+    /// The messages and their statuses.
     pub sends: bool,
     /// The customer's zone: calendar spans, local dates, `customer.timezone`.
     pub zone: bool,
-    /// The event at hand.
+    /// The variable `event`.
     pub event: bool,
     /// The enrolment's context.
     pub context: bool,
@@ -42,7 +43,7 @@ pub struct Reads {
     pub now: bool,
 }
 
-impl Reads {
+impl RuleReads {
     /// Adds what `other` reads.
     pub fn merge(&mut self, other: &Self) {
         self.events.extend(other.events.iter().cloned());

@@ -1,4 +1,5 @@
-//! What a rule names or needs, and where. [`Reads`](crate::Reads) is the coarser summary that decisions use.
+//! The references of a rule, with their paths. [`RuleReads`](crate::RuleReads) is the coarser summary that decisions
+//! use.
 
 use baton_model::document_kind::DocumentKind;
 use baton_model::format::DataFormat;
@@ -6,23 +7,23 @@ use baton_model::send::MessageStatus;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{JourneyId, StepId};
 
-/// One use of something.
+/// One reference from a rule or expression.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Reference {
+pub struct RuleReference {
     /// The field that uses it, such as `all[1].did.event`.
     pub path: String,
     /// What is used.
-    pub referent: Referent,
+    pub referent: ReferenceTarget,
 }
 
 /// Something that a document names or needs.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Referent {
+pub enum ReferenceTarget {
     /// Another document, by kind and id.
     Document(DocumentKind, String),
     /// The events of a name.
     Event(String),
-    /// A top-level property of the nearest event that is named around it.
+    /// A top-level property of the event that the nearest enclosing map names.
     Property(String),
     /// A top-level trait.
     Trait(String),
@@ -34,9 +35,9 @@ pub enum Referent {
     MessageWindow(CalendarSpan),
     /// Reports about messages.
     Reports {
-        /// Only about those of this journey.
+        /// The journey whose messages count, if restricted.
         journey: Option<JourneyId>,
-        /// Only about those of this step.
+        /// The step whose messages count, if restricted.
         step: Option<StepId>,
         /// Any of these statuses counts.
         statuses: Vec<MessageStatus>,
@@ -45,7 +46,7 @@ pub enum Referent {
     Format(DataFormat),
 }
 
-impl Referent {
+impl ReferenceTarget {
     /// The first data format whose nodes understand it.
     pub fn required_format(&self) -> DataFormat {
         let is_newer =
@@ -60,7 +61,7 @@ impl Referent {
 }
 
 /// A compiled rule or expression.
-pub trait Referrer {
-    /// What it names or needs, with paths that start at its own field.
-    fn references(&self) -> Vec<Reference>;
+pub trait HasReferences {
+    /// Returns the references, with paths relative to this rule or expression.
+    fn references(&self) -> Vec<RuleReference>;
 }

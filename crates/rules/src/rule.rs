@@ -22,48 +22,58 @@ use std::sync::Arc;
 use baton_model::explain::RuleExplanation;
 use baton_model::text_id::ScoreId;
 
-use self::compile::Compiler;
-use self::condition::{Condition, Evaluation};
-use crate::budget::Budget;
+use self::compile::RuleCompiler;
+use self::condition::{RuleCondition, RuleEvaluator};
+use crate::budget::EvaluationBudget;
 use crate::document::RuleDocument;
-use crate::error::{Faults, RuleError};
-use crate::facts::{Facts, Scope};
-use crate::names::Names;
-use crate::outcome::Outcome;
-use crate::place::RulePlace;
-use crate::reads::Reads;
-use crate::reference::{Reference, Referrer};
-use crate::trace::{Recording, Silent};
+use crate::error::{RuleError, RuleErrors};
+use crate::facts::{CustomerFacts, RuleScope};
+use crate::names::RuleNames;
+use crate::outcome::RuleOutcome;
+use crate::reads::RuleReads;
+use crate::reference::{HasReferences, RuleReference};
+use crate::site::RuleSite;
+use crate::trace::{NoopTrace, RecordingTrace};
 
 /// A rule that was checked and can be evaluated any number of times.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Rule {
-    condition: Condition,
-    reads: Reads,
-    references: Arc<[Reference]>,
-    /// It stands where somebody waits for it.
+    condition: RuleCondition,
+    reads: RuleReads,
+    references: Arc<[RuleReference]>,
+    /// Whether Baton waits for the rule to change, so that evaluations must compute when it can.
     awaited: bool,
 }
 
 impl Rule {
-    /// Checks and compiles a rule of that place; every fault is listed.
-    pub fn compile(document: &RuleDocument, place: RulePlace, names: &Names<'_>) -> Result<Self, Vec<RuleError>> {
-        let mut faults = Faults::default();
-        let mut reads = Reads::default();
-        let condition = Compiler::new(place, names, &mut faults, &mut reads).condition(document);
-        let references = std::mem::take(&mut faults.references).into();
-        faults.finish(condition.map(|condition| Self { condition, reads, references, awaited: place.is_awaited() }))
+    /// Validates and compiles a rule, or returns all its errors. `site` determines which variables it can use.
+    pub fn compile(document: &RuleDocument, site: RuleSite, names: &RuleNames<'_>) -> Result<Self, Vec<RuleError>> {
+        let mut errors = RuleErrors::default();
+        let mut reads = RuleReads::default();
+        let condition = RuleCompiler::new(site, names, &mut errors, &mut reads).condition(document);
+        let references = std::mem::take(&mut errors.references).into();
+        errors.finish(condition.map(|condition| Self { condition, reads, references, awaited: site.is_awaited() }))
     }
 
-    /// Its value at `scope.at` and until when it stays. False once the budget is exhausted.
-    pub fn evaluate(&self, facts: &Facts<'_>, scope: &Scope<'_>, budget: &mut Budget) -> Outcome {
-        Evaluation { facts, scope, budget, awaited: self.awaited }.condition(&self.condition, &mut Silent)
+    /// Returns the value at `scope.at`, and when it can next change. The value is false if the budget is exhausted.
+    pub fn evaluate(
+        &self,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
+        budget: &mut EvaluationBudget,
+    ) -> RuleOutcome {
+        RuleEvaluator { facts, scope, budget, awaited: self.awaited }.condition(&self.condition, &mut NoopTrace)
     }
 
-    /// The same value and flip, with every operand that was seen.
-    pub fn explain(&self, facts: &Facts<'_>, scope: &Scope<'_>, budget: &mut Budget) -> RuleExplanation {
-        let mut evaluation = Evaluation { facts, scope, budget, awaited: self.awaited };
-        Recording::record(self.condition.to_string(), |trace| evaluation.condition(&self.condition, trace))
+    /// Like [`Self::evaluate`], but also records every operand that was read.
+    pub fn explain(
+        &self,
+        facts: &CustomerFacts<'_>,
+        scope: &RuleScope<'_>,
+        budget: &mut EvaluationBudget,
+    ) -> RuleExplanation {
+        let mut evaluation = RuleEvaluator { facts, scope, budget, awaited: self.awaited };
+        RecordingTrace::record(self.condition.to_string(), |trace| evaluation.condition(&self.condition, trace))
     }
 
     /// Its outermost part as its author would recognise it, such as `did: Order Completed within 60d`.
@@ -75,14 +85,14 @@ impl Rule {
     pub fn scores(&self) -> Vec<ScoreId> {
         let mut ids = Vec::new();
         self.condition.walk(&mut |condition| {
-            if let Condition::Score(scored) = condition {
+            if let RuleCondition::Score(scored) = condition {
                 ids.push(scored.score.id.clone());
             }
         });
         ids
     }
 
-    /// The same rule, in which each condition on a score without a fit counts towards `result`. It has the other value
+    /// Returns a copy in which each condition on an untrained score favours `result`. The copy has the opposite value
     /// only if no score could change that.
     #[must_use]
     pub fn with_unfitted_scores_for(&self, result: bool) -> Self {
@@ -91,19 +101,19 @@ impl Rule {
         rule
     }
 
-    /// Whether somebody waits for it to change.
+    /// Whether Baton waits for the rule to change, as for a segment or a `wait_for` step.
     pub fn is_awaited(&self) -> bool {
         self.awaited
     }
 
-    /// What it looks at.
-    pub fn reads(&self) -> &Reads {
+    /// Returns the facts that the rule reads.
+    pub fn reads(&self) -> &RuleReads {
         &self.reads
     }
 }
 
-impl Referrer for Rule {
-    fn references(&self) -> Vec<Reference> {
+impl HasReferences for Rule {
+    fn references(&self) -> Vec<RuleReference> {
         self.references.to_vec()
     }
 }

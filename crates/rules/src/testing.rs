@@ -13,12 +13,12 @@ use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use crate::facts::Facts;
-use crate::names::Names;
+use crate::facts::CustomerFacts;
+use crate::names::RuleNames;
 
-/// Everything that rules look at, owned.
+/// Owns all the data that rules read.
 #[derive(Debug, Clone)]
-pub(crate) struct Customer {
+pub(crate) struct TestCustomer {
     pub(crate) id: CustomerId,
     pub(crate) profile: Profile,
     pub(crate) history: EventHistory,
@@ -31,8 +31,8 @@ pub(crate) struct Customer {
     pub(crate) known_journeys: BTreeMap<JourneyId, BTreeSet<StepId>>,
 }
 
-impl Customer {
-    /// A customer nothing is known of.
+impl TestCustomer {
+    /// Creates a customer without any data.
     pub(crate) fn new() -> Self {
         Self {
             id: CustomerId::new("ana").unwrap(),
@@ -49,13 +49,13 @@ impl Customer {
     }
 
     /// Adds an event.
-    pub(crate) fn event(&mut self, name: &str, at: Timestamp, properties: &str) {
+    pub(crate) fn add_event(&mut self, name: &str, at: Timestamp, properties: &str) {
         let number = self.history.len() as u64 + 1;
-        self.history.insert(Arc::new(stored(name, number, at, properties)));
+        self.history.insert(Arc::new(stored_event(name, number, at, properties)));
     }
 
-    pub(crate) fn facts(&self) -> Facts<'_> {
-        Facts {
+    pub(crate) fn facts(&self) -> CustomerFacts<'_> {
+        CustomerFacts {
             customer: &self.id,
             profile: &self.profile,
             history: &self.history,
@@ -68,13 +68,18 @@ impl Customer {
         }
     }
 
-    pub(crate) fn names(&self) -> Names<'_> {
-        Names { segments: &self.known_segments, journeys: &self.known_journeys, taxonomy: &self.taxonomy, scores: None }
+    pub(crate) fn names(&self) -> RuleNames<'_> {
+        RuleNames {
+            segments: &self.known_segments,
+            journeys: &self.known_journeys,
+            taxonomy: &self.taxonomy,
+            scores: None,
+        }
     }
 }
 
 /// An event as a customer keeps it; `properties` is JSON.
-pub(crate) fn stored(name: &str, number: u64, at: Timestamp, properties: &str) -> StoredEvent {
+pub(crate) fn stored_event(name: &str, number: u64, at: Timestamp, properties: &str) -> StoredEvent {
     StoredEvent {
         number: InputNumber(number),
         message_id: MessageId::new(&format!("m{number}")).unwrap(),

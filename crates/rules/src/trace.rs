@@ -1,63 +1,64 @@
-//! Evaluating and explaining are one walk: the walk reports what it sees to a trace, and the trace of an evaluation that
-//! nobody asks about is [`Silent`] and costs nothing.
+//! Evaluating and explaining a rule share their code, which reports what it reads to a trace. A plain evaluation uses
+//! [`NoopTrace`], which costs nothing.
 
 use baton_model::explain::{OperandMismatch, RuleExplanation, RuleOperand};
 use baton_model::text_id::MessageId;
 use baton_model::value::Value;
 
-use crate::outcome::Outcome;
+use crate::outcome::RuleOutcome;
 
-/// Takes note of what an evaluation sees.
-pub(crate) trait Trace {
-    /// Whether it keeps anything. What is looked at for the trace alone is not looked at without one.
-    const KEEPS: bool;
+/// Receives the operands and events that an evaluation reads.
+pub(crate) trait EvaluationTrace {
+    /// Whether the trace records anything. If not, callers skip work that only serves the explanation.
+    const IS_RECORDING: bool;
 
-    /// An operand by name. `value` is only computed by a trace that keeps it.
+    /// Records a named operand. Only a recording trace calls `value`.
     fn operand(&mut self, name: &str, value: impl FnOnce() -> Value);
 
-    /// An operand, seen already or not, with which the rule can do nothing.
-    fn misfit(&mut self, name: &str, value: impl FnOnce() -> Value, misfit: OperandMismatch);
+    /// Records that an operand is missing or mistyped. The operand may have been recorded before.
+    fn mismatch(&mut self, name: &str, value: impl FnOnce() -> Value, mismatch: OperandMismatch);
 
     /// An event that contributed. Called from the newest to the oldest.
     fn event(&mut self, id: &MessageId);
 
     /// A part of the rule, evaluated by `evaluate` under a name.
-    fn part(&mut self, name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> Outcome;
+    fn part(&mut self, name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> RuleOutcome) -> RuleOutcome;
 }
 
 /// Keeps nothing.
-pub(crate) struct Silent;
+pub(crate) struct NoopTrace;
 
-impl Trace for Silent {
-    const KEEPS: bool = false;
+impl EvaluationTrace for NoopTrace {
+    const IS_RECORDING: bool = false;
 
     fn operand(&mut self, _name: &str, _value: impl FnOnce() -> Value) {}
 
-    fn misfit(&mut self, _name: &str, _value: impl FnOnce() -> Value, _misfit: OperandMismatch) {}
+    fn mismatch(&mut self, _name: &str, _value: impl FnOnce() -> Value, _misfit: OperandMismatch) {}
 
     fn event(&mut self, _id: &MessageId) {}
 
-    fn part(&mut self, _name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
+    fn part(&mut self, _name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> RuleOutcome) -> RuleOutcome {
         evaluate(self)
     }
 }
 
 /// Builds the tree that is stored with decisions.
-pub(crate) struct Recording {
+pub(crate) struct RecordingTrace {
     node: RuleExplanation,
 }
 
-impl Recording {
-    /// The most operands kept of one node: a loop over a long list sees thousands, and the first ones tell what it is.
+impl RecordingTrace {
+    /// The maximum number of operands recorded per node. A loop over a long list reads thousands, and the first ones
+    /// are representative.
     const OPERANDS_MAX: usize = 32;
     /// The most bytes of an operand that is kept whole; of a longer one only its size is kept.
     const OPERAND_BYTES_MAX: usize = 256;
 
-    /// The most characters kept of a rule's name: an expression may be long, and its beginning tells which one it is.
+    /// The maximum length of a recorded rule name. An expression may be long, and its beginning identifies it.
     const NAME_CHARS_MAX: usize = 200;
 
     /// The explanation of a rule called `name` that `evaluate` evaluates.
-    pub(crate) fn record(mut name: String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> RuleExplanation {
+    pub(crate) fn record(mut name: String, evaluate: impl FnOnce(&mut Self) -> RuleOutcome) -> RuleExplanation {
         if let Some((end, _)) = name.char_indices().nth(Self::NAME_CHARS_MAX) {
             name.truncate(end);
             name.push('…');
@@ -69,8 +70,8 @@ impl Recording {
         recording.node
     }
 
-    /// The operand of that name; `None` if there are too many.
-    fn seen(&mut self, name: &str, value: impl FnOnce() -> Value) -> Option<&mut RuleOperand> {
+    /// Returns the named operand, and adds it if it is new. Returns `None` if there are too many.
+    fn get_or_add_operand(&mut self, name: &str, value: impl FnOnce() -> Value) -> Option<&mut RuleOperand> {
         let operands = &mut self.node.operands;
         if let Some(place) = operands.iter().position(|known| known.name == name) {
             return operands.get_mut(place);
@@ -86,16 +87,16 @@ impl Recording {
     }
 }
 
-impl Trace for Recording {
-    const KEEPS: bool = true;
+impl EvaluationTrace for RecordingTrace {
+    const IS_RECORDING: bool = true;
 
     fn operand(&mut self, name: &str, value: impl FnOnce() -> Value) {
-        self.seen(name, value);
+        self.get_or_add_operand(name, value);
     }
 
-    fn misfit(&mut self, name: &str, value: impl FnOnce() -> Value, misfit: OperandMismatch) {
-        if let Some(operand) = self.seen(name, value) {
-            operand.misfit.get_or_insert(misfit);
+    fn mismatch(&mut self, name: &str, value: impl FnOnce() -> Value, mismatch: OperandMismatch) {
+        if let Some(operand) = self.get_or_add_operand(name, value) {
+            operand.misfit.get_or_insert(mismatch);
         }
     }
 
@@ -105,9 +106,9 @@ impl Trace for Recording {
         }
     }
 
-    fn part(&mut self, name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> Outcome) -> Outcome {
+    fn part(&mut self, name: impl FnOnce() -> String, evaluate: impl FnOnce(&mut Self) -> RuleOutcome) -> RuleOutcome {
         let part = Self::record(name(), evaluate);
-        let outcome = Outcome { value: part.value, next_flip: part.next_flip };
+        let outcome = RuleOutcome { value: part.value, next_flip: part.next_flip };
         self.node.parts.push(part);
         outcome
     }

@@ -1,9 +1,9 @@
 //! Which events count at an instant, by when they happened, and when that changes.
 //!
-//! `within` is the half-open `(at - span, at]`. On a calendar its length is not constant, and its beginning does not even
-//! always move forward: on the wall clock 30 March minus a month and 29 March minus a month are the same day, and when clocks
-//! are set back the beginning of `1d` jumps back with them. So an event may leave a window and come back. [`Window::next_flip`]
-//! therefore walks from change to change instead of adding the span to the oldest event.
+//! `within` is the half-open `(at - span, at]`. On a calendar its length is not constant, and its beginning does not
+//! even always move forward: on the wall clock 30 March minus a month and 29 March minus a month are the same day, and
+//! when clocks are set back the beginning of `1d` jumps back with them. So an event may leave a window and come back.
+//! [`EventWindow::next_flip`] therefore walks from change to change instead of adding the span to the oldest event.
 
 mod calendar;
 
@@ -14,8 +14,8 @@ use baton_model::time::saturating_add;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use crate::error::Faults;
-use crate::moment::Moment;
+use crate::error::RuleErrors;
+use crate::moment::DateOrInstant;
 use crate::outcome::earlier;
 
 /// The resolution of instants.
@@ -23,51 +23,52 @@ const MILLISECOND: SignedDuration = SignedDuration::from_millis(1);
 
 /// A window over the history.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Window {
+pub(crate) enum EventWindow {
     /// Everything up to now.
     Ever,
     /// `(at - span, at]`.
     Within(CalendarSpan),
     /// `[moment, at]`.
-    Since(Moment),
+    Since(DateOrInstant),
     /// `[first, second)`, up to now.
-    Between(Moment, Moment),
+    Between(DateOrInstant, DateOrInstant),
 }
 
-impl Window {
-    /// The most changes that are looked at for one that matters; then the last one is named as a flip, too early perhaps.
+impl EventWindow {
+    /// The maximum number of window changes to search for one that changes the rule's value. After that, the last one
+    /// is returned, which may be too early.
     const CHANGES_MAX: usize = 64;
-    /// The most events that are gone through again for the same purpose.
+    /// The maximum number of events that this search processes again.
     const EVENTS_MAX: usize = 2_000;
 
-    /// The steps of finding one change; of a calendar it takes a search on the wall clock.
+    /// The budget cost of finding one change. A calendar span needs a search in local time.
     pub(crate) const CHANGE_STEPS: u64 = 16;
 
-    /// The window of these fields, at most one of which may be there.
+    /// Compiles a window from these fields, at most one of which may be set.
     pub(crate) fn compile(
         within: Option<&CalendarSpan>,
-        since: Option<&Moment>,
-        between: Option<&[Moment; 2]>,
-        faults: &mut Faults,
+        since: Option<&DateOrInstant>,
+        between: Option<&[DateOrInstant; 2]>,
+        errors: &mut RuleErrors,
     ) -> Option<Self> {
         let window = match (within, since, between) {
             (None, None, None) => Self::Ever,
             (Some(within), None, None) if within.is_positive() => Self::Within(*within),
             (Some(within), None, None) => {
-                faults.add(format!("invalid `within: {}`: expected a positive duration", within.short_form()));
+                errors.add(format!("invalid `within: {}`: expected a positive duration", within.short_form()));
                 return None;
             }
             (None, Some(since), None) => Self::Since(*since),
             (None, None, Some([first, second])) => Self::Between(*first, *second),
             _ => {
-                faults.add("only one of `within`, `since` and `between` can be set");
+                errors.add("only one of `within`, `since` and `between` can be set");
                 return None;
             }
         };
         if let Self::Between(first, second) = &window
             && first.instant(&TimeZone::UTC) >= second.instant(&TimeZone::UTC)
         {
-            faults.add(format!("invalid `between`: the start {first} must be before the end {second}"));
+            errors.add(format!("invalid `between`: the start {first} must be before the end {second}"));
             return None;
         }
         Some(window)
@@ -83,10 +84,10 @@ impl Window {
         }
     }
 
-    /// All that is or may come to be in the window at `at` or later happened then, as `(after, until]`.
-    pub(crate) fn reach(&self, at: Timestamp, zone: &TimeZone) -> (Option<Timestamp>, Timestamp) {
+    /// Returns the range `(after, until]` of all event times that can be in the window at `at` or later.
+    pub(crate) fn future_bounds(&self, at: Timestamp, zone: &TimeZone) -> (Option<Timestamp>, Timestamp) {
         match self {
-            Self::Within(span) if !span.is_exact() => (Some(calendar::reach(span, at)), Timestamp::MAX),
+            Self::Within(span) if !span.is_exact() => (Some(calendar::earliest_start(span, at)), Timestamp::MAX),
             Self::Between(..) => self.bounds(Timestamp::MAX, zone),
             _ => (self.bounds(at, zone).0, Timestamp::MAX),
         }
@@ -94,7 +95,7 @@ impl Window {
 
     /// The window at `at` as `(after, until]`.
     pub(crate) fn bounds(&self, at: Timestamp, zone: &TimeZone) -> (Option<Timestamp>, Timestamp) {
-        let before = |moment: &Moment| saturating_add(moment.instant(zone), -MILLISECOND);
+        let before = |moment: &DateOrInstant| saturating_add(moment.instant(zone), -MILLISECOND);
         match self {
             Self::Ever => (None, at),
             Self::Within(span) => (Some(span.before(at, zone)), at),
@@ -111,8 +112,9 @@ impl Window {
         from..to.max(from)
     }
 
-    /// No later than the first instant after `at` at which `flipped` holds of the members of the window, which at `at` are
-    /// `members`. `times` are oldest first; `flipped` goes through as many of them as there are members.
+    /// Returns a lower bound for the first instant after `at` at which `flipped` is true for the events in the window,
+    /// which are `members` at `at`. `times` is oldest first. The cost of `flipped` is assumed to be proportional to the
+    /// number of members.
     pub(crate) fn next_flip(
         &self,
         times: &[Timestamp],
@@ -137,7 +139,7 @@ impl Window {
         Some(instant)
     }
 
-    /// No later than the first instant after `at` at which there are other members than at `at`.
+    /// Returns a lower bound for the first instant after `at` at which an event enters or leaves the window.
     fn next_change(
         &self,
         times: &[Timestamp],
@@ -164,7 +166,7 @@ impl Window {
     }
 }
 
-impl std::fmt::Display for Window {
+impl std::fmt::Display for EventWindow {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Ever => Ok(()),

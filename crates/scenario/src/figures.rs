@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::{Customer, Decision, StatsBaseline};
-use baton_journey::library::Library;
-use baton_journey::step::call::CALL;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
 use baton_model::send::{MessageStatus, OutboundMessage, SendState};
@@ -23,10 +23,17 @@ pub(super) struct Books {
 }
 
 impl Books {
-    pub(super) fn take(&mut self, before: &StatsBaseline, customer: &Customer, decision: &Decision, library: &Library) {
+    pub(super) fn take(
+        &mut self,
+        before: &StatsBaseline,
+        customer: &Customer,
+        decision: &Decision,
+        library: &DefinitionsLibrary,
+    ) {
         self.facts.extend(customer.facts(before, decision, library));
         let sends = customer.sections().ledger.sends().iter();
-        self.messages.extend(sends.filter(|send| send.kind.channel.as_str() != CALL).map(|send| (send.id, send)));
+        self.messages
+            .extend(sends.filter(|send| send.kind.channel.as_str() != CALL_CHANNEL).map(|send| (send.id, send)));
         let in_doubt = |send: &&OutboundMessage| {
             matches!(send.state, SendState::Unknown { .. } | SendState::Dead { maybe_delivered: true, .. })
         };
@@ -35,7 +42,7 @@ impl Books {
             decision.records.iter().filter(|record| matches!(record.verdict, DecisionOutcome::NoSend { .. })).count();
     }
 
-    pub(super) fn check(&self, customer: &Customer, library: &Library) -> Result<(), String> {
+    pub(super) fn check(&self, customer: &Customer, library: &DefinitionsLibrary) -> Result<(), String> {
         if self.facts.is_empty() {
             return Ok(());
         }

@@ -2,19 +2,19 @@
 
 use baton_customer::DeliveryPermit;
 use baton_journey::catalog::Catalog;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::taxonomy::text_or_number;
 use baton_model::value::{EncodedFields, Value};
 
 /// The items of a message whose guard has yet to see them.
-pub(crate) fn for_guard(permitted: &DeliveryPermit, library: &Library) -> Option<EncodedFields> {
+pub(crate) fn for_guard(permitted: &DeliveryPermit, library: &DefinitionsLibrary) -> Option<EncodedFields> {
     let step = library.message_step(permitted.version, &permitted.journey, &permitted.step)?;
     step.guard.as_ref().filter(|guard| permitted.lacks_items && guard.reads().vars)?;
     of(permitted, library)
 }
 
 /// The items of a message.
-pub(crate) fn of(permitted: &DeliveryPermit, library: &Library) -> Option<EncodedFields> {
+pub(crate) fn of(permitted: &DeliveryPermit, library: &DefinitionsLibrary) -> Option<EncodedFields> {
     let set = library.version(permitted.version)?;
     let template = set.templates.get(&permitted.template)?;
     let looked_up = template.lookups().filter_map(|(name, catalog)| {

@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use baton_customer::DeliveryPermit;
 use baton_journey::document::Document;
-use baton_journey::library::Library;
-use baton_journey::text::Source;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::text::SourceText;
 use baton_model::text_id::CustomerId;
 
 use super::line::Line;
@@ -16,7 +16,7 @@ pub struct Scenario {
     /// The file.
     pub path: PathBuf,
     /// The documents that are written in it.
-    pub(crate) documents: Option<Source>,
+    pub(crate) documents: Option<SourceText>,
     /// The script.
     pub(crate) lines: Vec<Line>,
     /// What it tests, unless it brings all its documents itself.
@@ -37,7 +37,7 @@ pub struct Project {
 }
 
 /// Renders a message, or returns why it cannot.
-pub(crate) type Render = fn(&CustomerId, DeliveryPermit, &Library) -> Result<Content, String>;
+pub(crate) type Render = fn(&CustomerId, DeliveryPermit, &DefinitionsLibrary) -> Result<Content, String>;
 
 /// A rendered message.
 #[derive(Debug, Clone, Default)]
@@ -73,7 +73,7 @@ impl Scenario {
         let script_from = divider.map_or(0, |divider| divider + 1);
         let documents = divider.map(|divider| {
             let text: String = text.lines().take(divider).flat_map(|line| [line, "\n"]).collect();
-            Source::new(&path.display().to_string(), &text)
+            SourceText::new(&path.display().to_string(), &text)
         });
         let numbered = text.lines().enumerate().skip(script_from);
         let lines = numbered.filter_map(|(index, line)| Line::cut(index + 1, line)).collect();

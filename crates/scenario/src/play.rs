@@ -7,7 +7,7 @@ use anyhow::{Context, Result, anyhow, bail, ensure};
 use baton_customer::{CustomerCommand, Enrolment, ModelChoice, WaitState, was_attempted};
 use baton_journey::document::{Document, overlay};
 use baton_journey::step::recommend::thousandths;
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::event::EventKind;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::profile::SendingPause;
@@ -351,12 +351,12 @@ impl<'s> Stage<'s> {
                 Some(project) => (project.read)(&path).map_err(anyhow::Error::msg)?,
                 None => std::fs::read_to_string(&path).with_context(|| path.display().to_string())?,
             };
-            self.lay(&Source::new(&path.display().to_string(), &text))?;
+            self.lay(&SourceText::new(&path.display().to_string(), &text))?;
         }
         Ok(())
     }
 
-    fn lay(&mut self, source: &Source) -> Result<()> {
+    fn lay(&mut self, source: &SourceText) -> Result<()> {
         let documents = baton_journey::parse(source).map_err(|errors| listed(&errors))?;
         self.has_own_documents = true;
         self.documents = overlay(std::mem::take(&mut self.documents), documents);

@@ -14,7 +14,7 @@ use baton_customer::{
     DedupEntry, DeliveryPermit, EnrolmentData, EventEntry, HistoryRow, IngestVerdict, PermitResponse, ProviderReply,
     SectionSet, StoredCustomer, StoredSections, TimerChange, TimerKey,
 };
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::decision::{DecisionOutcome, DecisionRecord};
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, Epoch, SendId};
@@ -38,7 +38,7 @@ const PERMITS_MAX: usize = 5;
 /// One customer, their rows, and the world around.
 pub(crate) struct Shard {
     pub customer: Customer,
-    pub library: Library,
+    pub library: DefinitionsLibrary,
     pub settings: DecisionSettings,
     pub now: Timestamp,
     pub delivery: Delivery,
@@ -85,7 +85,7 @@ impl Shard {
     pub fn new(customer: CustomerId, now: Timestamp) -> Self {
         Self {
             customer: Customer::new(customer),
-            library: Library::new(),
+            library: DefinitionsLibrary::new(),
             settings: DecisionSettings::default(),
             now,
             delivery: Delivery::default(),

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, bail, ensure};
 use baton_journey::definitions::Definitions;
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::reason::ReasonCode;
 
 use super::line::Line;
@@ -74,7 +74,9 @@ fn attributes(line: &Line, known: &str) -> Result<()> {
 fn exists(kind: &str, id: &str, documents: &Definitions) -> Result<()> {
     let steps = documents.journeys.values().flat_map(|journey| journey.steps.iter()).map(|step| step.id.to_string());
     let known: Vec<String> = match kind {
-        "channel" => documents.taxonomy.channels.keys().map(ToString::to_string).chain([CALL.to_owned()]).collect(),
+        "channel" => {
+            documents.taxonomy.channels.keys().map(ToString::to_string).chain([CALL_CHANNEL.to_owned()]).collect()
+        }
         "journey" => documents.journeys.keys().map(ToString::to_string).collect(),
         "segment" => documents.segments.iter().map(|segment| segment.id.to_string()).collect(),
         "step" => steps.chain(documents.templates.keys().map(ToString::to_string)).collect(),

@@ -8,7 +8,7 @@ use baton_model::format::DataFormat;
 use baton_model::text_id::{CustomerId, EventName, MessageId};
 use baton_model::time::to_millis;
 use baton_model::value::{Fields, Value};
-use baton_rules::{Budget, Formula, Moment, NoValue};
+use baton_rules::{DateOrInstant, EvaluationBudget, Formula, FormulaError};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use xxhash_rust::xxh3::xxh3_128;
@@ -89,9 +89,9 @@ pub struct Gap {
 }
 
 impl Gap {
-    pub(crate) fn of(field: &str, fault: &NoValue<'_>) -> Self {
+    pub(crate) fn of(field: &str, fault: &FormulaError<'_>) -> Self {
         let reason = shortened(fault.to_string());
-        Self { field: field.to_owned(), reason, is_unfit: matches!(fault, NoValue::Unfit(_)) }
+        Self { field: field.to_owned(), reason, is_unfit: matches!(fault, FormulaError::InvalidOperand(_)) }
     }
 }
 
@@ -126,7 +126,7 @@ pub(crate) type Fault = (String, String);
 /// Evaluates the expressions of one draft.
 pub(crate) struct Drafting<'a> {
     pub values: &'a [&'a Value],
-    budget: &'a mut Budget,
+    budget: &'a mut EvaluationBudget,
     pub gaps: Vec<Gap>,
     /// The weight of the values that the event is to have.
     copied: usize,
@@ -136,8 +136,9 @@ impl<'a> Drafting<'a> {
     /// The value of a field that need not have one. Null is none.
     pub(crate) fn value(&mut self, field: &str, formula: &'a Formula) -> Option<Cow<'a, Value>> {
         let value = formula.evaluate(self.values, self.budget);
-        let value = value
-            .and_then(|value| if *value == Value::Null { Err(NoValue::Missing(formula.source())) } else { Ok(value) });
+        let value = value.and_then(|value| {
+            if *value == Value::Null { Err(FormulaError::Missing(formula.source())) } else { Ok(value) }
+        });
         let value = value.map_err(|fault| self.gaps.push(Gap::of(field, &fault))).ok()?;
         self.charge(value.weight()).then_some(value)
     }
@@ -161,7 +162,7 @@ impl<'a> Drafting<'a> {
 
 impl Line {
     /// The event, or why the item is set aside.
-    pub(crate) fn draft(&self, subject: Subject<'_>, budget: &mut Budget) -> Result<Draft, String> {
+    pub(crate) fn draft(&self, subject: Subject<'_>, budget: &mut EvaluationBudget) -> Result<Draft, String> {
         let mut drafting = Drafting { values: subject.values, budget, gaps: Vec::new(), copied: 0 };
         // The message id is made from it. The caller notices an exhausted budget.
         drafting.charge(subject.name.len());
@@ -193,7 +194,7 @@ impl Line {
                     formula.source(),
                     address.map_or("id", AddressKind::name)
                 );
-                drafting.gaps.push(Gap::of("customer", &NoValue::Unfit(unfit)));
+                drafting.gaps.push(Gap::of("customer", &FormulaError::InvalidOperand(unfit)));
                 continue;
             };
             lookups.push(lookup);
@@ -212,7 +213,9 @@ impl Line {
         let id = id.map(|id| text(&id).unwrap_or_else(|| id.to_string())).filter(|id| !id.is_empty());
         let (message_id, former_message_id) = match id.as_deref() {
             Some(id) if is_damaged(id) => {
-                drafting.gaps.push(Gap::of("id", &NoValue::Unfit(format!("the id is `{id}`, {NOT_UTF8}"))));
+                drafting
+                    .gaps
+                    .push(Gap::of("id", &FormulaError::InvalidOperand(format!("the id is `{id}`, {NOT_UTF8}"))));
                 self.message_ids(subject, None)
             }
             id => self.message_ids(subject, id),
@@ -220,7 +223,7 @@ impl Line {
         let said = self.timestamp.as_ref().and_then(|timestamp| drafting.value("timestamp", timestamp));
         let said = said.and_then(|said| {
             let unfit = || {
-                NoValue::Unfit(format!(
+                FormulaError::InvalidOperand(format!(
                     "invalid timestamp {said}: expected RFC 3339, or seconds or milliseconds since 1970"
                 ))
             };
@@ -313,7 +316,7 @@ pub fn instant(value: &Value) -> Option<Timestamp> {
         Some(nanos @ 1e17..1e19) => nanos / 1e6,
         Some(_) => return None,
         None => {
-            let instant = value.as_str()?.parse::<Moment>().ok()?.instant(&TimeZone::UTC);
+            let instant = value.as_str()?.parse::<DateOrInstant>().ok()?.instant(&TimeZone::UTC);
             // Go and .NET write the year 1 where there is no time.
             return (instant > Timestamp::UNIX_EPOCH).then_some(instant);
         }

@@ -7,7 +7,7 @@ use baton_model::format::DataFormat;
 use baton_model::source::{SkippedItemKind, SourcePayload};
 use baton_model::text_id::MessageId;
 use baton_model::value::Value;
-use baton_rules::{Budget, Formula, NoValue};
+use baton_rules::{EvaluationBudget, Formula, FormulaError};
 
 use crate::body::{self, Body};
 use crate::cloud_event::{self, CloudEvents};
@@ -71,7 +71,7 @@ impl Source {
     /// What a payload becomes in a cluster of that format.
     pub fn map(&self, payload: &SourcePayload, format: DataFormat) -> Result<Mapped, Unreadable> {
         let (headers, key) = headers_and_key(payload);
-        let budget = Budget::new(STEPS_MAX);
+        let budget = EvaluationBudget::new(STEPS_MAX);
         let lists = BTreeMap::new();
         let mut walk =
             Walk { source: self, payload, format, budget, items: 0, gaps: 0, lists, mapped: Mapped::default() };
@@ -93,7 +93,7 @@ impl Source {
         let mut around = vec![body.clone()];
         for (each, number) in self.each.iter().zip(&place.items) {
             let values: Vec<&Value> = [&body, &headers, &key].into_iter().chain(&around).collect();
-            let list = each.evaluate(&values, &mut Budget::new(STEPS_MAX)).ok()?;
+            let list = each.evaluate(&values, &mut EvaluationBudget::new(STEPS_MAX)).ok()?;
             let item = items(&list)?.get(*number)?.clone();
             around.insert(0, item);
         }
@@ -158,7 +158,7 @@ struct Walk<'a> {
     source: &'a Source,
     payload: &'a SourcePayload,
     format: DataFormat,
-    budget: Budget,
+    budget: EvaluationBudget,
     items: usize,
     gaps: usize,
     /// For each message id without a position, the inner list in which it first appeared.
@@ -276,9 +276,9 @@ impl Walk<'_> {
     }
 }
 
-fn holds<'a>(when: &'a Formula, values: &[&'a Value], budget: &mut Budget) -> Result<bool, NoValue<'a>> {
+fn holds<'a>(when: &'a Formula, values: &[&'a Value], budget: &mut EvaluationBudget) -> Result<bool, FormulaError<'a>> {
     match when.evaluate(values, budget)? {
         Cow::Borrowed(&Value::Bool(holds)) | Cow::Owned(Value::Bool(holds)) => Ok(holds),
-        other => Err(NoValue::Unfit(format!("expected true or false, found {}", other.kind()))),
+        other => Err(FormulaError::InvalidOperand(format!("expected true or false, found {}", other.kind()))),
     }
 }

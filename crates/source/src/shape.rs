@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use baton_model::event::Event;
 use baton_model::value::{Fields, Value};
-use baton_rules::{Formula, NoValue};
+use baton_rules::{Formula, FormulaError};
 
 use crate::line::{Drafting, Fault, Gap};
 
@@ -42,7 +42,7 @@ impl Shape {
                 Ok(fields)
             }
             Some(other) => {
-                let unfit = NoValue::Unfit(format!("expected an object, found {}", other.kind()));
+                let unfit = FormulaError::InvalidOperand(format!("expected an object, found {}", other.kind()));
                 drafting.gaps.push(Gap::of(field, &unfit));
                 Ok(Fields::new())
             }

@@ -1,18 +1,18 @@
-//! What can be computed without a customer is computed when a set is published. What fails then would fail for everybody.
+//! Evaluates the constant parts of a template at publish. An error there would occur for every customer.
 
-use crate::fault::Fault;
-use crate::filters::Input;
-use crate::number::Number;
+use crate::error::LiquidError;
+use crate::filters::FilterInput;
+use crate::number::LiquidNumber;
 use crate::order::order;
-use crate::render::budget::Budget;
-use crate::syntax::condition::{Comparison, Operator};
-use crate::syntax::expression::{Call, Filtered};
-use crate::syntax::node::Body;
-use crate::syntax::walk::{Seen, walk};
-use crate::value::Value;
+use crate::render::budget::RenderBudget;
+use crate::syntax::condition::{ComparisonOperator, LiquidComparison};
+use crate::syntax::expression::{FilterCall, FilteredExpression};
+use crate::syntax::node::LiquidBody;
+use crate::syntax::walk::{SyntaxItem, walk};
+use crate::value::LiquidValue;
 
-/// Filters that take any number, so that an error over 0 is one of their arguments.
-const TAKE_NUMBERS: [&str; 13] = [
+/// Filters that accept any number as input. If one fails for the input 0, its arguments must be wrong.
+const NUMERIC_FILTERS: [&str; 13] = [
     "at_least",
     "at_most",
     "concat",
@@ -28,33 +28,34 @@ const TAKE_NUMBERS: [&str; 13] = [
     "truncate",
 ];
 
-/// The work that each byte of a source pays for, so that publishing takes time in proportion to the documents.
+/// The work allowed per byte of source, so that publishing takes time in proportion to the size of the documents.
 const WORK_PER_SOURCE_BYTE: usize = 256;
 
-/// What would take too long is left to rendering.
-pub(crate) fn check(body: &Body, source_bytes: usize, is_html: bool, faults: &mut Vec<Fault>) {
-    let budget = Budget::new(source_bytes * WORK_PER_SOURCE_BYTE);
+/// Reports constant expressions that fail. Those that exceed the budget are left to rendering.
+pub(crate) fn check(body: &LiquidBody, source_bytes: usize, is_html: bool, errors: &mut Vec<LiquidError>) {
+    let budget = RenderBudget::new(source_bytes * WORK_PER_SOURCE_BYTE);
     walk(body, &mut |seen| match seen {
-        Seen::Filtered(value) => {
-            faults.extend(check_filtered(value, is_html, &budget).err().filter(|_| !budget.is_exhausted()));
+        SyntaxItem::Filtered(value) => {
+            errors.extend(check_filtered(value, is_html, &budget).err().filter(|_| !budget.is_exhausted()));
         }
-        Seen::Comparison(comparison) => faults.extend(check_comparison(comparison).err()),
+        SyntaxItem::Comparison(comparison) => errors.extend(check_comparison(comparison).err()),
         _ => {}
     });
 }
 
-fn check_filtered(value: &Filtered, is_html: bool, budget: &Budget) -> Result<(), Fault> {
+fn check_filtered(value: &FilteredExpression, is_html: bool, budget: &RenderBudget) -> Result<(), LiquidError> {
     let mut known = value.value.literal().cloned();
     for call in &value.calls {
-        let literals: Option<Vec<Value>> = call.arguments.iter().map(|argument| argument.literal().cloned()).collect();
+        let literals: Option<Vec<LiquidValue>> =
+            call.arguments.iter().map(|argument| argument.literal().cloned()).collect();
         let Some(arguments) = literals.filter(|_| !["default", "where_exp"].contains(&call.filter.name)) else {
             known = None;
             continue;
         };
         known = match known {
             Some(value) => Some(run(call, value, arguments, is_html, budget)?),
-            None if TAKE_NUMBERS.contains(&call.filter.name) => {
-                run(call, Value::Number(Number::Whole(0)), arguments, is_html, budget)?;
+            None if NUMERIC_FILTERS.contains(&call.filter.name) => {
+                run(call, LiquidValue::Number(LiquidNumber::Integer(0)), arguments, is_html, budget)?;
                 None
             }
             None => None,
@@ -63,28 +64,38 @@ fn check_filtered(value: &Filtered, is_html: bool, budget: &Budget) -> Result<()
     Ok(())
 }
 
-fn run(call: &Call, value: Value, arguments: Vec<Value>, is_html: bool, budget: &Budget) -> Result<Value, Fault> {
-    let some_time = Value::text("2000-01-01T00:00:00Z");
-    let is_first_literal = matches!(arguments.first(), Some(Value::Text(_)));
-    let input = Input { value, arguments, is_first_literal, now: Some(&some_time), budget };
-    call.filter.run(input, is_html).map_err(|reason| Fault::new(call.at, reason))
+fn run(
+    call: &FilterCall,
+    value: LiquidValue,
+    arguments: Vec<LiquidValue>,
+    is_html: bool,
+    budget: &RenderBudget,
+) -> Result<LiquidValue, LiquidError> {
+    let some_time = LiquidValue::text("2000-01-01T00:00:00Z");
+    let is_first_literal = matches!(arguments.first(), Some(LiquidValue::Text(_)));
+    let input = FilterInput { value, arguments, is_first_literal, now: Some(&some_time), budget };
+    call.filter.run(input, is_html).map_err(|reason| LiquidError::new(call.at, reason))
 }
 
-/// A text is neither more nor less than a number.
-fn check_comparison(comparison: &Comparison) -> Result<(), Fault> {
+/// Rejects an ordering comparison between a string and a number.
+fn check_comparison(comparison: &LiquidComparison) -> Result<(), LiquidError> {
     let Some((operator, right)) = &comparison.right else { return Ok(()) };
-    let is_order = !matches!(operator, Operator::Equal | Operator::Unequal | Operator::Contains);
+    let is_order =
+        !matches!(operator, ComparisonOperator::Equal | ComparisonOperator::Unequal | ComparisonOperator::Contains);
     let Some((left, right)) = comparison.left.literal().zip(right.literal()).filter(|_| is_order) else {
         return Ok(());
     };
-    let have_kinds = matches!((left, right), (Value::Text(_), Value::Number(_)) | (Value::Number(_), Value::Text(_)));
+    let have_kinds = matches!(
+        (left, right),
+        (LiquidValue::Text(_), LiquidValue::Number(_)) | (LiquidValue::Number(_), LiquidValue::Text(_))
+    );
     if have_kinds && order(left, right).is_none() {
         let reason = format!(
             "`{}` and `{}` cannot be compared: one is a string and the other is a number",
             left.to_text(),
             right.to_text()
         );
-        return Err(Fault::new(comparison.at, reason));
+        return Err(LiquidError::new(comparison.at, reason));
     }
     Ok(())
 }

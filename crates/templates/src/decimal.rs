@@ -1,11 +1,11 @@
-//! Numbers with a fraction, computed as people write them: `0.1 + 0.2` is `0.3`.
+//! Decimal arithmetic, in which `0.1 + 0.2` is `0.3`.
 //!
-//! A price comes as a binary fraction that is near it. Its shortest decimal form is what was meant; with those digits a sum is
-//! exact, and only its result becomes a binary fraction again.
+//! A price arrives as the nearest float, and its shortest decimal form is the intended value. Arithmetic on those
+//! digits is exact, and only the result is converted back to a float.
 
-use crate::number::Operation;
+use crate::number::ArithmeticOperation;
 
-/// The most places that are kept; what has more, such as `1e-40`, is computed in floating point.
+/// The maximum number of decimal places. A number with more, such as `1e-40`, is computed in floating point.
 const PLACES_MAX: u32 = 30;
 
 /// `digits × 10^-places`.
@@ -29,45 +29,45 @@ impl Decimal {
         }
     }
 
-    pub(crate) fn whole(whole: i64) -> Self {
+    pub(crate) fn from_integer(whole: i64) -> Self {
         Self { digits: i128::from(whole), places: 0 }
     }
 
-    /// The number that is nearest to it.
-    pub(crate) fn value(self) -> f64 {
+    /// Returns the nearest float.
+    pub(crate) fn to_f64(self) -> f64 {
         format!("{}e-{}", self.digits, self.places).parse().unwrap_or(f64::NAN)
     }
 
-    /// The result, if its digits can be kept.
-    pub(crate) fn compute(self, operation: Operation, other: Self) -> Option<f64> {
-        if operation == Operation::Times {
+    /// Applies an operation. Returns `None` if the digits do not fit.
+    pub(crate) fn compute(self, operation: ArithmeticOperation, other: Self) -> Option<f64> {
+        if operation == ArithmeticOperation::Times {
             let digits = self.digits.checked_mul(other.digits)?;
-            return Some(Self { digits, places: self.places + other.places }.value());
+            return Some(Self { digits, places: self.places + other.places }.to_f64());
         }
         let places = self.places.max(other.places);
         let left = self.widened(places - self.places)?.digits;
         let right = other.widened(places - other.places)?.digits;
         let digits = match operation {
-            Operation::Plus => left.checked_add(right)?,
-            Operation::Minus => left.checked_sub(right)?,
-            Operation::Modulo => {
+            ArithmeticOperation::Plus => left.checked_add(right)?,
+            ArithmeticOperation::Minus => left.checked_sub(right)?,
+            ArithmeticOperation::Modulo => {
                 let rest = left.checked_rem(right)?;
                 if rest != 0 && (rest < 0) != (right < 0) { rest + right } else { rest }
             }
-            Operation::Times | Operation::DividedBy => return Some(quotient(left, right)),
+            ArithmeticOperation::Times | ArithmeticOperation::DividedBy => return Some(quotient(left, right)),
         };
-        Some(Self { digits, places }.value())
+        Some(Self { digits, places }.to_f64())
     }
 
-    /// With so many places, half away from zero.
+    /// Rounds to `places` decimal places, half away from zero.
     pub(crate) fn rounded(self, places: u32) -> Self {
         let Some(unit) = self.places.checked_sub(places).and_then(|cut| 10_i128.checked_pow(cut)) else { return self };
         let half = if self.digits < 0 { -(unit / 2) } else { unit / 2 };
         Self { digits: (self.digits + half) / unit, places }
     }
 
-    /// As digits before and after the point, the sign apart.
-    pub(crate) fn written(self, places: u32) -> Option<(bool, String, String)> {
+    /// Returns whether the number is negative, and its digits before and after the point.
+    pub(crate) fn to_parts(self, places: u32) -> Option<(bool, String, String)> {
         let rounded = self.rounded(places);
         let digits = rounded.widened(places - rounded.places.min(places))?.digits;
         let width = places as usize + 1;

@@ -1,17 +1,17 @@
-//! What stands behind a `|`: every filter by its name, with the number of its arguments and a bound on what it makes.
+//! The table of Liquid filters, with their argument counts and a limit on the size of their results.
 //!
-//! In an HTML part most filters carry markup and text along as they are. Some make markup, some read both as one, and some look for
-//! a text, which an author writes alike for both.
+//! In an HTML part, a string mixes *markup*, which the author wrote and is not escaped, with *text*, which is. Most
+//! filters preserve that distinction, and `MarkupHandling` describes the others.
 
 #![expect(clippy::unnecessary_wraps, reason = "a filter that cannot fail is called like the others")]
 
-use baton_journey::nearest::nearest;
+use baton_journey::suggestions::closest_name;
 
-use crate::html::{cleaned, markup, plain, swapped};
-use crate::render::budget::{Budget, VALUE_BYTES};
-use crate::value::Value;
+use crate::html::{markup, plain, strip_marks, swap_marks};
+use crate::render::budget::{RenderBudget, VALUE_BYTES};
+use crate::value::LiquidValue;
 
-mod choice;
+mod by_field;
 mod date;
 mod encoding;
 mod list;
@@ -20,77 +20,84 @@ mod money;
 mod number;
 mod text;
 
-/// The most bytes of a value that a filter makes or a `capture` takes, summed over its items. Beyond it, rendering fails.
+/// The most bytes of a value that a filter makes or a `capture` takes, summed over its items. Beyond it, rendering
+/// fails.
 pub(crate) const VALUE_BYTES_MAX: usize = 256 * 1024;
 
-/// What a filter gives, or why it cannot.
-type Made = Result<Value, String>;
+/// The output of a filter, or an error message.
+type FilterResult = Result<LiquidValue, String>;
 
 #[derive(Debug)]
-pub(crate) struct Filter {
+pub(crate) struct LiquidFilter {
     pub(crate) name: &'static str,
     /// The fewest and the most arguments.
     arguments: (usize, usize),
-    run: fn(&Input<'_>) -> Made,
-    hand: Hand,
+    run: fn(&FilterInput<'_>) -> FilterResult,
+    markup_handling: MarkupHandling,
 }
 
-/// What a filter works on.
+/// The value and arguments that a filter is applied to.
 #[derive(Debug, Clone)]
-pub(crate) struct Input<'a> {
-    pub(crate) value: Value,
-    pub(crate) arguments: Vec<Value>,
-    /// The first argument stands in the template, as a text in quotes.
+pub(crate) struct FilterInput<'a> {
+    pub(crate) value: LiquidValue,
+    pub(crate) arguments: Vec<LiquidValue>,
+    /// Whether the first argument is a string literal in the template.
     pub(crate) is_first_literal: bool,
     /// When the message goes out.
-    pub(crate) now: Option<&'a Value>,
-    /// One pass over the value and the arguments is paid for. A filter charges whatever else it does.
-    pub(crate) budget: &'a Budget,
+    pub(crate) now: Option<&'a LiquidValue>,
+    /// The caller has already charged for one pass over the value and the arguments. A filter charges for any further
+    /// work.
+    pub(crate) budget: &'a RenderBudget,
 }
 
-impl Input<'_> {
-    fn argument(&self, index: usize) -> &Value {
-        self.arguments.get(index).unwrap_or(&Value::Nil)
+impl FilterInput<'_> {
+    fn argument(&self, index: usize) -> &LiquidValue {
+        self.arguments.get(index).unwrap_or(&LiquidValue::Nil)
     }
 
     fn arguments_weight(&self) -> usize {
-        self.arguments.iter().map(Value::weight).sum()
+        self.arguments.iter().map(LiquidValue::weight).sum()
     }
 }
 
 /// What a filter does with markup.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Hand {
-    /// Nothing of its own.
-    Carry,
-    /// What it gives is markup as a whole.
+enum MarkupHandling {
+    /// Markup stays markup, and text stays text.
+    Preserve,
+    /// The whole result is markup.
     MakeMarkup,
-    /// What it gives is text as a whole.
+    /// The whole result is text.
     MakeText,
-    /// It puts markup between what is there.
+    /// The filter inserts markup into its input.
     AddMarkup,
-    /// It takes tags away, whoever wrote them.
+    /// The filter removes tags from both markup and text.
     RemoveTags,
-    /// It looks for its first argument, in markup if it is there, else in text.
-    Seek,
+    /// The filter searches for its first argument: as markup if the input contains that, and otherwise as text.
+    Search,
 }
 
-const fn filter(name: &'static str, fewest: usize, most: usize, run: fn(&Input<'_>) -> Made) -> Filter {
-    Filter { name, arguments: (fewest, most), run, hand: Hand::Carry }
+const fn filter(
+    name: &'static str,
+    fewest: usize,
+    most: usize,
+    run: fn(&FilterInput<'_>) -> FilterResult,
+) -> LiquidFilter {
+    LiquidFilter { name, arguments: (fewest, most), run, markup_handling: MarkupHandling::Preserve }
 }
 
-impl Filter {
-    const fn by(self, hand: Hand) -> Self {
-        Self { hand, ..self }
+impl LiquidFilter {
+    const fn with_markup(self, markup_handling: MarkupHandling) -> Self {
+        Self { markup_handling, ..self }
     }
 
-    /// The filter of that name, or what to write instead.
-    pub(crate) fn named(name: &str) -> Result<&'static Self, String> {
+    /// Looks up a filter. The error suggests an alternative.
+    pub(crate) fn from_name(name: &str) -> Result<&'static Self, String> {
         if let Some(filter) = FILTERS.iter().find(|filter| filter.name == name) {
             return Ok(filter);
         }
         let names: Vec<&str> = FILTERS.iter().map(|filter| filter.name).collect();
-        let advice = nearest(name, &names).map(|meant| format!(": did you mean `{meant}`?")).unwrap_or_default();
+        let advice = closest_name(name, &names).map(|meant| format!(": did you mean `{meant}`?")).unwrap_or_default();
         Err(format!("unknown filter `{name}`{advice}"))
     }
 
@@ -106,100 +113,102 @@ impl Filter {
         Err(format!("`{}` takes {wanted}, but was given {count}", self.name))
     }
 
-    pub(crate) fn run(&self, input: Input<'_>, is_html: bool) -> Made {
+    pub(crate) fn run(&self, input: FilterInput<'_>, is_html: bool) -> FilterResult {
         let budget = input.budget;
-        budget.each(1, input.value.weight() + input.arguments_weight())?;
+        budget.charge_each(1, input.value.weight() + input.arguments_weight())?;
         budget.release(&input.value);
         let value = if is_html { self.run_in_html(input)? } else { (self.run)(&input)? };
         let weight = value.weight();
         if weight > VALUE_BYTES_MAX {
             return Err(too_long());
         }
-        // A template can keep the result. It is at most a few times the size of what has been paid for.
-        let items = if let Value::List(items) = &value { items.len() } else { 0 };
-        budget.work(weight + items * VALUE_BYTES).map(|()| value)
+        // Charge for the result, because the template can store it. It is at most a few times larger than the input,
+        // which is already charged.
+        let items = if let LiquidValue::List(items) = &value { items.len() } else { 0 };
+        budget.charge(weight + items * VALUE_BYTES).map(|()| value)
     }
 
-    fn run_in_html(&self, mut input: Input<'_>) -> Made {
-        let read = |input: &mut Input<'_>, rewrite: fn(&str) -> String| {
+    fn run_in_html(&self, mut input: FilterInput<'_>) -> FilterResult {
+        let read = |input: &mut FilterInput<'_>, rewrite: fn(&str) -> String| {
             input.value = rewritten(&input.value, rewrite);
             (self.run)(input)
         };
         let plain = |text: &str| plain(text).into_owned();
-        match self.hand {
-            Hand::MakeMarkup => read(&mut input, plain).map(|made| rewritten(&made, markup)),
-            Hand::MakeText => read(&mut input, plain).map(|made| rewritten(&made, cleaned)),
-            Hand::AddMarkup => read(&mut input, swapped).map(|made| rewritten(&made, swapped)),
-            Hand::RemoveTags => {
+        match self.markup_handling {
+            MarkupHandling::MakeMarkup => read(&mut input, plain).map(|result| rewritten(&result, markup)),
+            MarkupHandling::MakeText => read(&mut input, plain).map(|result| rewritten(&result, strip_marks)),
+            MarkupHandling::AddMarkup => read(&mut input, swap_marks).map(|result| rewritten(&result, swap_marks)),
+            MarkupHandling::RemoveTags => {
                 input.value = (self.run)(&input)?;
-                read(&mut input, swapped).map(|made| rewritten(&made, swapped))
+                read(&mut input, swap_marks).map(|result| rewritten(&result, swap_marks))
             }
-            Hand::Seek if input.is_first_literal => {
+            MarkupHandling::Search if input.is_first_literal => {
                 let sought = plain(&input.arguments[0].to_text());
                 let in_markup = markup(&sought);
                 let is_markup = input.value.to_text().contains(&in_markup);
-                input.arguments[0] = Value::text(if is_markup { in_markup } else { sought });
+                input.arguments[0] = LiquidValue::text(if is_markup { in_markup } else { sought });
                 (self.run)(&input)
             }
-            Hand::Carry | Hand::Seek => (self.run)(&input),
+            MarkupHandling::Preserve | MarkupHandling::Search => (self.run)(&input),
         }
     }
 }
 
-/// A value with its text rewritten; these filters take lists for the text of their items.
-fn rewritten(value: &Value, rewrite: fn(&str) -> String) -> Value {
-    if value.is_nil() { Value::Nil } else { Value::text(rewrite(&value.to_text())) }
+/// Converts a value other than nil to a string, and applies `rewrite`. A list becomes the concatenation of its items.
+fn rewritten(value: &LiquidValue, rewrite: fn(&str) -> String) -> LiquidValue {
+    if value.is_nil() { LiquidValue::Nil } else { LiquidValue::text(rewrite(&value.to_text())) }
 }
 
 pub(crate) fn too_long() -> String {
     format!("a value is longer than {VALUE_BYTES_MAX} bytes")
 }
 
-/// `default` and `where_exp` are run by whoever evaluates: one must see the missing value, the other has a condition.
+/// All filters. The renderer implements `default` and `where_exp` itself, because the first must see missing values and
+/// the second evaluates a condition.
 #[rustfmt::skip]
-const FILTERS: &[Filter] = &[
+const FILTERS: &[LiquidFilter] = &[
     filter("abs", 0, 0, number::abs),
     filter("append", 1, 1, text::append),
     filter("at_least", 1, 1, number::at_least),
     filter("at_most", 1, 1, number::at_most),
-    filter("base64_decode", 0, 0, encoding::base64_decode).by(Hand::MakeText),
-    filter("base64_encode", 0, 0, encoding::base64_encode).by(Hand::MakeText),
-    filter("base64_url_safe_decode", 0, 0, encoding::base64_decode).by(Hand::MakeText),
-    filter("base64_url_safe_encode", 0, 0, encoding::base64_url_safe_encode).by(Hand::MakeText),
+    filter("base64_decode", 0, 0, encoding::base64_decode).with_markup(MarkupHandling::MakeText),
+    filter("base64_encode", 0, 0, encoding::base64_encode).with_markup(MarkupHandling::MakeText),
+    filter("base64_url_safe_decode", 0, 0, encoding::base64_decode).with_markup(MarkupHandling::MakeText),
+    filter("base64_url_safe_encode", 0, 0, encoding::base64_url_safe_encode).with_markup(MarkupHandling::MakeText),
     filter("capitalize", 0, 0, text::capitalize),
     filter("ceil", 0, 0, number::ceil),
     filter("compact", 0, 1, list::compact),
     filter("concat", 1, 1, list::concat),
     filter("date", 1, 2, date::date),
-    filter("default", 0, 1, list::as_is),
+    filter("default", 0, 1, list::identity),
     filter("divided_by", 1, 1, number::divided_by),
     filter("downcase", 0, 0, text::downcase),
-    filter("escape", 0, 0, markup::escape).by(Hand::MakeMarkup),
-    filter("escape_once", 0, 0, markup::escape_once).by(Hand::MakeMarkup),
-    filter("find", 1, 2, choice::find),
-    filter("find_index", 1, 2, choice::find_index),
+    filter("escape", 0, 0, markup::escape).with_markup(MarkupHandling::MakeMarkup),
+    filter("escape_once", 0, 0, markup::escape_once).with_markup(MarkupHandling::MakeMarkup),
+    filter("find", 1, 2, by_field::find),
+    filter("find_index", 1, 2, by_field::find_index),
     filter("first", 0, 0, list::first),
     filter("floor", 0, 0, number::floor),
-    filter("has", 1, 2, choice::has),
+    filter("has", 1, 2, by_field::has),
     filter("join", 0, 1, list::join),
     filter("json", 0, 0, encoding::json),
     filter("last", 0, 0, list::last),
     filter("lstrip", 0, 0, text::lstrip),
-    filter("map", 1, 1, choice::map),
+    filter("map", 1, 1, by_field::map),
     filter("minus", 1, 1, number::minus),
     filter("modulo", 1, 1, number::modulo),
     filter("money", 0, 1, money::money),
-    filter("newline_to_br", 0, 0, markup::newline_to_br).by(Hand::AddMarkup),
+    filter("newline_to_br", 0, 0, markup::newline_to_br).with_markup(MarkupHandling::AddMarkup),
     filter("plus", 1, 1, number::plus),
     filter("prepend", 1, 1, text::prepend),
-    filter("raw", 0, 0, list::as_is).by(Hand::MakeMarkup),
-    filter("reject", 1, 2, choice::reject),
-    filter("remove", 1, 1, text::replace).by(Hand::Seek),
-    filter("remove_first", 1, 1, text::replace_first).by(Hand::Seek),
-    filter("remove_last", 1, 1, text::replace_last).by(Hand::Seek),
-    filter("replace", 1, 2, text::replace).by(Hand::Seek),
-    filter("replace_first", 1, 2, text::replace_first).by(Hand::Seek),
-    filter("replace_last", 2, 2, text::replace_last).by(Hand::Seek),
+    filter("raw", 0, 0, list::identity).with_markup(MarkupHandling::MakeMarkup),
+    filter("reject", 1, 2, by_field::reject),
+    filter("remove", 1, 1, text::replace).with_markup(MarkupHandling::Search),
+    filter("remove_first", 1, 1, text::replace_first).with_markup(MarkupHandling::Search),
+    filter("remove_last", 1, 1, text::replace_last).with_markup(MarkupHandling::Search),
+    filter("replace", 1, 2, text::replace).with_markup(MarkupHandling::Search),
+    filter("replace_first", 1, 2, text::replace_first).with_markup(MarkupHandling::Search),
+    filter("replace_last", 2, 2, text::replace_last).with_markup(MarkupHandling::Search),
     filter("reverse", 0, 0, list::reverse),
     filter("round", 0, 1, number::round),
     filter("rstrip", 0, 0, text::rstrip),
@@ -207,18 +216,18 @@ const FILTERS: &[Filter] = &[
     filter("slice", 1, 2, text::slice),
     filter("sort", 0, 1, list::sort),
     filter("sort_natural", 0, 1, list::sort_natural),
-    filter("split", 1, 1, text::split).by(Hand::Seek),
+    filter("split", 1, 1, text::split).with_markup(MarkupHandling::Search),
     filter("strip", 0, 0, text::strip),
-    filter("strip_html", 0, 0, markup::strip_html).by(Hand::RemoveTags),
+    filter("strip_html", 0, 0, markup::strip_html).with_markup(MarkupHandling::RemoveTags),
     filter("strip_newlines", 0, 0, text::strip_newlines),
-    filter("sum", 0, 1, choice::sum),
+    filter("sum", 0, 1, by_field::sum),
     filter("times", 1, 1, number::times),
     filter("truncate", 0, 2, text::truncate),
     filter("truncatewords", 0, 2, text::truncatewords),
     filter("uniq", 0, 1, list::uniq),
     filter("upcase", 0, 0, text::upcase),
-    filter("url_decode", 0, 0, encoding::url_decode).by(Hand::MakeText),
-    filter("url_encode", 0, 0, encoding::url_encode).by(Hand::MakeText),
-    filter("where", 1, 2, choice::filter_where),
-    filter("where_exp", 2, 2, list::as_is),
+    filter("url_decode", 0, 0, encoding::url_decode).with_markup(MarkupHandling::MakeText),
+    filter("url_encode", 0, 0, encoding::url_encode).with_markup(MarkupHandling::MakeText),
+    filter("where", 1, 2, by_field::filter_where),
+    filter("where_exp", 2, 2, list::identity),
 ];

@@ -1,14 +1,16 @@
-//! What of an HTML part is markup, and what is text.
+//! Automatic HTML escaping, which distinguishes trusted *markup* from *text*.
 //!
-//! Markup is what a document's author wrote, and what `escape`, `newline_to_br` and `raw` make. In it the five characters that mean
-//! something to HTML are replaced, one for one, by control characters that no message has: in the texts of the compiled template, and in
-//! the author's values before they are rendered. Rendering carries them along like letters, through filters, `capture` and `assign`. At
-//! last they become themselves again, and any of the five that is there as itself came from somewhere else and is escaped. So no output
-//! can be forgotten, none is escaped twice, and pieces of both kinds may be joined.
+//! Markup is what a document's author wrote, and the output of `escape`, `newline_to_br` and `raw`. In markup, each of
+//! HTML's five special characters is replaced by a *mark*: a control character that no message contains. This applies
+//! to the literal text of the compiled template, and to the author's values before rendering. Marks pass through
+//! filters, `capture` and `assign` like any other character.
+//!
+//! At the end, marks are converted back, and every unmarked special character is escaped. So no output is left
+//! unescaped, none is escaped twice, and markup and text can be concatenated.
 
 use std::borrow::Cow;
 
-/// Each character of markup, what stands for it in the author's hand, and how it is written as text.
+/// Each special character, with its mark and its escaped form.
 const MARKS: [(char, char, &str); 5] = [
     ('&', '\u{1}', "&amp;"),
     ('<', '\u{2}', "&lt;"),
@@ -20,7 +22,7 @@ const MARKS: [(char, char, &str); 5] = [
 /// The longest character reference, without its `&`: `CounterClockwiseContourIntegral;`.
 const REFERENCE_BYTES_MAX: usize = 32;
 
-/// A text as markup.
+/// Marks all special characters, so that the string is not escaped.
 pub(crate) fn markup(text: &str) -> String {
     text.chars().map(marked).collect()
 }
@@ -29,7 +31,7 @@ fn marked(char: char) -> char {
     MARKS.iter().find(|(plain, ..)| *plain == char).map_or(char, |(_, mark, _)| *mark)
 }
 
-/// A text as it reads, whoever wrote it.
+/// Converts marks back to their characters, without escaping anything.
 pub(crate) fn plain(text: &str) -> Cow<'_, str> {
     if !text.bytes().any(|byte| MARKS.iter().any(|(_, mark, _)| *mark == char::from(byte))) {
         return Cow::Borrowed(text);
@@ -38,8 +40,8 @@ pub(crate) fn plain(text: &str) -> Cow<'_, str> {
     text.chars().map(plain).collect()
 }
 
-/// A text with markup and text in each other's place.
-pub(crate) fn swapped(text: &str) -> String {
+/// Turns markup into text, and text into markup.
+pub(crate) fn swap_marks(text: &str) -> String {
     let swap = |char| {
         let other = |(plain, mark, _): &(char, char, _)| match char {
             _ if char == *plain => Some(*mark),
@@ -51,14 +53,14 @@ pub(crate) fn swapped(text: &str) -> String {
     text.chars().map(swap).collect()
 }
 
-/// A text without anything that would pass for an author's.
-pub(crate) fn cleaned(text: &str) -> String {
+/// Removes marks from an untrusted string, so that none of it can pass for markup.
+pub(crate) fn strip_marks(text: &str) -> String {
     let is_mark = |char| MARKS.iter().any(|(_, mark, _)| *mark == char);
-    // Marks are ASCII, and almost no text has one.
+    // Fast path: marks are ASCII, and almost no string has one.
     if text.bytes().any(|byte| is_mark(byte.into())) { text.replace(is_mark, "") } else { text.to_owned() }
 }
 
-/// The HTML: markup as it is, text escaped.
+/// Returns the final HTML, with markup restored and text escaped.
 pub(crate) fn finish(rendered: &str) -> String {
     let mut html = String::with_capacity(rendered.len());
     for char in rendered.chars() {
@@ -71,9 +73,9 @@ pub(crate) fn finish(rendered: &str) -> String {
     html
 }
 
-/// A value that an author wrote. It is markup, but for what only a text has: the sign in `R&D`, the apostrophe in `L'Aquila`. So it
-/// equals the same text of a customer.
-pub(crate) fn written(text: &str) -> String {
+/// Marks a value that an author wrote as markup, except for characters that are clearly prose, as in `R&D` and
+/// `L'Aquila`. Such a value then equals the same string in customer data.
+pub(crate) fn mark_authored(text: &str) -> String {
     let is_text = |at: usize, char: char| match char {
         '&' => !begins_reference(&text[at + 1..]),
         '\'' => {
@@ -86,7 +88,7 @@ pub(crate) fn written(text: &str) -> String {
     text.char_indices().map(|(at, char)| if is_text(at, char) { char } else { marked(char) }).collect()
 }
 
-/// Whether `&` and this are a character reference, such as `&nbsp;` or `&#8364;`.
+/// Whether the text after an `&` completes a character reference, such as `&nbsp;` or `&#8364;`.
 fn begins_reference(after: &str) -> bool {
     let name = after[..after.floor_char_boundary(REFERENCE_BYTES_MAX)].split_once(';').map_or("", |(name, _)| name);
     let digits = name.strip_prefix('#').unwrap_or(name);

@@ -1,10 +1,10 @@
-//! Finds what a starter or another product has left in a template: placeholder links and merge tags.
+//! Finds placeholder links and foreign merge tags, left over from a starter template or from another product.
 
-use baton_journey::references::Location;
+use baton_journey::references::DocumentLocation;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::text_id::TemplateId;
 
-use crate::fault::FAULTS_MAX;
+use crate::error::ERRORS_MAX;
 use crate::set::TemplateSet;
 
 /// Hosts that lead to no real page. RFC 2606 reserves them.
@@ -12,7 +12,8 @@ const PLACEHOLDER_HOSTS: [&str; 4] = [".example.com", ".example.net", ".example.
 
 const EMPTY_LINKS: [&str; 5] = ["href=\"\"", "href=''", "href=\"#\"", "href='#'", "src=\"\""];
 
-/// What other products put around a merge tag. Tags in double braces are errors, because Liquid does not know their names.
+/// What other products put around a merge tag. Tags in double braces are errors, because Liquid does not know their
+/// names.
 const MERGE_TAGS: [(&str, &str); 8] =
     [("<%= ", " %>"), ("*|", "|*"), ("<%", "%>"), ("%%", "%%"), ("%", "%"), ("[[", "]]"), ("{$", "}"), ("${", "}")];
 
@@ -21,14 +22,16 @@ const NAME_BYTES: std::ops::RangeInclusive<usize> = 3..=60;
 
 impl TemplateSet {
     /// A warning for each leftover in the template's own parts.
-    pub fn leftovers(&self, id: &TemplateId) -> Vec<(Location, DiagnosticCode, String)> {
+    pub fn leftovers(&self, id: &TemplateId) -> Vec<(DocumentLocation, DiagnosticCode, String)> {
         let mut warnings = Vec::new();
-        for part in self.templates.get(id).into_iter().flatten().flat_map(crate::parts::Template::all) {
-            for (byte, link) in placeholder_links(part.source()).take(FAULTS_MAX) {
+        for part in
+            self.templates.get(id).into_iter().flatten().flat_map(crate::compiled_template::CompiledTemplate::all_parts)
+        {
+            for (byte, link) in placeholder_links(part.source()).take(ERRORS_MAX) {
                 let message = format!("`{link}` is a placeholder: enter the real address, or remove the link or image");
                 warnings.push((part.location(byte), DiagnosticCode::PlaceholderLink, message));
             }
-            for (byte, tag) in merge_tags(part.source()).take(FAULTS_MAX) {
+            for (byte, tag) in merge_tags(part.source()).take(ERRORS_MAX) {
                 let liquid =
                     if tag.to_lowercase().contains("unsub") { "unsubscribe_url" } else { "customer.first_name" };
                 let message = format!(
@@ -38,9 +41,10 @@ impl TemplateSet {
                 warnings.push((part.location(byte), DiagnosticCode::ForeignMergeTag, message));
             }
         }
-        // A block is in both bodies.
-        let is_first =
-            |(index, warning): &(usize, &(Location, DiagnosticCode, String))| !warnings[..*index].contains(warning);
+        // Remove duplicates: an email block appears in both the HTML and the plain-text body.
+        let is_first = |(index, warning): &(usize, &(DocumentLocation, DiagnosticCode, String))| {
+            !warnings[..*index].contains(warning)
+        };
         warnings.iter().enumerate().filter(is_first).map(|(_, warning)| warning.clone()).collect()
     }
 }
@@ -78,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn leftovers_are_told_from_ordinary_text() {
+    fn leftovers_are_distinguished_from_ordinary_text() {
         let check = |text: &str, expected: &[&str]| {
             let found: Vec<_> = placeholder_links(text).chain(merge_tags(text)).map(|(_, found)| found).collect();
             assert_eq!(found, expected, "{text}");

@@ -1,20 +1,20 @@
-//! Where a template has the link by which customers unsubscribe.
+//! Finds the uses of the unsubscribe link in a template.
 
 use baton_model::text_id::TemplateId;
 
-use crate::fault::Fault;
+use crate::error::LiquidError;
 use crate::names::LINK;
-use crate::syntax::expression::{Expression, Step};
-use crate::syntax::node::{Body, Node};
-use crate::syntax::walk::{Seen, walk};
+use crate::syntax::expression::{LiquidExpression, PathStep};
+use crate::syntax::node::{LiquidBody, LiquidNode};
+use crate::syntax::walk::{SyntaxItem, walk};
 
-/// Refuses the link where nobody can follow it.
-pub(crate) fn refuse(body: &Body, faults: &mut Vec<Fault>) {
+/// Reports each use of the link. This is for parts in which it cannot be followed, such as the subject.
+pub(crate) fn reject_unsubscribe_link(body: &LiquidBody, errors: &mut Vec<LiquidError>) {
     walk(body, &mut |seen| {
-        if let Seen::Path(path) = seen
+        if let SyntaxItem::Path(path) = seen
             && is_link(&path.root)
         {
-            faults.push(Fault::new(
+            errors.push(LiquidError::new(
                 path.at,
                 format!("a link cannot be clicked in this field: move `{LINK}` to `text` or `html`"),
             ));
@@ -22,22 +22,22 @@ pub(crate) fn refuse(body: &Body, faults: &mut Vec<Fault>) {
     });
 }
 
-/// Whether it prints the link whatever else is there, and without a `default`.
-pub(crate) fn prints_link(body: &Body) -> bool {
+/// Whether the body prints the link unconditionally, and without a `default`.
+pub(crate) fn prints_link(body: &LiquidBody) -> bool {
     body.nodes.iter().any(|node| {
-        let Node::Output(printed) = node else { return false };
-        matches!(&printed.value, Expression::Path(path) if is_link(&path.root)) && printed.calls.is_empty()
+        let LiquidNode::Output(printed) = node else { return false };
+        matches!(&printed.value, LiquidExpression::Path(path) if is_link(&path.root)) && printed.calls.is_empty()
     })
 }
 
 /// The templates that it always renders, such as a footer.
-pub(crate) fn rendered(body: &Body) -> impl Iterator<Item = &TemplateId> {
+pub(crate) fn always_included(body: &LiquidBody) -> impl Iterator<Item = &TemplateId> {
     body.nodes.iter().filter_map(|node| match node {
-        Node::Render(render) if render.item.is_none() => Some(&render.template),
+        LiquidNode::Render(render) if render.item.is_none() => Some(&render.template),
         _ => None,
     })
 }
 
-pub(crate) fn is_link(root: &Step) -> bool {
-    matches!(root, Step::Name(name) if **name == *LINK)
+pub(crate) fn is_link(root: &PathStep) -> bool {
+    matches!(root, PathStep::Name(name) if **name == *LINK)
 }

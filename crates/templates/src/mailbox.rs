@@ -1,17 +1,17 @@
-//! A sender, and where answers go: one mailbox, whatever is in the values it is made of.
+//! Turns a rendered sender or reply-to line into exactly one mailbox, whatever values were inserted into it.
 
-/// The signs of RFC 5322 §3.2.3 that a word may have besides letters and digits.
-const WORD_SIGNS: &str = "!#$%&'*+-/=?^_`{|}~";
+/// The characters that an atom may contain besides letters and digits (RFC 5322 §3.2.3).
+const ATOM_SYMBOLS: &str = "!#$%&'*+-/=?^_`{|}~";
 
-/// The most bytes of what stands before the `@` (RFC 5321 §4.5.3.1.1), and of a name in a domain (RFC 1035 §2.3.4).
+/// The maximum sizes of the local part (RFC 5321 §4.5.3.1.1) and of a domain label (RFC 1035 §2.3.4).
 const NAME_BYTES_MAX: [usize; 2] = [64, 63];
 
-/// The mailbox of a line, as a header has it. Only the last `<…>` is an address: whatever stands before it is the name, and is quoted if
-/// it has signs that mean something there, such as the comma in `Lovelace, Ada`.
+/// Formats a line as a mailbox for an email header. Only the last `<…>` is the address. Everything before it is the
+/// display name, which is quoted if it has special characters, such as the comma in `Lovelace, Ada`.
 ///
 /// # Errors
 ///
-/// What is wrong, and what to write instead.
+/// Returns a message for the author if the line is not a valid mailbox.
 pub fn mailbox(line: &str) -> Result<String, String> {
     let in_brackets = line.strip_suffix('>').and_then(|line| line.rsplit_once('<'));
     let (name, address) = in_brackets.map_or(("", line), |(name, address)| (name.trim(), address.trim()));
@@ -19,7 +19,7 @@ pub fn mailbox(line: &str) -> Result<String, String> {
         return Err(format!("invalid email address `{line}`: expected `Name <user@host>` or `user@host`"));
     }
     let name = unquoted(name);
-    let is_plain = name.chars().all(|c| c == ' ' || is_word(c));
+    let is_plain = name.chars().all(|c| c == ' ' || is_atom_char(c));
     Ok(match name.as_str() {
         "" => address.to_owned(),
         _ if is_plain => format!("{name} <{address}>"),
@@ -39,15 +39,15 @@ fn is_address(text: &str) -> bool {
             && !label.ends_with('-')
     };
     user.len() <= user_max
-        && user.split('.').all(|word| !word.is_empty() && word.chars().all(is_word))
+        && user.split('.').all(|word| !word.is_empty() && word.chars().all(is_atom_char))
         && host.split('.').all(is_label)
 }
 
-fn is_word(c: char) -> bool {
-    c.is_alphanumeric() || WORD_SIGNS.contains(c)
+fn is_atom_char(c: char) -> bool {
+    c.is_alphanumeric() || ATOM_SYMBOLS.contains(c)
 }
 
-/// A name as it reads: `"Shop, Inc."` without its quotes.
+/// Removes the quotes from a display name such as `"Shop, Inc."`.
 fn unquoted(name: &str) -> String {
     let Some(inside) = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')) else { return name.to_owned() };
     let mut chars = inside.chars();
@@ -60,12 +60,12 @@ fn unquoted(name: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    //! Lines, and the mailbox that they are.
+    //! Tests which mailbox a line is formatted as.
 
     use super::*;
 
     #[test]
-    fn a_line_is_one_mailbox_or_none() {
+    fn line_gives_at_most_one_mailbox() {
         let check = |line: &str, expected: Option<&str>| assert_eq!(mailbox(line).ok().as_deref(), expected, "{line}");
         check("hello@shop.example", Some("hello@shop.example"));
         check("<hello@shop.example>", Some("hello@shop.example"));
@@ -74,7 +74,7 @@ mod tests {
         check("Shop, Inc. <hello@shop.example>", Some(r#""Shop, Inc." <hello@shop.example>"#));
         check(r#""Shop, Inc." <hello@shop.example>"#, Some(r#""Shop, Inc." <hello@shop.example>"#));
         check(r#"The "Shop" <a@b.example>"#, Some(r#""The \"Shop\"" <a@b.example>"#));
-        // Names of customers are names, whatever is in them.
+        // A customer's name stays a display name, even if it contains an address.
         check("Eve <eve@evil.example>, <a@b.example>", Some(r#""Eve <eve@evil.example>," <a@b.example>"#));
         for line in [
             "",

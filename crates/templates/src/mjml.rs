@@ -1,11 +1,13 @@
-//! MJML to HTML, by `mrml`.
+//! Converts MJML to HTML with `mrml`.
 //!
-//! Liquid comes first, for each message: the width of a column depends on how many there are. So `mrml` never sees Liquid, and values
-//! are escaped as in HTML before anything is read as a tag. At publish, outlines stand for the messages.
+//! Liquid is rendered first, for each message, because the width of a column depends on the number of columns. So
+//! `mrml` never sees Liquid, and values are escaped as in HTML before anything is read as a tag. At publish, *outlines*
+//! (the literal text along each path through the Liquid) are checked instead of messages. A *skeleton* is MJML whose
+//! content is replaced by placeholders.
 //!
 //! ```text
 //! Body ──render──▶ MJML ──tags, components──▶ skeleton ──mrml──▶ layout ──skeleton──▶ HTML
-//!   └───outline───▶ MJML ──tags, components──▶ skeleton ──mrml──▶ faults
+//!   └───outline───▶ MJML ──tags, components──▶ skeleton ──mrml──▶ errors
 //! ```
 
 use std::panic::catch_unwind;
@@ -14,46 +16,46 @@ use mrml::mjml::Mjml;
 use mrml::prelude::parser::{Error, ParseOutput, WarningKind};
 use mrml::prelude::render::RenderOptions;
 
-use crate::fault::Fault;
-use crate::mjml::outline::Outline;
-use crate::mjml::skeleton::Skeleton;
-use crate::render::{Failure, Shared};
-use crate::syntax::node::Body;
+use crate::error::LiquidError;
+use crate::mjml::outline::MjmlOutline;
+use crate::mjml::skeleton::MjmlSkeleton;
+use crate::render::{RenderPartError, TemplateLookup};
+use crate::syntax::node::LiquidBody;
 
 mod components;
 mod outline;
 mod skeleton;
 mod tags;
 
-/// What an MJML has to be.
+/// The structure that an MJML source must have.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Shape {
-    /// A whole mail.
-    Mail,
-    /// The same, but the names of what is missing may stand between its components.
-    MailWithHoles,
+pub(crate) enum MjmlShape {
+    /// A complete email.
+    Email,
+    /// A complete email, which may have the names of missing values between its components.
+    Preview,
     /// Whole components of any kind, for other templates to render.
-    Piece,
+    Fragment,
 }
 
-/// The HTML of an MJML whose Liquid is rendered.
-pub(crate) fn html(mjml: &str, shape: Shape) -> Result<String, Failure> {
-    let skeleton = Skeleton::new(mjml, shape).map_err(|fault| fault.reason)?;
-    let mail = parse(&skeleton).map_err(|fault| fault.reason)?.element;
-    // A fault of the library costs one message, not the shard that sends it.
-    let layout = catch_unwind(|| mail.render(&RenderOptions::default()).ok()).ok().flatten();
-    Ok(skeleton.filled(&layout.ok_or_else(|| "the MJML could not be converted to HTML".to_owned())?)?)
+/// Converts MJML to HTML. Its Liquid must already be rendered.
+pub(crate) fn html(mjml: &str, shape: MjmlShape) -> Result<String, RenderPartError> {
+    let skeleton = MjmlSkeleton::new(mjml, shape).map_err(|error| error.reason)?;
+    let email = parse(&skeleton).map_err(|error| error.reason)?.element;
+    // A panic in `mrml` must fail only this message, not the shard that sends it.
+    let layout = catch_unwind(|| email.render(&RenderOptions::default()).ok()).ok().flatten();
+    Ok(skeleton.fill_placeholders(&layout.ok_or_else(|| "the MJML could not be converted to HTML".to_owned())?)?)
 }
 
-/// Refuses what is no MJML in some branch of its Liquid.
-pub(crate) fn check(body: &Body, shared: &Shared<'_>, shape: Shape) -> Result<(), Fault> {
-    Outline::all(body, shared)
-        .try_for_each(|outline| check_outline(&outline.mjml, shape).map_err(|fault| outline.in_source(fault)))
+/// Rejects a template if any branch of its Liquid produces invalid MJML.
+pub(crate) fn check(body: &LiquidBody, shared: &TemplateLookup<'_>, shape: MjmlShape) -> Result<(), LiquidError> {
+    MjmlOutline::all(body, shared)
+        .try_for_each(|outline| check_outline(&outline.mjml, shape).map_err(|error| outline.in_source(error)))
 }
 
-fn check_outline(mjml: &str, shape: Shape) -> Result<(), Fault> {
-    let skeleton = Skeleton::new(mjml, shape)?;
-    if shape == Shape::Piece {
+fn check_outline(mjml: &str, shape: MjmlShape) -> Result<(), LiquidError> {
+    let skeleton = MjmlSkeleton::new(mjml, shape)?;
+    if shape == MjmlShape::Fragment {
         return Ok(());
     }
     parse(&skeleton)?.warnings.first().map_or(Ok(()), |warning| {
@@ -63,17 +65,17 @@ fn check_outline(mjml: &str, shape: Shape) -> Result<(), Fault> {
                 "cannot be inlined: remove `inline`, or use `style` attributes in the HTML"
             }
         };
-        Err(skeleton.fault(warning.span.start, reason))
+        Err(skeleton.error_at(warning.span.start, reason))
     })
 }
 
-fn parse(skeleton: &Skeleton<'_>) -> Result<ParseOutput<Mjml>, Fault> {
+fn parse(skeleton: &MjmlSkeleton<'_>) -> Result<ParseOutput<Mjml>, LiquidError> {
     mrml::parse(&skeleton.mjml).map_err(|error| match error {
         Error::MissingAttribute { name, position, .. } => {
-            skeleton.fault(position.start, &format!("is missing a required attribute: add `{name}=\"…\"`"))
+            skeleton.error_at(position.start, &format!("is missing a required attribute: add `{name}=\"…\"`"))
         }
-        // The skeleton has refused what is known to get here.
-        error => Fault::new(0, format!("invalid MJML: {error}")),
+        // Building the skeleton has already rejected all input that is known to cause these errors.
+        error => LiquidError::new(0, format!("invalid MJML: {error}")),
     })
 }
 

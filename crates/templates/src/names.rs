@@ -1,89 +1,94 @@
-//! Names that a template cannot mean: a root that is neither one of the variables nor one the template makes itself, and a field
-//! that one of them never has. Found when a set is published, so that a slip of the pen does not wait for its first customer, or
-//! take the other branch of an `if` for ever.
+//! Finds names that can never have a value: variables that are neither provided nor assigned by the template, and
+//! fields that a variable never has. This runs at publish, so that a typo does not fail only for the first customer, or
+//! silently select the wrong branch of an `if`.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use baton_journey::nearest::nearest;
+use baton_journey::suggestions::closest_name;
 
-use crate::fault::{FAULTS_MAX, Fault};
-use crate::syntax::expression::{Path, Step};
-use crate::syntax::node::Body;
-use crate::syntax::walk::{Seen, walk};
+use crate::error::{ERRORS_MAX, LiquidError};
+use crate::syntax::expression::{LiquidPath, PathStep};
+use crate::syntax::node::LiquidBody;
+use crate::syntax::walk::{SyntaxItem, walk};
 
-/// What every template may refer to.
+/// The variables that every template can use.
 const ROOTS: [&str; 7] = ["customer", "event", "context", "vars", "message", "now", LINK];
 
-/// Where the customer unsubscribes.
+/// The variable that has the unsubscribe link.
 pub(crate) const LINK: &str = "unsubscribe_url";
 
-/// What loops make.
-const LOOPS: [&str; 2] = ["forloop", "tablerowloop"];
+/// The variables that loops define.
+const LOOP_VARIABLES: [&str; 2] = ["forloop", "tablerowloop"];
 
-/// The fields of `message`: all that a sender tells of the send.
+/// The fields that `message` always has.
 const MESSAGE: [&str; 5] = ["id", "channel", "journey", "step", "time"];
 
 /// The further fields of `message`, if its journey has `why` or its step has `ask` or `confirm`.
 const MESSAGE_EXTRAS: [&str; 4] = ["why", "question", "answers", "confirm_url"];
 
-/// The fields of `event`; what its sender wrote stands below `properties` and `context`.
+/// The fields of `event`. Custom data is below `properties` and `context`.
 const EVENT: [&str; 5] = ["name", "message_id", "timestamp", "properties", "context"];
 
-/// Fields that are texts, if they are there. A text has no fields but its size.
-const TEXTS: [(&str, &[&str]); 3] =
+/// The fields of each variable that are always strings. A string has no fields except Liquid's built-in ones.
+const STRING_FIELDS: [(&str, &[&str]); 3] =
     [("customer", &["id", "email", "phone"]), ("event", &["name", "message_id", "timestamp"]), ("message", &MESSAGE)];
 
-/// What Liquid itself has of any list, object or text.
-pub(crate) const OF_ALL: [&str; 3] = ["size", "first", "last"];
+/// The fields that Liquid defines for any list, object or string.
+pub(crate) const BUILT_IN_FIELDS: [&str; 3] = ["size", "first", "last"];
 
 /// Names that a template may use besides those that every template may.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Declared<'a> {
+pub(crate) struct DeclaredNames<'a> {
     /// The fields of `vars`.
     pub(crate) variables: &'a BTreeSet<String>,
-    /// What others give it when they render it.
-    pub(crate) given: &'a BTreeSet<Arc<str>>,
+    /// The arguments that other templates pass when they render this one.
+    pub(crate) arguments: &'a BTreeSet<Arc<str>>,
 }
 
-/// Refuses names that cannot be meant. Traits of customers and the contexts of journeys are open.
-pub(crate) fn check(body: &Body, declared: Declared<'_>, faults: &mut Vec<Fault>) {
-    let mut made: BTreeSet<&str> = declared.given.iter().map(|name| &**name).chain(LOOPS).collect();
+/// Reports names that can never have a value. Customer traits and context fields can have any name.
+pub(crate) fn check(body: &LiquidBody, declared: DeclaredNames<'_>, errors: &mut Vec<LiquidError>) {
+    let mut assigned: BTreeSet<&str> = declared.arguments.iter().map(|name| &**name).chain(LOOP_VARIABLES).collect();
     walk(body, &mut |seen| {
-        if let Seen::Made(name) = seen {
-            made.insert(name);
+        if let SyntaxItem::Assigned(name) = seen {
+            assigned.insert(name);
         }
     });
     walk(body, &mut |seen| {
-        if let Seen::Path(path) = seen
-            && let Step::Name(root) = &path.root
-            && !made.contains(&**root)
-            && faults.len() < FAULTS_MAX
-            && let Err(reason) = check_path(root, path, &made, declared.variables)
+        if let SyntaxItem::Path(path) = seen
+            && let PathStep::Name(root) = &path.root
+            && !assigned.contains(&**root)
+            && errors.len() < ERRORS_MAX
+            && let Err(reason) = check_path(root, path, &assigned, declared.variables)
         {
-            faults.push(Fault::new(path.at, reason));
+            errors.push(LiquidError::new(path.at, reason));
         }
     });
 }
 
-fn check_path(root: &str, path: &Path, made: &BTreeSet<&str>, variables: &BTreeSet<String>) -> Result<(), String> {
+fn check_path(
+    root: &str,
+    path: &LiquidPath,
+    assigned: &BTreeSet<&str>,
+    variables: &BTreeSet<String>,
+) -> Result<(), String> {
     if !ROOTS.contains(&root) {
-        let known: Vec<&str> = ROOTS.into_iter().chain(made.iter().copied()).collect();
-        let instead = match nearest(root, &known) {
+        let known: Vec<&str> = ROOTS.into_iter().chain(assigned.iter().copied()).collect();
+        let instead = match closest_name(root, &known) {
             Some(meant) => format!("did you mean `{meant}`?"),
             None => format!("expected one of {}", ROOTS.join(", ")),
         };
         return Err(format!("unknown variable `{root}`: {instead}"));
     }
-    let mut fields = path.steps.iter().map(|step| if let Step::Name(name) = step { Some(&**name) } else { None });
+    let mut fields = path.steps.iter().map(|step| if let PathStep::Name(name) = step { Some(&**name) } else { None });
     let mut field = fields.next().flatten();
     if (root, field) == ("customer", Some("traits")) {
         field = fields.next().flatten();
     }
-    let Some(field) = field.filter(|field| !OF_ALL.contains(field)) else { return Ok(()) };
+    let Some(field) = field.filter(|field| !BUILT_IN_FIELDS.contains(field)) else { return Ok(()) };
     check_field(root, field, variables)?;
-    let is_text = TEXTS.iter().any(|(of, texts)| *of == root && texts.contains(&field));
-    match fields.next().flatten().filter(|inner| is_text && !OF_ALL.contains(inner)) {
+    let is_text = STRING_FIELDS.iter().any(|(of, texts)| *of == root && texts.contains(&field));
+    match fields.next().flatten().filter(|inner| is_text && !BUILT_IN_FIELDS.contains(inner)) {
         Some(inner) => Err(format!("`{root}.{field}` is a string, so it has no field `{inner}`")),
         None => Ok(()),
     }
@@ -100,7 +105,7 @@ fn check_field(root: &str, field: &str, variables: &BTreeSet<String>) -> Result<
         return Ok(());
     }
     let known: Vec<String> = there.iter().map(|field| format!("`{root}.{field}`")).collect();
-    let advice = match (root, nearest(field, &there)) {
+    let advice = match (root, closest_name(field, &there)) {
         (_, Some(meant)) => format!("did you mean `{root}.{meant}`?"),
         ("vars", None) if known.is_empty() => format!("declare it in the template with `vars: {{{field}: {{}}}}`"),
         ("vars", None) => format!("declare it under `vars`, or use one of {}", known.join(", ")),

@@ -1,23 +1,23 @@
-//! Text that takes no more than so many bytes.
+//! An output buffer with a size limit.
 
 #[derive(Debug)]
-pub(crate) struct Output {
+pub(crate) struct BoundedOutput {
     text: String,
     bytes_max: usize,
 }
 
-/// It would have been longer.
+/// The output would exceed its size limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Full;
+pub(crate) struct OutputFullError;
 
-impl Output {
+impl BoundedOutput {
     pub(crate) fn new(bytes_max: usize) -> Self {
         Self { text: String::new(), bytes_max }
     }
 
-    pub(crate) fn push(&mut self, text: &str) -> Result<(), Full> {
+    pub(crate) fn push(&mut self, text: &str) -> Result<(), OutputFullError> {
         if self.text.len() + text.len() > self.bytes_max {
-            return Err(Full);
+            return Err(OutputFullError);
         }
         self.text.push_str(text);
         Ok(())

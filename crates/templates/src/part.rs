@@ -1,11 +1,12 @@
-//! The parts of a message, each of which is a text in Liquid.
+//! The parts of a message, such as its subject and body. Each has its own Liquid source.
 
-use baton_journey::template::Texts;
-use baton_journey::template::email::Utm;
+use baton_journey::template::TemplateContent;
+use baton_journey::template::email::UtmDocument;
 
-use crate::template::{BODY_BYTES_MAX, LINE_BYTES_MAX};
+use crate::compiled_part::{BODY_BYTES_MAX, LINE_BYTES_MAX};
 
-/// The most bytes of a parameter as it goes out: the 1,024 characters that providers allow a whole template, in any script.
+/// The most bytes of a parameter as it goes out: the 1,024 characters that providers allow a whole template, in any
+/// script.
 const PARAMETER_BYTES_MAX: usize = 4 * 1024;
 
 /// The limit of common file systems, and of Amazon SES.
@@ -13,14 +14,14 @@ const FILE_NAME_BYTES_MAX: usize = 255;
 
 /// A part of a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Part {
+pub(crate) enum MessagePart {
     From,
     ReplyTo,
     Subject,
     Text,
     Html,
     Mjml,
-    /// Of the template that a provider holds, from 0.
+    /// A parameter of a provider-side template, by 0-based index.
     Parameter(usize),
     Cc(usize),
     Bcc(usize),
@@ -30,21 +31,22 @@ pub(crate) enum Part {
     Utm(usize),
 }
 
-impl Part {
-    /// Every part that these texts may have.
-    pub(crate) fn all(texts: &Texts) -> impl Iterator<Item = Self> {
-        let parameters = (0..texts.held.as_ref().map_or(0, |held| held.parameters.len())).map(Self::Parameter);
+impl MessagePart {
+    /// Returns every part that this content may have.
+    pub(crate) fn all(content: &TemplateContent) -> impl Iterator<Item = Self> {
+        let parameters =
+            (0..content.provider_template.as_ref().map_or(0, |held| held.parameters.len())).map(Self::Parameter);
         [Self::From, Self::ReplyTo, Self::Subject, Self::Text, Self::Html, Self::Mjml]
             .into_iter()
             .chain(parameters)
-            .chain(Self::options(texts))
+            .chain(Self::options(content))
     }
 
     /// The parts of an email that translations share.
-    pub(crate) fn options(Texts { email, .. }: &Texts) -> impl Iterator<Item = Self> {
-        let files = (0..email.attachments.len()).flat_map(|place| [Self::FileUrl(place), Self::FileName(place)]);
+    pub(crate) fn options(TemplateContent { email, .. }: &TemplateContent) -> impl Iterator<Item = Self> {
+        let files = (0..email.attachments.len()).flat_map(|index| [Self::FileUrl(index), Self::FileName(index)]);
         let copies = (0..email.cc.len()).map(Self::Cc).chain((0..email.bcc.len()).map(Self::Bcc));
-        let utm = (0..email.utm.as_ref().map_or(0, |_| Utm::NAMES.len())).map(Self::Utm);
+        let utm = (0..email.utm.as_ref().map_or(0, |_| UtmDocument::NAMES.len())).map(Self::Utm);
         copies.chain((0..email.headers.len()).map(Self::Header)).chain(files).chain(utm)
     }
 
@@ -53,8 +55,8 @@ impl Part {
         !matches!(self, Self::Subject | Self::Text | Self::Html | Self::Mjml | Self::Parameter(_))
     }
 
-    /// The parts of another template that can stand in this one: the first that it has does.
-    pub(crate) fn shared(self) -> &'static [Self] {
+    /// Returns the parts of another template that `render` can insert into this part, in order of preference.
+    pub(crate) fn includable_parts(self) -> &'static [Self] {
         match self {
             Self::Html => &[Self::Html],
             Self::Mjml => &[Self::Mjml, Self::Html],
@@ -80,36 +82,36 @@ impl Part {
         matches!(self, Self::Html | Self::Mjml)
     }
 
-    /// Whether a message of that kind has it.
-    pub(crate) fn is_in(self, is_mail: bool) -> bool {
+    /// Whether the part belongs in an email or, if `is_email` is false, in any other message.
+    pub(crate) fn is_in(self, is_email: bool) -> bool {
         match self {
             Self::Subject | Self::Text => true,
-            Self::Parameter(_) => !is_mail,
-            _ => is_mail,
+            Self::Parameter(_) => !is_email,
+            _ => is_email,
         }
     }
 
-    /// As its author wrote it, if it is there.
-    pub(crate) fn of(self, texts: &Texts) -> Option<&str> {
+    /// Returns the Liquid source of the part, if the content has it.
+    pub(crate) fn source_in(self, content: &TemplateContent) -> Option<&str> {
         match self {
-            Self::From => texts.from.as_deref(),
-            Self::ReplyTo => texts.reply_to.as_deref(),
-            Self::Subject => texts.subject.as_deref(),
-            Self::Text => Some(&texts.text),
-            Self::Html => texts.html.as_deref(),
-            Self::Mjml => texts.mjml.as_deref(),
-            Self::Parameter(place) => texts.held.as_ref()?.parameters.get(place).map(String::as_str),
-            Self::Cc(place) => Some(texts.email.cc.get(place)?),
-            Self::Bcc(place) => Some(texts.email.bcc.get(place)?),
-            Self::Header(place) => Some(texts.email.headers.values().nth(place)?),
-            Self::FileUrl(place) => Some(&texts.email.attachments.get(place)?.url),
-            Self::FileName(place) => Some(&texts.email.attachments.get(place)?.name),
-            Self::Utm(place) => Some(texts.email.utm.as_ref()?.values()[place]),
+            Self::From => content.from.as_deref(),
+            Self::ReplyTo => content.reply_to.as_deref(),
+            Self::Subject => content.subject.as_deref(),
+            Self::Text => Some(&content.text),
+            Self::Html => content.html.as_deref(),
+            Self::Mjml => content.mjml.as_deref(),
+            Self::Parameter(index) => content.provider_template.as_ref()?.parameters.get(index).map(String::as_str),
+            Self::Cc(index) => Some(content.email.cc.get(index)?),
+            Self::Bcc(index) => Some(content.email.bcc.get(index)?),
+            Self::Header(index) => Some(content.email.headers.values().nth(index)?),
+            Self::FileUrl(index) => Some(&content.email.attachments.get(index)?.url),
+            Self::FileName(index) => Some(&content.email.attachments.get(index)?.name),
+            Self::Utm(index) => Some(content.email.utm.as_ref()?.values()[index]),
         }
     }
 
     /// The path of its field.
-    pub(crate) fn field(self, texts: &Texts) -> String {
+    pub(crate) fn field(self, content: &TemplateContent) -> String {
         match self {
             Self::From => "from".to_owned(),
             Self::ReplyTo => "reply_to".to_owned(),
@@ -117,15 +119,15 @@ impl Part {
             Self::Text => "text".to_owned(),
             Self::Html => "html".to_owned(),
             Self::Mjml => "mjml".to_owned(),
-            Self::Parameter(place) => format!("held.parameters[{place}]"),
-            Self::Cc(place) => format!("cc[{place}]"),
-            Self::Bcc(place) => format!("bcc[{place}]"),
-            Self::Header(place) => {
-                format!("headers.{}", texts.email.headers.keys().nth(place).map_or("", String::as_str))
+            Self::Parameter(index) => format!("held.parameters[{index}]"),
+            Self::Cc(index) => format!("cc[{index}]"),
+            Self::Bcc(index) => format!("bcc[{index}]"),
+            Self::Header(index) => {
+                format!("headers.{}", content.email.headers.keys().nth(index).map_or("", String::as_str))
             }
-            Self::FileUrl(place) => format!("attachments[{place}].url"),
-            Self::FileName(place) => format!("attachments[{place}].name"),
-            Self::Utm(place) => format!("utm.{}", Utm::NAMES[place]),
+            Self::FileUrl(index) => format!("attachments[{index}].url"),
+            Self::FileName(index) => format!("attachments[{index}].name"),
+            Self::Utm(index) => format!("utm.{}", UtmDocument::NAMES[index]),
         }
     }
 }

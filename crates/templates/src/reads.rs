@@ -1,32 +1,32 @@
-//! Which variables a template may read, so that only those are stored with its messages.
+//! Finds the variables that a template may read, so that only those are stored with its messages.
 //!
-//! The answer errs on the side of more: it covers all parts, languages and branches, and a name that the template assigns itself still
-//! counts as the variable of that name.
+//! The result is conservative: it covers all parts, languages and branches, and a name that the template assigns itself
+//! still counts as the variable of that name.
 
 use std::collections::BTreeSet;
 
 use baton_model::selection::FieldSelection;
 use baton_model::text_id::TemplateId;
 
-use crate::syntax::expression::{Path, Step};
-use crate::syntax::node::Body;
-use crate::syntax::walk::{Seen, walk};
+use crate::syntax::expression::{LiquidPath, PathStep};
+use crate::syntax::node::LiquidBody;
+use crate::syntax::walk::{SyntaxItem, walk};
 
 /// What one template reads by itself.
 #[derive(Debug, Default)]
-pub(crate) struct Reads {
+pub(crate) struct TemplateReads {
     variables: FieldSelection,
     /// The templates that it renders. They see the same variables.
     templates: BTreeSet<TemplateId>,
 }
 
-impl Reads {
-    pub(crate) fn of<'a>(bodies: impl Iterator<Item = &'a Body>) -> Self {
+impl TemplateReads {
+    pub(crate) fn from_bodies<'a>(bodies: impl Iterator<Item = &'a LiquidBody>) -> Self {
         let mut reads = Self::default();
         for body in bodies {
             walk(body, &mut |seen| match seen {
-                Seen::Path(path) => reads.add(path),
-                Seen::Render(render) => drop(reads.templates.insert(render.template.clone())),
+                SyntaxItem::Path(path) => reads.add(path),
+                SyntaxItem::Render(render) => drop(reads.templates.insert(render.template.clone())),
                 _ => {}
             });
         }
@@ -49,15 +49,15 @@ impl Reads {
         variables
     }
 
-    fn add(&mut self, path: &Path) {
+    fn add(&mut self, path: &LiquidPath) {
         // A computed key and `size` depend on all the fields at their level.
         let names = std::iter::once(&path.root).chain(&path.steps).map_while(|step| match step {
-            Step::Name(name) if &**name != "size" => Some(&**name),
+            PathStep::Name(name) if &**name != "size" => Some(&**name),
             _ => None,
         });
         let names: Vec<&str> = names.take(DEPTH_MAX).collect();
         match (&path.root, names.as_slice()) {
-            (Step::Name(_), []) => return,
+            (PathStep::Name(_), []) => return,
             (_, ["customer", "traits", rest @ ..]) => self.variables.add(["customer"].iter().chain(rest).copied()),
             _ => {}
         }
@@ -73,8 +73,8 @@ mod tests {
     use baton_model::value::Value;
 
     use super::*;
-    use crate::part::Part;
-    use crate::template::Compiled;
+    use crate::compiled_part::CompiledPart;
+    use crate::part::MessagePart;
 
     fn map<const N: usize>(fields: [(&str, Value); N]) -> Value {
         Value::Map(fields.into_iter().map(|(name, value)| (name.to_owned(), value)).collect())
@@ -88,7 +88,9 @@ mod tests {
         let customer = map([("age", 3.into()), ("name", "Ada".into())]);
         let variables = map([("context", map([("cart", cart), ("key", "name".into())])), ("customer", customer)]);
         let Value::Map(variables) = variables else { unreachable!() };
-        let reads = |source: &str| Reads::of([&Compiled::new(Part::Text, source).unwrap().body].into_iter());
+        let reads = |source: &str| {
+            TemplateReads::from_bodies([&CompiledPart::new(MessagePart::Text, source).unwrap().body].into_iter())
+        };
         let footer = reads("{{ customer.age }}{% render 'footer' %}");
         for (source, expected) in [
             ("Hello {{ size }}", "{}"),
@@ -104,7 +106,7 @@ mod tests {
         ] {
             let own = reads(source);
             let id = "own".parse().unwrap();
-            let selection = Reads::with_rendered(&id, |other| Some(if *other == id { &own } else { &footer }));
+            let selection = TemplateReads::with_rendered(&id, |other| Some(if *other == id { &own } else { &footer }));
             assert_eq!(Value::Map(selection.apply(&variables)).to_string(), expected, "{source}");
         }
     }

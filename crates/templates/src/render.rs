@@ -1,6 +1,6 @@
-//! A tree to text: a function of the tree and of what is known of one message.
+//! Renders a syntax tree to a string. The result depends only on the tree and the variables of one message.
 //!
-//! What has no value can be asked about and replaced with `default`, but not printed. Time and memory are bounded.
+//! A missing value can be tested, or replaced with `default`, but not printed. Time and memory are bounded.
 
 use std::sync::Arc;
 
@@ -9,14 +9,14 @@ use baton_model::text_id::TemplateId;
 use crate::filters::{VALUE_BYTES_MAX, too_long};
 use crate::html;
 use crate::order::is_equal;
-use crate::output::{Full, Output};
-use crate::part::Part;
-use crate::render::budget::{Budget, VALUE_BYTES};
-use crate::render::scope::{Roots, Scope};
-use crate::syntax::expression::Expression;
-use crate::syntax::node::{Arm, Body, Branch, Cycle, IsEach, Node, Render};
+use crate::output::{BoundedOutput, OutputFullError};
+use crate::part::MessagePart;
+use crate::render::budget::{RenderBudget, VALUE_BYTES};
+use crate::render::scope::{GlobalVariables, RenderScope};
+use crate::syntax::expression::LiquidExpression;
+use crate::syntax::node::{CaseArm, CycleTag, IfBranch, IsEach, LiquidBody, LiquidNode, RenderTag};
 use crate::utm::url_component;
-use crate::value::Value;
+use crate::value::LiquidValue;
 
 pub(crate) mod budget;
 mod evaluate;
@@ -24,230 +24,247 @@ mod looping;
 pub(crate) mod scope;
 
 /// How deep templates may render one another.
-pub(crate) const RENDERS_MAX: usize = 8;
+pub(crate) const RENDER_DEPTH_MAX: usize = 8;
 
 /// The most missing values that a preview lists for one part. Further ones are only shown in the text.
-const HOLES_MAX: usize = 100;
+const MISSING_NAMES_MAX: usize = 100;
 
 /// Why a part does not render.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum Failure {
-    /// Something to be printed has no value: its name.
+pub(crate) enum RenderPartError {
+    /// The variable with this name was printed, but has no value.
     Missing(String),
     TooLong,
     Other(String),
 }
 
-impl From<Full> for Failure {
-    fn from(_: Full) -> Self {
+impl From<OutputFullError> for RenderPartError {
+    fn from(_: OutputFullError) -> Self {
         Self::TooLong
     }
 }
 
-impl From<String> for Failure {
+impl From<String> for RenderPartError {
     fn from(reason: String) -> Self {
         Self::Other(reason)
     }
 }
 
-/// The tree of the same part of another template, if it has one.
-pub(crate) type Shared<'a> = dyn Fn(&TemplateId) -> Option<&'a Body> + 'a;
+/// Looks up the corresponding part of another template, for the `render` tag.
+pub(crate) type TemplateLookup<'a> = dyn Fn(&TemplateId) -> Option<&'a LiquidBody> + 'a;
 
 /// How a body ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Flow {
-    On,
+    Normal,
     Break,
     Continue,
 }
 
-pub(crate) struct Renderer<'r, 'a> {
-    roots: &'r Roots,
-    shared: &'r Shared<'a>,
+pub(crate) struct LiquidRenderer<'r, 'a> {
+    roots: &'r GlobalVariables,
+    shared: &'r TemplateLookup<'a>,
     is_html: bool,
     is_url: bool,
-    scope: Scope,
-    budget: Budget,
-    /// How many templates are rendering one another.
-    renders: usize,
-    /// What is missing, in a preview.
-    holes: Option<&'r mut Vec<String>>,
+    scope: RenderScope,
+    budget: RenderBudget,
+    /// The current nesting of `render` tags.
+    depth: usize,
+    /// Collects the names of missing values in a preview. `None` for a real message.
+    missing_names: Option<&'r mut Vec<String>>,
 }
 
-impl<'r, 'a> Renderer<'r, 'a> {
+impl<'r, 'a> LiquidRenderer<'r, 'a> {
     pub(crate) fn new(
-        roots: &'r Roots,
-        shared: &'r Shared<'a>,
-        part: Part,
-        holes: Option<&'r mut Vec<String>>,
+        roots: &'r GlobalVariables,
+        shared: &'r TemplateLookup<'a>,
+        part: MessagePart,
+        missing_names: Option<&'r mut Vec<String>>,
     ) -> Self {
         let is_html = part.is_markup();
-        let is_url = matches!(part, Part::FileUrl(_));
-        Self { roots, shared, is_html, is_url, scope: Scope::default(), budget: Budget::default(), renders: 0, holes }
+        let is_url = matches!(part, MessagePart::FileUrl(_));
+        Self {
+            roots,
+            shared,
+            is_html,
+            is_url,
+            scope: RenderScope::default(),
+            budget: RenderBudget::default(),
+            depth: 0,
+            missing_names,
+        }
     }
 
-    pub(crate) fn render(&mut self, body: &Body, out: &mut Output) -> Result<(), Failure> {
+    pub(crate) fn render(&mut self, body: &LiquidBody, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
         self.body(body, out).map(|_| ())
     }
 
-    fn body(&mut self, body: &Body, out: &mut Output) -> Result<Flow, Failure> {
+    fn body(&mut self, body: &LiquidBody, out: &mut BoundedOutput) -> Result<Flow, RenderPartError> {
         for node in &body.nodes {
-            self.budget.work(0)?;
+            self.budget.charge(0)?;
             let flow = match self.node(node, out) {
-                Err(Failure::Missing(name)) => self.hole(name, out)?,
+                Err(RenderPartError::Missing(name)) => self.print_missing(name, out)?,
                 flow => flow?,
             };
-            if flow != Flow::On {
+            if flow != Flow::Normal {
                 return Ok(flow);
             }
         }
-        Ok(Flow::On)
+        Ok(Flow::Normal)
     }
 
-    /// In a preview, what is missing is noted, and shown in its place as the template names it.
-    fn hole(&mut self, name: String, out: &mut Output) -> Result<Flow, Failure> {
-        let Some(holes) = &mut self.holes else { return Err(Failure::Missing(name)) };
+    /// In a preview, records a missing value and prints its name instead.
+    fn print_missing(&mut self, name: String, out: &mut BoundedOutput) -> Result<Flow, RenderPartError> {
+        let Some(missing_names) = &mut self.missing_names else { return Err(RenderPartError::Missing(name)) };
         let shown = format!("{{{{ {name} }}}}");
-        if holes.len() < HOLES_MAX && !holes.contains(&name) {
-            holes.push(name);
+        if missing_names.len() < MISSING_NAMES_MAX && !missing_names.contains(&name) {
+            missing_names.push(name);
         }
         self.write(&shown, out)?;
-        Ok(Flow::On)
+        Ok(Flow::Normal)
     }
 
-    fn node(&mut self, node: &Node, out: &mut Output) -> Result<Flow, Failure> {
+    fn node(&mut self, node: &LiquidNode, out: &mut BoundedOutput) -> Result<Flow, RenderPartError> {
         match node {
-            Node::Text { text, .. } => self.write(text, out)?,
+            LiquidNode::Text { text, .. } => self.write(text, out)?,
             // A value inside a URL stays one component of it.
-            Node::Output(value)
+            LiquidNode::Output(value)
                 if self.is_url
                     && !out.is_blank()
                     && value.calls.last().is_none_or(|call| call.filter.name != "url_encode") =>
             {
-                let value = there(self.filtered(value)?)?;
-                self.print(Value::text(url_component(&value.to_text())), out)?;
+                let value = require_value(self.filtered(value)?)?;
+                self.print(LiquidValue::text(url_component(&value.to_text())), out)?;
             }
-            Node::Output(value) => {
+            LiquidNode::Output(value) => {
                 let value = self.filtered(value)?;
                 self.print(value, out)?;
             }
-            Node::Assign(name, value) => {
+            LiquidNode::Assign(name, value) => {
                 let value = self.filtered(value)?;
                 self.assign(name, value)?;
             }
-            Node::Capture(name, body) => {
+            LiquidNode::Capture(name, body) => {
                 let (text, flow) = self.captured(body)?;
-                self.assign(name, Value::text(text))?;
+                self.assign(name, LiquidValue::text(text))?;
                 return Ok(flow);
             }
-            Node::If(branches) => return self.branch(branches, out),
-            Node::Case(subject, arms) => return self.arms(subject, arms, out),
-            Node::For(each) => return self.each(each, out),
-            Node::Table(each) => self.table(each, out)?,
-            Node::Cycle(cycle) => self.cycle(cycle, out)?,
-            Node::Count { name, is_up } => {
-                self.budget.work(name.len())?;
+            LiquidNode::If(branches) => return self.branch(branches, out),
+            LiquidNode::Case(subject, arms) => return self.arms(subject, arms, out),
+            LiquidNode::For(each) => return self.for_loop(each, out),
+            LiquidNode::Table(each) => self.table(each, out)?,
+            LiquidNode::Cycle(cycle) => self.cycle(cycle, out)?,
+            LiquidNode::Count { name, is_up } => {
+                self.budget.charge(name.len())?;
                 let count = self.scope.count(name, *is_up);
                 self.write(&count.to_string(), out)?;
             }
-            Node::Changed(body) => {
+            LiquidNode::IfChanged(body) => {
                 let (text, flow) = self.captured(body)?;
-                if self.scope.changes(&text) {
+                if self.scope.record_if_changed(&text) {
                     self.write(&text, out)?;
                 }
                 return Ok(flow);
             }
-            Node::Render(render) => self.other(render, out)?,
-            Node::Break => return Ok(Flow::Break),
-            Node::Continue => return Ok(Flow::Continue),
+            LiquidNode::Render(render) => self.include(render, out)?,
+            LiquidNode::Break => return Ok(Flow::Break),
+            LiquidNode::Continue => return Ok(Flow::Continue),
         }
-        Ok(Flow::On)
+        Ok(Flow::Normal)
     }
 
-    fn assign(&mut self, name: &Arc<str>, value: Value) -> Result<(), Failure> {
-        self.budget.each(1, name.len())?;
+    fn assign(&mut self, name: &Arc<str>, value: LiquidValue) -> Result<(), RenderPartError> {
+        self.budget.charge_each(1, name.len())?;
         if let Some(replaced) = self.scope.assign(name, value) {
             self.budget.release(&replaced);
         }
         Ok(())
     }
 
-    fn print(&self, value: Value, out: &mut Output) -> Result<(), Failure> {
-        self.budget.work(value.weight())?;
-        self.write(&there(value)?.to_text(), out)
+    fn print(&self, value: LiquidValue, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
+        self.budget.charge(value.weight())?;
+        self.write(&require_value(value)?.to_text(), out)
     }
 
     /// All output goes through here, because a `capture` holds its text while those inside it run.
-    fn write(&self, text: &str, out: &mut Output) -> Result<(), Failure> {
-        self.budget.each(1, text.len())?;
+    fn write(&self, text: &str, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
+        self.budget.charge_each(1, text.len())?;
         Ok(out.push(text)?)
     }
 
-    /// What a body makes, within the bound of a value.
-    fn captured(&mut self, body: &Body) -> Result<(String, Flow), Failure> {
-        let mut text = Output::new(VALUE_BYTES_MAX);
+    /// Renders a body to a string, subject to the size limit of values.
+    fn captured(&mut self, body: &LiquidBody) -> Result<(String, Flow), RenderPartError> {
+        let mut text = BoundedOutput::new(VALUE_BYTES_MAX);
         let flow = self.body(body, &mut text).map_err(|failure| match failure {
-            Failure::TooLong => Failure::Other(too_long()),
+            RenderPartError::TooLong => RenderPartError::Other(too_long()),
             failure => failure,
         })?;
         Ok((text.finish(), flow))
     }
 
-    fn branch(&mut self, branches: &[Branch], out: &mut Output) -> Result<Flow, Failure> {
+    fn branch(&mut self, branches: &[IfBranch], out: &mut BoundedOutput) -> Result<Flow, RenderPartError> {
         for branch in branches {
             let is_met = match &branch.condition {
-                Some(condition) => self.holds(condition)? == branch.is_met_by,
+                Some(condition) => self.evaluate_condition(condition)? == branch.expected,
                 None => true,
             };
             if is_met {
                 return self.body(&branch.body, out);
             }
         }
-        Ok(Flow::On)
+        Ok(Flow::Normal)
     }
 
-    /// As in Liquid, an arm comes once for each of its values that fits, and `else` if none has fitted so far.
-    fn arms(&mut self, subject: &Expression, arms: &[Arm], out: &mut Output) -> Result<Flow, Failure> {
+    /// Renders a `case`. As in Liquid, an arm runs once for each of its matching values, and `else` runs if nothing has
+    /// matched so far.
+    fn arms(
+        &mut self,
+        subject: &LiquidExpression,
+        arms: &[CaseArm],
+        out: &mut BoundedOutput,
+    ) -> Result<Flow, RenderPartError> {
         let subject = self.expression(subject)?;
         let mut has_fitted = false;
         for arm in arms {
-            self.budget.work(0)?;
+            self.budget.charge(0)?;
             let mut times = usize::from(arm.values.is_none() && !has_fitted);
             for value in arm.values.iter().flatten() {
                 let value = self.expression(value)?;
-                self.budget.work(subject.weight() + value.weight())?;
+                self.budget.charge(subject.weight() + value.weight())?;
                 times += usize::from(is_equal(&subject, &value));
             }
             has_fitted |= arm.values.is_some() && times > 0;
             for _ in 0..times {
                 let flow = self.body(&arm.body, out)?;
-                if flow != Flow::On {
+                if flow != Flow::Normal {
                     return Ok(flow);
                 }
             }
         }
-        Ok(Flow::On)
+        Ok(Flow::Normal)
     }
 
-    fn cycle(&mut self, cycle: &Cycle, out: &mut Output) -> Result<(), Failure> {
+    fn cycle(&mut self, cycle: &CycleTag, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
         let group = match &cycle.group {
             Some(group) => format!("{}:", self.operand(group)?.to_text()),
             None => cycle.label.to_string(),
         };
-        self.budget.work(group.len())?;
-        let turn = self.scope.turn(group, cycle.values.len());
+        self.budget.charge(group.len())?;
+        let turn = self.scope.advance_cycle(group, cycle.values.len());
         let value = self.expression(&cycle.values[turn])?;
         self.print(value, out)
     }
 
-    /// Another template. It sees what every template sees, and what it is given.
-    fn other(&mut self, render: &Render, out: &mut Output) -> Result<(), Failure> {
-        let Render { template, item, arguments, .. } = render;
+    /// Renders another template, which sees only the global variables and its arguments.
+    fn include(&mut self, render: &RenderTag, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
+        let RenderTag { template, item, arguments, .. } = render;
         let body = (self.shared)(template).ok_or_else(|| {
             format!("cannot render template `{template}`: it has no matching part (`text`, `html` or `mjml`)")
         })?;
-        if self.renders == RENDERS_MAX {
-            return Err(Failure::Other(format!("`render` tags are nested more than {RENDERS_MAX} levels deep")));
+        if self.depth == RENDER_DEPTH_MAX {
+            return Err(RenderPartError::Other(format!(
+                "`render` tags are nested more than {RENDER_DEPTH_MAX} levels deep"
+            )));
         }
         let mut given = Vec::new();
         for (name, value) in arguments {
@@ -256,32 +273,36 @@ impl<'r, 'a> Renderer<'r, 'a> {
         let mut each = None;
         if let Some((name, value, IsEach(is_each))) = item {
             let value = self.expression(value)?;
-            if *is_each { each = Some((name, self.items(&there(value)?)?)) } else { given.push((name.clone(), value)) }
+            if *is_each {
+                each = Some((name, self.items(&require_value(value)?)?))
+            } else {
+                given.push((name.clone(), value))
+            }
         }
         let name_bytes = given.iter().map(|(name, _)| VALUE_BYTES + name.len()).sum::<usize>();
-        self.renders += 1;
+        self.depth += 1;
         for index in 0..each.as_ref().map_or(1, |(_, items)| items.len()) {
             self.budget.step()?;
-            self.budget.work(name_bytes)?;
-            let names = each.iter().flat_map(|(name, items)| items.turn(name, index));
-            let outer = std::mem::replace(&mut self.scope, Scope::with(given.iter().cloned().chain(names)));
+            self.budget.charge(name_bytes)?;
+            let names = each.iter().flat_map(|(name, items)| items.iteration_variables(name, index));
+            let outer = std::mem::replace(&mut self.scope, RenderScope::with(given.iter().cloned().chain(names)));
             self.body(body, out)?;
             self.scope = outer;
         }
-        self.renders -= 1;
+        self.depth -= 1;
         Ok(())
     }
 
-    /// Markup that a tag makes.
-    fn markup(&self, markup: &str, out: &mut Output) -> Result<(), Failure> {
+    /// Writes HTML that a tag generates, without escaping it.
+    fn markup(&self, markup: &str, out: &mut BoundedOutput) -> Result<(), RenderPartError> {
         if self.is_html { self.write(&html::markup(markup), out) } else { self.write(markup, out) }
     }
 }
 
-/// A value, unless it is missing.
-fn there(value: Value) -> Result<Value, Failure> {
+/// Returns the value, or an error if it is missing.
+fn require_value(value: LiquidValue) -> Result<LiquidValue, RenderPartError> {
     match value {
-        Value::Missing(name) => Err(Failure::Missing(name.to_string())),
+        LiquidValue::Missing(name) => Err(RenderPartError::Missing(name.to_string())),
         value => Ok(value),
     }
 }

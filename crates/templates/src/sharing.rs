@@ -1,32 +1,32 @@
-//! Templates that render others, such as a footer: what they give them, and whether they can.
+//! Validates `render` tags, with which a template includes another one, such as a footer.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::text_id::TemplateId;
 
-use crate::fault::{FAULTS_MAX, Fault};
-use crate::part::Part;
+use crate::error::{ERRORS_MAX, LiquidError};
+use crate::part::MessagePart;
 use crate::set::TemplateSource;
-use crate::syntax::expression::{Path, Step};
-use crate::syntax::node::{Body, Render};
-use crate::syntax::walk::{Seen, walk};
+use crate::syntax::expression::{LiquidPath, PathStep};
+use crate::syntax::node::{LiquidBody, RenderTag};
+use crate::syntax::walk::{SyntaxItem, walk};
 
-/// What a body has to do with other templates.
+/// The `render` tags and the variables that a body uses.
 #[derive(Debug)]
-pub(crate) struct Needs<'a> {
-    renders: Vec<&'a Render>,
+pub(crate) struct TemplateDependencies<'a> {
+    renders: Vec<&'a RenderTag>,
     /// The fields of `vars` that it names.
     variables: BTreeSet<&'a str>,
 }
 
-impl<'a> Needs<'a> {
-    pub(crate) fn new(body: &'a Body) -> Self {
+impl<'a> TemplateDependencies<'a> {
+    pub(crate) fn new(body: &'a LiquidBody) -> Self {
         let mut needs = Self { renders: Vec::new(), variables: BTreeSet::new() };
         walk(body, &mut |seen| match seen {
-            Seen::Render(render) => needs.renders.push(render),
-            Seen::Path(Path { root: Step::Name(root), steps, .. }) => {
-                if let ("vars", Some(Step::Name(name))) = (&**root, steps.first()) {
+            SyntaxItem::Render(render) => needs.renders.push(render),
+            SyntaxItem::Path(LiquidPath { root: PathStep::Name(root), steps, .. }) => {
+                if let ("vars", Some(PathStep::Name(name))) = (&**root, steps.first()) {
                     needs.variables.insert(name);
                 }
             }
@@ -41,8 +41,10 @@ impl<'a> Needs<'a> {
     }
 }
 
-/// The names that each template is given by those that render it.
-pub(crate) fn given<'a>(needs: impl Iterator<Item = &'a Needs<'a>>) -> BTreeMap<&'a TemplateId, BTreeSet<Arc<str>>> {
+/// Returns the argument names that `render` tags pass to each template.
+pub(crate) fn arguments_by_template<'a>(
+    needs: impl Iterator<Item = &'a TemplateDependencies<'a>>,
+) -> BTreeMap<&'a TemplateId, BTreeSet<Arc<str>>> {
     let mut given: BTreeMap<&TemplateId, BTreeSet<Arc<str>>> = BTreeMap::new();
     for render in needs.flat_map(|needs| &needs.renders) {
         let names = given.entry(&render.template).or_default();
@@ -52,28 +54,29 @@ pub(crate) fn given<'a>(needs: impl Iterator<Item = &'a Needs<'a>>) -> BTreeMap<
     given
 }
 
-/// Refuses a part that renders a template which is not there, lacks this part, needs a variable, or comes back to it. `others` gives
-/// what the same part of another template needs.
+/// Reports each rendered template that is unknown, lacks this part, needs an undeclared variable, or renders `source`
+/// again. `others` returns the dependencies of another template's part: `None` for an unknown template, and
+/// `Some(None)` if it lacks the part.
 pub(crate) fn check<'a>(
     source: &TemplateSource,
-    needs: &Needs<'_>,
-    part: Part,
-    others: &dyn Fn(&TemplateId) -> Option<Option<&'a Needs<'a>>>,
-) -> Vec<Fault> {
+    needs: &TemplateDependencies<'_>,
+    part: MessagePart,
+    others: &dyn Fn(&TemplateId) -> Option<Option<&'a TemplateDependencies<'a>>>,
+) -> Vec<LiquidError> {
     let mut seen = BTreeSet::new();
-    let faults = needs.renders.iter().filter_map(|render| {
+    let errors = needs.renders.iter().filter_map(|render| {
         let reason = check_render(source, part, &render.template, others, &mut seen).err()?;
-        Some(Fault::new(render.at, reason))
+        Some(LiquidError::new(render.at, reason))
     });
-    faults.take(FAULTS_MAX).collect()
+    errors.take(ERRORS_MAX).collect()
 }
 
-/// Follows one template through all that it renders. What was `seen` is not looked at again.
+/// Checks a rendered template and, transitively, those that it renders. Templates in `seen` are not expanded again.
 fn check_render<'a>(
     source: &TemplateSource,
-    part: Part,
+    part: MessagePart,
     template: &TemplateId,
-    others: &dyn Fn(&TemplateId) -> Option<Option<&'a Needs<'a>>>,
+    others: &dyn Fn(&TemplateId) -> Option<Option<&'a TemplateDependencies<'a>>>,
     seen: &mut BTreeSet<TemplateId>,
 ) -> Result<(), String> {
     let mut next = vec![template];
@@ -82,8 +85,8 @@ fn check_render<'a>(
             return Err(format!("template `{id}` would render itself in an endless loop"));
         }
         let needs = others(id).ok_or_else(|| format!("unknown template `{id}`"))?;
-        let needs =
-            needs.ok_or_else(|| format!("template `{id}` has no `{}`", part.shared()[0].field(&source.texts)))?;
+        let needs = needs
+            .ok_or_else(|| format!("template `{id}` has no `{}`", part.includable_parts()[0].field(&source.content)))?;
         if let Some(variable) = needs.variables.iter().find(|variable| !source.variables.contains(**variable)) {
             return Err(format!(
                 "template `{id}` needs `vars.{variable}`: declare it under `vars` in this template too"

@@ -1,10 +1,10 @@
-//! The language: source to a tree.
+//! Parses Liquid source into a syntax tree.
 //!
 //! ```text
-//! source ──pieces──▶ text, {{ … }}, {% … %} ──tokens──▶ names, numbers, signs ──▶ Body
+//! source ──pieces──▶ text, {{ … }}, {% … %} ──tokens──▶ names, numbers, symbols ──▶ LiquidBody
 //! ```
 //!
-//! Reading takes time in proportion to the source, and how deep it calls itself is bounded, so no document can use up a node.
+//! Parsing takes linear time and its recursion is bounded, so no document can exhaust a node's resources.
 
 pub(crate) mod block;
 pub(crate) mod condition;

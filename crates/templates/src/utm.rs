@@ -3,27 +3,27 @@
 use baton_ports::public_paths::{CONFIRM, SURVEY};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::tracked::tracked;
+use crate::tracking::add_tracking;
 
 /// All but the unreserved characters of RFC 3986.
 const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
-/// A text as one segment of a path, or one value of a query.
+/// Percent-encodes a string as one path segment or query value.
 pub(crate) fn url_component(text: &str) -> String {
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
-/// Rendered parameters.
+/// The rendered UTM parameters, and the domains whose links get them.
 #[derive(Default)]
-pub(crate) struct Tags<'a> {
+pub(crate) struct UtmParameters<'a> {
     /// By their names without `utm_`.
     pub(crate) parameters: Vec<(&'static str, String)>,
     pub(crate) domains: &'a [String],
 }
 
-impl Tags<'_> {
+impl UtmParameters<'_> {
     pub(crate) fn in_html(&self, html: String) -> String {
-        if self.parameters.is_empty() { html } else { tracked(&html, |url| self.tagged(url), None) }
+        if self.parameters.is_empty() { html } else { add_tracking(&html, |url| self.tagged(url), None) }
     }
 
     pub(crate) fn in_text(&self, text: String) -> String {
@@ -71,8 +71,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_in_a_text_get_the_parameters_that_they_lack() {
-        let tags = Tags { parameters: vec![("term", "a&b c".to_owned())], domains: &["shop.example".to_owned()] };
+    fn plain_text_links_get_missing_parameters() {
+        let tags =
+            UtmParameters { parameters: vec![("term", "a&b c".to_owned())], domains: &["shop.example".to_owned()] };
         for (text, expected) in [
             ("See (https://shop.example/a).\n", "See (https://shop.example/a?utm_term=a%26b%20c).\n"),
             (

@@ -1,4 +1,4 @@
-//! A value while a template renders. Whoever holds one shares it; fields are in the order of their names.
+//! The runtime values of templates. Clones share their data, and fields are ordered by name.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -7,38 +7,39 @@ use std::sync::Arc;
 use baton_model::value::{Fields, Value as Plain};
 
 use crate::html;
-use crate::number::Number;
-use crate::turn::Turn;
+use crate::loop_iteration::LoopIteration;
+use crate::number::LiquidNumber;
 
 #[derive(Debug, Clone, Default)]
-pub(crate) enum Value {
+pub(crate) enum LiquidValue {
     #[default]
     Nil,
-    /// Nothing is there under this name. Conditions and `default` take it for nil; what prints it fails and says the name.
+    /// The variable with this name has no value. Conditions and `default` treat it as nil, while printing it fails with
+    /// the name.
     Missing(Arc<str>),
     Bool(bool),
-    Number(Number),
+    Number(LiquidNumber),
     Text(Arc<str>),
-    List(Arc<Vec<Value>>),
-    Map(Arc<Map>),
-    /// From the first to the last whole number.
+    List(Arc<Vec<LiquidValue>>),
+    Map(Arc<LiquidMap>),
+    /// An inclusive range of integers.
     Range(i64, i64),
-    /// `forloop`.
-    Turn(Arc<Turn>),
+    /// The value of `forloop` or `tablerowloop`.
+    Iteration(Arc<LoopIteration>),
     Empty,
     Blank,
 }
 
-pub(crate) type Map = BTreeMap<Arc<str>, Value>;
+pub(crate) type LiquidMap = BTreeMap<Arc<str>, LiquidValue>;
 
-impl Value {
-    /// A value from outside; `text` says how its texts are to be taken.
+impl LiquidValue {
+    /// Converts a model value, and applies `text` to each of its strings.
     pub(crate) fn new(value: &Plain, text: &dyn Fn(&str) -> String) -> Self {
         match value {
             Plain::Null => Self::Nil,
             Plain::Bool(value) => Self::Bool(*value),
-            Plain::Int(number) => Self::Number(Number::Whole(*number)),
-            Plain::Double(number) => Self::Number(Number::real(*number)),
+            Plain::Int(number) => Self::Number(LiquidNumber::Integer(*number)),
+            Plain::Double(number) => Self::Number(LiquidNumber::float(*number)),
             Plain::String(value) => Self::text(text(value)),
             Plain::List(items) => Self::list(items.iter().map(|item| Self::new(item, text)).collect()),
             Plain::Map(fields) => Self::map(fields, text),
@@ -46,7 +47,7 @@ impl Value {
     }
 
     pub(crate) fn map(fields: &Fields, text: &dyn Fn(&str) -> String) -> Self {
-        let fields = fields.iter().map(|(name, value)| (html::cleaned(name).into(), Self::new(value, text)));
+        let fields = fields.iter().map(|(name, value)| (html::strip_marks(name).into(), Self::new(value, text)));
         Self::Map(Arc::new(fields.collect()))
     }
 
@@ -61,13 +62,13 @@ impl Value {
     }
 
     pub(crate) fn count(count: usize) -> Self {
-        Self::Number(Number::Whole(i64::try_from(count).unwrap_or(i64::MAX)))
+        Self::Number(LiquidNumber::Integer(i64::try_from(count).unwrap_or(i64::MAX)))
     }
 
-    /// As it is printed: a list without anything between its items, an object as JSON.
+    /// Returns the printed form. A list's items are concatenated, and an object becomes JSON.
     pub(crate) fn to_text(&self) -> Cow<'_, str> {
         match self {
-            Self::Nil | Self::Missing(_) | Self::Turn(_) | Self::Empty | Self::Blank => Cow::Borrowed(""),
+            Self::Nil | Self::Missing(_) | Self::Iteration(_) | Self::Empty | Self::Blank => Cow::Borrowed(""),
             Self::Bool(value) => Cow::Borrowed(if *value { "true" } else { "false" }),
             Self::Number(number) => number.to_string().into(),
             Self::Text(text) => Cow::Borrowed(text),
@@ -85,17 +86,17 @@ impl Value {
                 let field = |(name, value): (&Arc<str>, &Self)| format!("{}:{}", Plain::from(&**name), value.to_json());
                 format!("{{{}}}", fields.iter().map(field).collect::<Vec<_>>().join(","))
             }
-            Self::Nil | Self::Missing(_) | Self::Turn(_) | Self::Empty | Self::Blank => "null".to_owned(),
+            Self::Nil | Self::Missing(_) | Self::Iteration(_) | Self::Empty | Self::Blank => "null".to_owned(),
             Self::Bool(_) => self.to_text().into_owned(),
-            Self::Number(number) => number.plain().to_string(),
+            Self::Number(number) => number.to_model_value().to_string(),
             Self::Text(_) | Self::Range(..) => Plain::from(&*html::plain(&self.to_text())).to_string(),
         }
     }
 
-    /// What stands under a name, or what Liquid knows of every list, text and object.
+    /// Returns a named field, or one of Liquid's built-in fields such as `size`.
     pub(crate) fn field(&self, name: &str) -> Option<Self> {
         match (self, name) {
-            (Self::Turn(turn), _) => turn.field(name),
+            (Self::Iteration(turn), _) => turn.field(name),
             (Self::Map(fields), _) if fields.contains_key(name) => fields.get(name).cloned(),
             (Self::Map(fields), "size") => Some(Self::count(fields.len())),
             (Self::List(items), "size") => Some(Self::count(items.len())),
@@ -103,17 +104,17 @@ impl Value {
             (Self::List(items), "last") => items.last().cloned(),
             (Self::Text(text), "size") => Some(Self::count(text.chars().count())),
             (Self::Range(first, last), "size") => Some(Self::count(range_length(*first, *last))),
-            (Self::Range(first, _), "first") => Some(Self::Number(Number::Whole(*first))),
-            (Self::Range(_, last), "last") => Some(Self::Number(Number::Whole(*last))),
+            (Self::Range(first, _), "first") => Some(Self::Number(LiquidNumber::Integer(*first))),
+            (Self::Range(_, last), "last") => Some(Self::Number(LiquidNumber::Integer(*last))),
             _ => None,
         }
     }
 
-    /// What stands under a key in brackets. In a list it is a number, from the end if it is negative.
+    /// Looks up a key in brackets. A negative list index counts from the end.
     pub(crate) fn at(&self, key: &Self) -> Option<Self> {
         match (self, key) {
             (Self::List(items), Self::Number(number)) => {
-                let index = number.cut();
+                let index = number.truncate();
                 let from_end = || items.len().checked_sub(usize::try_from(index.unsigned_abs()).ok()?);
                 let index = if index < 0 { from_end() } else { usize::try_from(index).ok() };
                 index.and_then(|index| items.get(index)).cloned()
@@ -152,7 +153,8 @@ impl Value {
         }
     }
 
-    /// Its bytes, each item counted as at least one. The numbers of a range are charged where they are generated.
+    /// Returns the size in bytes, counting each item as at least one. The numbers of a range are charged where they are
+    /// generated.
     pub(crate) fn weight(&self) -> usize {
         match self {
             Self::Text(text) | Self::Missing(text) => text.len(),
@@ -170,6 +172,6 @@ pub(crate) fn range_length(first: i64, last: i64) -> usize {
 }
 
 /// A field as a loop over an object sees it: its name, then its value.
-pub(crate) fn pair((name, value): (&Arc<str>, &Value)) -> Value {
-    Value::list(vec![Value::Text(name.clone()), value.clone()])
+pub(crate) fn pair((name, value): (&Arc<str>, &LiquidValue)) -> LiquidValue {
+    LiquidValue::list(vec![LiquidValue::Text(name.clone()), value.clone()])
 }

@@ -9,7 +9,7 @@ use baton_control::definitions::DefinitionStore;
 use baton_control::settings::SettingsUpdater;
 use baton_control::system::SystemGroup;
 use baton_customer::{CommandResponse, Customer, CustomerCommand, DecisionEnvironment, DecisionSettings};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::erasure::Tombstone;
 use baton_model::ids::{ClusterId, Epoch, ShardId};
 use baton_model::text_id::CustomerId;
@@ -58,7 +58,7 @@ pub struct Aged<T> {
 /// What a decision would see beside its customer, at one moment. It can move to another thread.
 pub struct World {
     /// The documents.
-    pub library: Arc<Library>,
+    pub library: Arc<DefinitionsLibrary>,
     /// The settings of decisions.
     pub settings: DecisionSettings,
     /// The cluster.

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, Handler, Message, StreamHandler, WrapFuture};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::Epoch;
 use baton_ports::events::RetryReason;
 use baton_ports::record_store::Records;
@@ -255,7 +255,13 @@ impl ShardActor {
         }));
     }
 
-    fn open_epoch(&mut self, epoch: Epoch, library: Arc<Library>, metadata: ShardMetadata, ctx: &mut Context<Self>) {
+    fn open_epoch(
+        &mut self,
+        epoch: Epoch,
+        library: Arc<DefinitionsLibrary>,
+        metadata: ShardMetadata,
+        ctx: &mut Context<Self>,
+    ) {
         let ShardMetadata {
             counts,
             adoption,

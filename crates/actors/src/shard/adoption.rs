@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use actix::{ActorFutureExt, AsyncContext, Context, WrapFuture};
 use baton_customer::CustomerCommand;
-use baton_journey::concerned::Concerned;
+use baton_journey::affected_customers::AffectedCustomers;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, SegmentId};
@@ -101,8 +101,8 @@ impl ShardActor {
         if progress.everybody >= version || self.adoption.in_progress == Some(version) || self.is_catching_up() {
             return;
         }
-        let concerned = library.concerned_since(progress.everybody);
-        if concerned == Concerned::Nobody {
+        let concerned = library.affected_since(progress.everybody);
+        if concerned == AffectedCustomers::None {
             if version.0 - progress.everybody.0 >= UNRECORDED_VERSIONS_MAX {
                 self.record_adoption(
                     context,
@@ -116,7 +116,7 @@ impl ShardActor {
         let after = reached.map(|(_, customer)| customer.clone());
         self.adoption.segments = match concerned {
             // Below this format every customer needs a timer for every schedule.
-            Concerned::Members(segments) if context.format() >= DataFormat::AUDIENCE_TIMERS => Some(segments),
+            AffectedCustomers::Members(segments) if context.format() >= DataFormat::AUDIENCE_TIMERS => Some(segments),
             _ => None,
         };
         self.adoption.in_progress = Some(version);

@@ -9,7 +9,7 @@ use std::sync::{Arc, PoisonError};
 
 use actix::Addr;
 use baton_customer::{DecisionEnvironment, EmptySections};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, Epoch, SendId, ShardId};
 use baton_model::queue::{QueueId, QueueSet};
@@ -32,7 +32,7 @@ pub(crate) struct ShardContext {
     /// The node's services.
     pub(crate) ports: ShardPorts,
     /// The documents this shard decides under; replaced when it adopts newer ones.
-    pub(crate) library: RefCell<Arc<Library>>,
+    pub(crate) library: RefCell<Arc<DefinitionsLibrary>>,
     /// Empty parts of a customer's state, which all customers share to save memory.
     pub(crate) empty_sections: EmptySections,
     /// Shard time: the time of decisions, which never goes back.
@@ -76,7 +76,7 @@ impl ShardContext {
         shard: ShardId,
         epoch: Epoch,
         ports: ShardPorts,
-        library: Arc<Library>,
+        library: Arc<DefinitionsLibrary>,
         floor: Timestamp,
         attempts: ShardAttempts,
         actor: Addr<ShardActor>,

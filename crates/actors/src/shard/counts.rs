@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::{Decision, SegmentMemberChange};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::decision::JourneyCounts;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{JourneyId, SegmentId};
@@ -45,7 +45,11 @@ impl ShardCounts {
     }
 
     /// Adds the changes of one batch, and returns one row for each count that they affect.
-    pub(super) fn add(&mut self, changes: impl Iterator<Item = CountChange>, library: &Library) -> Vec<RowWrite> {
+    pub(super) fn add(
+        &mut self,
+        changes: impl Iterator<Item = CountChange>,
+        library: &DefinitionsLibrary,
+    ) -> Vec<RowWrite> {
         let mut segments = BTreeSet::new();
         let mut journeys = BTreeSet::new();
         for change in changes {
@@ -56,7 +60,7 @@ impl ShardCounts {
                     segments.insert(segment);
                 }
                 CountChange::Enrolment(journey, version, more) => {
-                    let since = library.since(&journey, version);
+                    let since = library.last_changed(&journey, version);
                     *self.tallies.entry((journey.clone(), since)).or_default() += more;
                     journeys.insert((journey, since));
                 }

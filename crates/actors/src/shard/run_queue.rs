@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use baton_customer::{ConversionWatch, Customer};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::text_id::CustomerId;
 use baton_ports::erasure::ErasureIds;
 use baton_ports::record_store::Records;
@@ -103,7 +103,7 @@ fn load(rows: &dyn Records, id: &CustomerId, erasure_ids: &dyn ErasureIds) -> Re
 
 /// Loads the document versions that the customer's next decision needs, so that the actor's thread does not block on
 /// them.
-fn load_versions(customer: &Customer, library: &Library) {
+fn load_versions(customer: &Customer, library: &DefinitionsLibrary) {
     let sections = customer.sections();
     let live = sections.enrolments.live.values().map(|enrolment| enrolment.version);
     let goals =

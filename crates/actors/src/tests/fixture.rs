@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use baton_customer::Customer;
 use baton_customer::DecisionSettings;
 use baton_journey::definitions::Definitions;
-use baton_journey::library::Library;
-use baton_journey::text::Source;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::text::SourceText;
 use baton_model::budget::BudgetCharge;
 use baton_model::erasure::ErasureId;
 use baton_model::event::{Event, EventKind};
@@ -81,7 +81,7 @@ pub(super) struct Fixture {
     pub(super) arbiters: Arbiters,
     pub(super) shard: ShardHandle,
     pub(super) replica: Arc<FakeReplica>,
-    pub(super) library: Arc<RwLock<Arc<Library>>>,
+    pub(super) library: Arc<RwLock<Arc<DefinitionsLibrary>>>,
     settings: Arc<RwLock<Arc<DecisionSettings>>>,
     pub(super) clock: Arc<StepClock>,
     pub(super) courier: Arc<FakeCourier>,
@@ -125,7 +125,7 @@ impl Fixture {
             slots: Arc::new(Semaphore::new(SLOTS)),
         });
         let observer = Arc::new(CountingObserver::default());
-        let mut first = Library::new();
+        let mut first = DefinitionsLibrary::new();
         first.insert(Arc::new(compile(documents, DefinitionsVersion(1))));
         let library = Arc::new(RwLock::new(Arc::new(first)));
         let memory = Arc::new(CustomerMemory::new(memory_max));
@@ -243,7 +243,7 @@ impl Fixture {
     /// Publishes compiled documents, and waits until the shard uses them.
     pub(super) fn publish_compiled(&self, definitions: Definitions) {
         let version = definitions.version;
-        let mut library = Library::clone(&self.library.read().unwrap());
+        let mut library = DefinitionsLibrary::clone(&self.library.read().unwrap());
         library.insert(Arc::new(definitions));
         *self.library.write().unwrap() = Arc::new(library);
         assert!(self.wait(self.shard.adopt(version)));
@@ -304,7 +304,7 @@ pub(super) fn named_event(customer: &str, id: &str, name: &str) -> IngestEvent {
 }
 
 pub(super) fn compile(documents: &str, version: DefinitionsVersion) -> Definitions {
-    let documents = baton_journey::parse(&Source::new("test.yaml", documents)).unwrap();
+    let documents = baton_journey::parse(&SourceText::new("test.yaml", documents)).unwrap();
     baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap()
 }
 

@@ -72,7 +72,7 @@ impl ClusterService {
         let current = definitions.current();
         let known = match scope {
             KillSwitchScope::Everything => true,
-            KillSwitchScope::Journey(journey) => current.knows(journey),
+            KillSwitchScope::Journey(journey) => current.has_ever_contained(journey),
             KillSwitchScope::Channel(channel) => current.taxonomy.channels.contains_key(channel),
         };
         (!known).then(|| format!("{scope} does not exist: run `baton list` to see the published documents"))

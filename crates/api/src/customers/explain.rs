@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use baton_customer::Customer;
 use baton_jobs::unknown;
-use baton_journey::journey::Trigger;
-use baton_journey::library::Library;
+use baton_journey::journey::EntryTrigger;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::attempt_summary::AttemptSummary;
 use baton_model::decision::{CheckRecord, DecisionOutcome, DecisionRecord};
 use baton_model::ids::{EnrolmentId, SendId};
@@ -285,7 +285,7 @@ fn records_about(
     records: &dyn Records,
     customer: &CustomerId,
     subject: &ExplainSubject,
-    library: &Library,
+    library: &DefinitionsLibrary,
 ) -> Result<Vec<DecisionRecord>, ReadRowError> {
     let mut about = Vec::<DecisionRecord>::new();
     for record in decision_records(records, customer) {
@@ -299,13 +299,13 @@ fn records_about(
     Ok(about)
 }
 
-fn is_trigger_of(entry: &DecisionRecord, earlier: &DecisionRecord, library: &Library) -> bool {
+fn is_trigger_of(entry: &DecisionRecord, earlier: &DecisionRecord, library: &DefinitionsLibrary) -> bool {
     let (DecisionOutcome::Entered(enrolled), DecisionOutcome::Segment { segment, entered }) =
         (&entry.verdict, &earlier.verdict)
     else {
         return false;
     };
-    let trigger = Trigger::Segment { segment: segment.clone(), entered: *entered };
+    let trigger = EntryTrigger::Segment { segment: segment.clone(), entered: *entered };
     let journey = || library.version(enrolled.version)?.journeys.get(&enrolled.journey);
     entry.at == earlier.at && journey().is_some_and(|journey| journey.entry.on == trigger)
 }
@@ -325,7 +325,7 @@ fn is_about(record: &DecisionRecord, subject: &ExplainSubject) -> bool {
     }
 }
 
-fn unpublished(library: &Library, subject: &ExplainSubject) -> QueryError {
+fn unpublished(library: &DefinitionsLibrary, subject: &ExplainSubject) -> QueryError {
     match subject {
         ExplainSubject::Send(send) => no_message(*send),
         ExplainSubject::Segment(segment) => {

@@ -2,7 +2,7 @@
 //! timelines that their aliases had before they were merged.
 
 use baton_customer::{Customer, MergeClaim, RenderInputs};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{SendId, ShardId};
 use baton_model::profile::Profile;
 use baton_model::text_id::CustomerId;
@@ -234,14 +234,19 @@ fn messages(
     Ok((pb::ExportCustomerResponse { messages, message_values, ..Default::default() }, Some(next)))
 }
 
-fn stored_events(records: &dyn Records, known: &Customer, first: u64, library: &Library) -> Result<Page, ReadRowError> {
+fn stored_events(
+    records: &dyn Records,
+    known: &Customer,
+    first: u64,
+    library: &DefinitionsLibrary,
+) -> Result<Page, ReadRowError> {
     let customer = known.id();
     let numbers = backlog(records, customer)?;
     let first = first.max(numbers.start);
     let end = first.saturating_add(EVENTS_AT_ONCE.into());
     let events = backlog_events(records, customer, first..end)?.into_iter();
     let events = events.map(|mut stored| {
-        library.current().index.conceal(&mut stored.event);
+        library.current().index.extract_sensitive(&mut stored.event);
         CustomerEvent { customer: customer.clone(), event: stored.event.stamped(stored.received_at) }
     });
     let page = pb::ExportCustomerResponse { stored_events: events.map(Into::into).collect(), ..Default::default() };

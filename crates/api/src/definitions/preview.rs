@@ -175,8 +175,8 @@ impl Look {
             let message = format!("no matching step sends the template `{template}`");
             return Err(QueryError::Invalid { field: "journey", message });
         }
-        let channel = self.channel(channel.as_ref(), sample.channels.first(), known.texts.subject.is_some())?;
-        let is_mail = channel.map_or(known.texts.subject.is_some(), |channel| channel.kind == ChannelKind::Email);
+        let channel = self.channel(channel.as_ref(), sample.channels.first(), known.content.subject.is_some())?;
+        let is_mail = channel.map_or(known.content.subject.is_some(), |channel| channel.kind == ChannelKind::Email);
         let profile = customer.sections().profile;
         let language = language.or_else(|| Language::from_profile(profile).filter(|_| sample.to.is_none()));
         let to = sample.to.or_else(|| Some(channel?.address(profile)?.into_owned())).unwrap_or_default();

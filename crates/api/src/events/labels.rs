@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_control::definitions::DefinitionStore;
 use baton_jobs::embeddings::{Embeddings, Unavailable, check_model};
-use baton_journey::classifier::Classifier;
+use baton_journey::classifier::ClassifierDefinition;
 use baton_learning::Table;
 use baton_learning::classifier::embedding::{Centroids, Descriptions, ExampleSums, Similarity};
 use baton_learning::classifier::{Given, Labelling};
@@ -171,7 +171,7 @@ impl LocalEvents {
     }
 }
 
-fn lacks_labels(event: &Event, id: &str, classifier: &Classifier) -> bool {
+fn lacks_labels(event: &Event, id: &str, classifier: &ClassifierDefinition) -> bool {
     classifier.events.contains(&event.name) && event.context.at([CLASSIFIERS, id]).is_none()
 }
 

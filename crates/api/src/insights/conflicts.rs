@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use baton_customer::{Customer, CustomerCommand};
 use baton_journey::definitions::Definitions;
-use baton_journey::forecast::{Forecast, Horizon};
+use baton_journey::forecast::{ForecastHorizon, SendForecast};
 use baton_journey::journey::Journey;
 use baton_model::send::Category;
 use baton_ports::record_store::Records;
@@ -33,9 +33,9 @@ const LISTED_DAYS_MAX: usize = 200_000;
 /// The journeys that can be forecast.
 struct Campaigns {
     world: World,
-    horizon: Horizon,
+    horizon: ForecastHorizon,
     /// In the order of their ids.
-    all: Vec<(Arc<Journey>, Forecast)>,
+    all: Vec<(Arc<Journey>, SendForecast)>,
     /// The documents are drafts, which customers have yet to adopt.
     is_draft: bool,
 }
@@ -85,7 +85,7 @@ impl InsightService {
     ) -> Result<pb::Conflicts, RpcError> {
         let is_draft = !files.is_empty();
         let world = if is_draft { self.0.world_with(files).await? } else { self.0.customers.world() };
-        let horizon = Horizon { now: world.at, days, zone: self.0.customers.calendar().zone };
+        let horizon = ForecastHorizon { now: world.at, days, zone: self.0.customers.calendar().zone };
         let (campaigns, not_forecast) = blocking(move || Campaigns::of(world, horizon, is_draft)).await?;
         let campaigns = Arc::new(campaigns);
         let mut shared = Shared::new();
@@ -114,12 +114,14 @@ impl InsightService {
 
 impl Campaigns {
     /// With the ids of the journeys that cannot be forecast.
-    fn of(world: World, horizon: Horizon, is_draft: bool) -> (Self, Vec<String>) {
+    fn of(world: World, horizon: ForecastHorizon, is_draft: bool) -> (Self, Vec<String>) {
         let mut all = Vec::new();
         let mut not_forecast = Vec::new();
         let journeys = world.library.current().journeys.values();
-        for journey in journeys.filter(|journey| journey.category != Category::Transactional && journey.sends()) {
-            match Forecast::of(journey, &horizon) {
+        for journey in
+            journeys.filter(|journey| journey.category != Category::Transactional && journey.has_message_step())
+        {
+            match SendForecast::for_journey(journey, &horizon) {
                 Some(forecast) if forecast.days.as_ref().is_some_and(BTreeSet::is_empty) => {}
                 Some(forecast) => all.push((Arc::clone(journey), forecast)),
                 None => not_forecast.push(journey.id.to_string()),

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_jobs::unknown;
-use baton_journey::measure::{EventMeasure, Quantity};
+use baton_journey::measure::{EventMeasure, MeasuredQuantity};
 use baton_model::text_id::MeasureId;
 use baton_ports::record_store::Records;
 use baton_rpc::deadline::CallDeadline;
@@ -125,9 +125,9 @@ fn read(
 
 fn empty_row(measure: &EventMeasure) -> pb::MeasureResult {
     let unit = match measure.quantity {
-        Quantity::Count => "count",
-        Quantity::Value(_) => "value",
-        Quantity::Duration { .. } => "seconds",
+        MeasuredQuantity::Count => "count",
+        MeasuredQuantity::Value(_) => "value",
+        MeasuredQuantity::Duration { .. } => "seconds",
     };
     pb::MeasureResult { measure: measure.id.to_string(), unit: unit.to_owned(), ..Default::default() }
 }

@@ -119,13 +119,13 @@ impl JourneyService {
                 let customer = customer?;
                 let live = customer.sections().enrolments.live.values();
                 for one in live.filter(|one| is_wanted(&one.journey)) {
-                    let since = library.since(&one.journey, one.version);
+                    let since = library.last_changed(&one.journey, one.version);
                     *counts.enrolments.entry((one.journey.clone(), since, one.position.step.clone())).or_default() += 1;
                 }
                 let pending =
                     customer.sections().ledger.pending().filter(|send| !matches!(send.state, SendState::Dead { .. }));
                 for kind in pending.map(|send| &send.kind).filter(|kind| is_wanted(&kind.journey)) {
-                    let since = library.since(&kind.journey, kind.version);
+                    let since = library.last_changed(&kind.journey, kind.version);
                     *counts.messages.entry((kind.journey.clone(), since)).or_default() += 1;
                 }
             }

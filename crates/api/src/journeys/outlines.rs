@@ -5,8 +5,8 @@ use std::sync::Arc;
 use baton_journey::definitions::Definitions;
 use baton_journey::goal::Goal;
 use baton_journey::journey::Journey;
-use baton_journey::library::Library;
-use baton_journey::step::{Step, StepKind};
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::step::{JourneyStep, StepKind};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::kill_switch::{KillSwitch, KillSwitchScope};
 use baton_model::text_id::JourneyId;
@@ -42,7 +42,10 @@ impl JourneyService {
                 })
             } else {
                 let all = |set: &Arc<Definitions>| {
-                    set.journeys.iter().map(|(id, journey)| outline(journey, library.since(id, set.version))).collect()
+                    set.journeys
+                        .iter()
+                        .map(|(id, journey)| outline(journey, library.last_changed(id, set.version)))
+                        .collect()
                 };
                 definitions_at(library, version).map(all)
             };
@@ -65,7 +68,7 @@ impl JourneyService {
 }
 
 fn journey_at(
-    library: &Library,
+    library: &DefinitionsLibrary,
     id: &JourneyId,
     version: Option<DefinitionsVersion>,
 ) -> Result<(DefinitionsVersion, Arc<Journey>), QueryError> {
@@ -74,8 +77,8 @@ fn journey_at(
         definitions = definitions_at(library, Some(DefinitionsVersion(deleted.0 - 1)))?;
     }
     match definitions.journeys.get(id) {
-        Some(journey) => Ok((library.since(id, definitions.version), Arc::clone(journey))),
-        None if library.current().knows(id) => Err(QueryError::Invalid {
+        Some(journey) => Ok((library.last_changed(id, definitions.version), Arc::clone(journey))),
+        None if library.current().has_ever_contained(id) => Err(QueryError::Invalid {
             field: "version",
             message: format!("`{id}` was published after version {}", definitions.version),
         }),
@@ -83,7 +86,10 @@ fn journey_at(
     }
 }
 
-fn definitions_at(library: &Library, version: Option<DefinitionsVersion>) -> Result<&Arc<Definitions>, QueryError> {
+fn definitions_at(
+    library: &DefinitionsLibrary,
+    version: Option<DefinitionsVersion>,
+) -> Result<&Arc<Definitions>, QueryError> {
     let Some(version) = version else { return Ok(library.current()) };
     library
         .load(version)
@@ -112,7 +118,7 @@ fn outline(
         version: since.0,
         owner: text(journey.owner.as_ref()),
         category: baton_wire::message::category(journey.category).to_owned(),
-        entry: journey.entry_in_words(),
+        entry: journey.describe_entry(),
         goal: text(journey.goal.as_ref().map(Goal::name)),
         holdout: journey.holdout.share,
         hold: switch.map(|switch| profile::pause_to_pb(&switch.hold)),
@@ -123,13 +129,13 @@ fn outline(
     }
 }
 
-fn step(journey: &Journey, step: &Step) -> pb::JourneyStep {
+fn step(journey: &Journey, step: &JourneyStep) -> pb::JourneyStep {
     let edges = journey.edges(step).into_iter();
     pb::JourneyStep {
         id: step.id.to_string(),
         name: text(step.name.as_ref()),
         kind: step.kind.name().to_owned(),
-        summary: step.in_words(),
+        summary: step.describe(),
         template: if let StepKind::Message(message) = &step.kind {
             message.template.to_string()
         } else {

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_customer::{Customer, CustomerCommand, DecisionEnvironment};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::text_id::JourneyId;
 use baton_model::time::saturating_add;
@@ -38,7 +38,7 @@ impl JourneyService {
 
     /// What customers would decide under if the files were published.
     pub(crate) async fn world_with(&self, files: &[pb::DocumentFile]) -> Result<World, RpcError> {
-        let mut library = Library::clone(&self.definitions.newest());
+        let mut library = DefinitionsLibrary::clone(&self.definitions.newest());
         library.insert(self.definitions.draft(files).await?);
         Ok(World { library: Arc::new(library), ..self.customers.world() })
     }

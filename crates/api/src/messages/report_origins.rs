@@ -66,7 +66,7 @@ impl MessageService {
         let kind = send.kind.clone();
         let found = self.definitions.run_blocking(move |library, _| {
             let template = library.version(kind.version).and_then(|set| set.templates.get(&kind.template));
-            Ok(template.is_some_and(|it| !it.texts.email.cc.is_empty() || !it.texts.email.bcc.is_empty()))
+            Ok(template.is_some_and(|it| !it.content.email.cc.is_empty() || !it.content.email.bcc.is_empty()))
         });
         found.await.map_err(QueryError::internal)
     }

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use baton_customer::CustomerSections;
 use baton_jobs::unknown;
 use baton_journey::definitions::Definitions;
-use baton_journey::journey::{JOURNEY_STARTED, Journey, STARTED_JOURNEY, Trigger};
+use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED, Journey};
 use baton_journey::step::StepKind;
 use baton_model::decision::{DecisionCause, DecisionOutcome};
 use baton_model::event::Event;
@@ -124,7 +124,7 @@ fn journey_of(definitions: &Definitions, template: &str) -> Result<Arc<Journey>,
     let mut allowing = definitions.journeys.values().filter(|journey| {
         let first = journey.step(Journey::FIRST_STEP).map(|step| &step.kind);
         journey.category == Category::Transactional
-            && matches!(journey.entry.on, Trigger::Started(_))
+            && matches!(journey.entry.on, EntryTrigger::Started(_))
             && journey.entry.key.as_ref().is_some_and(|key| key.source().trim() == ENTRY_KEY)
             && matches!(first, Some(StepKind::Message(message)) if message.template == template)
     });
@@ -162,7 +162,7 @@ fn parse(request: pb::SendMessageRequest, journey: &Journey) -> Result<(Correlat
     };
     let mut event = CustomerEvent::try_from(event).map_err(|error| invalid_field(field_of(&error.field), error))?.event;
     let mut properties = event.properties.to_fields();
-    for (name, value) in [(STARTED_JOURNEY, journey.id.as_str()), (KEY, key.as_str())] {
+    for (name, value) in [(JOURNEY_PROPERTY, journey.id.as_str()), (KEY, key.as_str())] {
         if properties.insert(name.to_owned(), Value::from(value)).is_some() {
             return Err(invalid_field("properties", format!("the name `{name}` is reserved: choose another")));
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_jobs::models::{Fitted, Model};
 use baton_jobs::unknown;
-use baton_journey::classifier::{Classifier, LABELS_MAX, check_label};
+use baton_journey::classifier::{ClassifierDefinition, LABELS_MAX, check_label};
 use baton_learning::classifier::embedding::{self, ExampleSums, Similarity};
 use baton_learning::classifier::{Example, Labelling, is_clearly_better, train};
 use baton_learning::fit::Quality;
@@ -59,7 +59,7 @@ impl ModelService {
     async fn fit_embeddings(
         &self,
         examples: &[Example],
-        classifier: &Arc<Classifier>,
+        classifier: &Arc<ClassifierDefinition>,
     ) -> Result<Option<(ExampleSums, Vec<Quality>)>, RpcError> {
         let descriptions = classifier
             .labelling
@@ -111,7 +111,7 @@ impl ModelService {
         })
     }
 
-    fn classifier(&self, id: &str) -> Result<Arc<Classifier>, RpcError> {
+    fn classifier(&self, id: &str) -> Result<Arc<ClassifierDefinition>, RpcError> {
         let library = self.store().newest();
         let all = &library.current().classifiers;
         let known: Vec<_> = all.keys().map(baton_model::text_id::ClassifierId::as_str).collect();

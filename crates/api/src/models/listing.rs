@@ -3,7 +3,7 @@
 use baton_control::definitions::requests::DocumentView;
 use baton_jobs::models::publishing::{FITS_MAX, proposals_of};
 use baton_jobs::models::{AdaptiveSplit, Learner, Model};
-use baton_journey::score::Prediction;
+use baton_journey::score::ScorePrediction;
 use baton_learning::fit::Quality;
 use baton_learning::{Fit, Table, to_share};
 use baton_rpc::status::RpcError;
@@ -96,7 +96,7 @@ fn split(model: &Model<'_>, AdaptiveSplit { journey, split, .. }: AdaptiveSplit<
     let mut weights = Vec::new();
     let stops = split.stops(fit);
     for group in split.learn().into_iter().flat_map(|learn| &learn.by).map(Some).chain([None]) {
-        let learned = split.learned(fit, group).unwrap_or_default();
+        let learned = split.learned_weights(fit, group).unwrap_or_default();
         for (index, (variant, weight)) in split.variants.iter().zip(split.weights(fit, group)).enumerate() {
             let own = learned.get(index).filter(|learned| learned.segment.as_ref() == group);
             weights.push(pb::VariantWeight {
@@ -110,11 +110,11 @@ fn split(model: &Model<'_>, AdaptiveSplit { journey, split, .. }: AdaptiveSplit<
             });
         }
     }
-    let fallback = text(split.learned(fit, None).is_none().then_some("the weights in the document"));
+    let fallback = text(split.learned_weights(fit, None).is_none().then_some("the weights in the document"));
     pb::Model { journey: journey.id.to_string(), fallback, weights, ..Default::default() }
 }
 
-fn score(model: &Model<'_>, prediction: &Prediction) -> pb::Model {
+fn score(model: &Model<'_>, prediction: &ScorePrediction) -> pb::Model {
     let learned = prediction.points(model.fit());
     let signals = learned.into_iter().flat_map(|_| &model.definitions.scores[model.id.as_str()].rule.signals);
     let fallback = if model.fit().is_some() {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use baton_control::definitions::source_ids;
 use baton_journey::definitions::Definitions;
-use baton_journey::nearest::one_of;
+use baton_journey::suggestions::one_of;
 use baton_model::event::Event;
 use baton_model::source::{ResolvedCustomers, SkippedItemKind, SourcePayload};
 use baton_model::text_id::SourceId;

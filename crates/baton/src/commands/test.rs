@@ -9,7 +9,7 @@ use baton_ctl::documents::{Sources, read_file};
 use baton_ctl::reading::document_error;
 use baton_ctl::{Answer, Exit, Failure};
 use baton_customer::DeliveryPermit;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_journey::template::Template;
 use baton_model::plural::counted;
 use baton_model::text_id::CustomerId;
@@ -112,7 +112,11 @@ fn lines(faults: Vec<DocumentDiagnostic>) -> Vec<String> {
 }
 
 /// Renders a message as a node would, but with links that lead nowhere.
-fn render(customer: &CustomerId, mut permitted: DeliveryPermit, library: &Library) -> Result<Content, String> {
+fn render(
+    customer: &CustomerId,
+    mut permitted: DeliveryPermit,
+    library: &DefinitionsLibrary,
+) -> Result<Content, String> {
     permitted.reveal();
     let documents = library.version(permitted.version).unwrap_or(library.current());
     let templates = TemplateSet::for_template(&permitted.template, &|id| template_source(documents, id));

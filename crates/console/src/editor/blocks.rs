@@ -1,7 +1,7 @@
 //! The blocks of an email. One is open at a time, which the page's `block` names.
 
-use baton_journey::document::block::{Block, products_variable};
-use baton_journey::text::edit::{self, NotEditable};
+use baton_journey::document::block::{EmailBlock, products_variable};
+use baton_journey::text::edit::{self, NotEditableError};
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -65,7 +65,7 @@ pub(super) fn list(form: &Form<'_>, language: &str) -> Markup {
 }
 
 /// Turns the text of a template and of its translations into one block.
-pub(super) fn from_text(template: &str) -> Result<String, NotEditable> {
+pub(super) fn from_text(template: &str) -> Result<String, NotEditableError> {
     let tree = edit::get(template, &path("")).unwrap_or_default();
     let words =
         |content: &Value| json!({"text": content["text"].as_str().unwrap_or_default().replace(UNSUBSCRIBE, "").trim()});
@@ -78,7 +78,7 @@ pub(super) fn from_text(template: &str) -> Result<String, NotEditable> {
     edit::set(&template, &path("blocks"), &json!([block]))
 }
 
-pub(super) fn move_block(template: &str, from: usize, to: usize) -> Result<String, NotEditable> {
+pub(super) fn move_block(template: &str, from: usize, to: usize) -> Result<String, NotEditableError> {
     let block = edit::get(template, &path("blocks").item(from)).unwrap_or_default();
     edit::insert(&edit::remove(template, &path("blocks").item(from))?, &path("blocks").item(to), &block)
 }
@@ -88,8 +88,9 @@ pub(super) fn with_placeholders(template: &str) -> String {
     let Some(mut tree) = edit::get(template, &path("")).filter(|tree| tree["blocks"].is_array()) else {
         return template.to_owned();
     };
-    let is_complete =
-        |block: &Value| serde_json::from_value::<Block>(block.clone()).is_ok_and(|block| block.problems().is_empty());
+    let is_complete = |block: &Value| {
+        serde_json::from_value::<EmailBlock>(block.clone()).is_ok_and(|block| block.problems().is_empty())
+    };
     for block in tree["blocks"].as_array_mut().into_iter().flatten() {
         if !is_complete(block) && block["button"].is_string() {
             block["link"] = "https://link.invalid".into();
@@ -136,7 +137,7 @@ fn kind(block: &Value) -> &'static str {
 }
 
 fn excerpt(block: &Value) -> Option<&str> {
-    Block::WORDS
+    EmailBlock::TRANSLATABLE_FIELDS
         .iter()
         .find_map(|field| block[field].as_str())
         .or(block["products"]["recommender"].as_str())
@@ -183,7 +184,7 @@ fn words(form: &Form<'_>, whole: &str, block: &Value, codec: Codec) -> Markup {
 fn translation(form: &Form<'_>, whole: &str, block: &Value, language: &str) -> Markup {
     let at = format!("{whole}.languages.{language}");
     html! {
-        @for original in Block::WORDS.iter().filter_map(|field| block[field].as_str()) { p.hint.typed { "Original: " bdi { (original) } } }
+        @for original in EmailBlock::TRANSLATABLE_FIELDS.iter().filter_map(|field| block[field].as_str()) { p.hint.typed { "Original: " bdi { (original) } } }
         (words(form, &at, block, Codec::Optional))
         @if block["languages"][language]["to_check"] == true { p { (form.button(&Command::Remove(format!("{at}.to_check")), "It is still right")) } }
     }

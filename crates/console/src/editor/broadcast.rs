@@ -1,6 +1,6 @@
 //! A broadcast on one page. It is a journey with a one-off schedule, and one message for each variant.
 
-use baton_journey::text::edit::{self, NotEditable};
+use baton_journey::text::edit::{self, NotEditableError};
 use baton_wire::pb::v1 as pb;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
@@ -170,7 +170,7 @@ pub(super) fn template(journey: &Value, index: usize) -> String {
 }
 
 /// Variant B begins as a copy of the message.
-pub(super) fn set_test(draft: &mut Draft, file: &str, is_on: bool) -> Result<(), NotEditable> {
+pub(super) fn set_test(draft: &mut Draft, file: &str, is_on: bool) -> Result<(), NotEditableError> {
     let journey = draft.tree(file).unwrap_or_default();
     let template = |index| template(&journey, index);
     if !is_on {
@@ -180,7 +180,7 @@ pub(super) fn set_test(draft: &mut Draft, file: &str, is_on: bool) -> Result<(),
             .try_for_each(|index| draft.edit(file, |text| edit::remove(text, &path("steps").item(index))));
     }
     let [test, sent, other] = ["test", "sent", "send-b"].map(|wanted| graph::unused_id(&journey, wanted));
-    let copy = draft.text(&template(0)).ok_or(NotEditable { path: path("steps[0].message.template") })?.to_owned();
+    let copy = draft.text(&template(0)).ok_or(NotEditableError { path: path("steps[0].message.template") })?.to_owned();
     let copy = draft.add("Template", &format!("{}-b", split(file).1), &copy)?;
     let variants = json!([{"id": "a", "weight": 0.5, "then": journey["steps"][0]["id"]}, {"id": "b", "weight": 0.5, "then": other}]);
     draft.edit(file, |text| {

@@ -1,6 +1,6 @@
 //! The changes of structure that buttons make. Each is applied to one document, after the inputs of the same form.
 
-use baton_journey::text::edit::{self, NotEditable};
+use baton_journey::text::edit::{self, NotEditableError};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
@@ -52,7 +52,7 @@ impl Command {
         file: &str,
         form: &Address,
         page: Address,
-    ) -> Result<Address, NotEditable> {
+    ) -> Result<Address, NotEditableError> {
         match self {
             Self::Set(at, value) => draft.edit(file, |text| edit::set(text, &path(&at), &value))?,
             Self::Remove(at) => draft.edit(file, |text| remove(text, &at))?,
@@ -124,7 +124,7 @@ impl Command {
 }
 
 /// Removes a value, and the optional map around it if that is then empty.
-pub(super) fn remove(text: &str, at: &str) -> Result<String, NotEditable> {
+pub(super) fn remove(text: &str, at: &str) -> Result<String, NotEditableError> {
     let text = edit::remove(text, &path(at))?;
     let parent = at.rsplit_once('.').map_or("", |(parent, _)| parent);
     let is_optional = matches!(
@@ -138,7 +138,7 @@ pub(super) fn remove(text: &str, at: &str) -> Result<String, NotEditable> {
     }
 }
 
-pub(super) fn append(text: &str, at: &str, item: &Value) -> Result<String, NotEditable> {
+pub(super) fn append(text: &str, at: &str, item: &Value) -> Result<String, NotEditableError> {
     match edit::get(text, &path(at)) {
         Some(Value::Array(items)) => edit::insert(text, &path(at).item(items.len()), item),
         _ => edit::set(text, &path(at), &json!([item])),

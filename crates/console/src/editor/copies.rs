@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use baton_journey::text::edit;
-use baton_journey::text::edit::NotEditable;
-use baton_journey::text::path::Path;
+use baton_journey::text::edit::NotEditableError;
+use baton_journey::text::path::DocumentPath;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 use tonic::Status;
@@ -46,8 +46,8 @@ pub(super) async fn copy_chosen(api: &Api, draft: &mut Draft, before: &Value) ->
 }
 
 /// Replaces the template that is named at a path by a copy. The original must be open.
-pub(super) fn copy_template(draft: &mut Draft, file: &str, at: &str) -> Result<(), NotEditable> {
-    let text = draft.text(&template_at(draft, file, at)).ok_or(NotEditable { path: path(at) })?.to_owned();
+pub(super) fn copy_template(draft: &mut Draft, file: &str, at: &str) -> Result<(), NotEditableError> {
+    let text = draft.text(&template_at(draft, file, at)).ok_or(NotEditableError { path: path(at) })?.to_owned();
     let id = draft.add("Template", split(file).1, &text)?;
     draft.edit(file, |journey| edit::set(journey, &path(at), &id.into()))
 }
@@ -66,7 +66,7 @@ pub(super) async fn duplicate(api: &Api, draft: &mut Draft, original: &str) -> R
     let id = draft.add("Journey", split(&file).1, &api.document("Journey", original, version).await?.text)?;
     let mut values = Vec::new();
     if let Some(tree) = findings::parse(draft, &file) {
-        for (at, _, text) in findings::strings(&tree, &Path::root()) {
+        for (at, _, text) in findings::strings(&tree, &DocumentPath::root()) {
             if at.ends_with(".split.experiment") {
                 values.push((at, format!("{id}{}", text.strip_prefix(original).unwrap_or(&format!("-{text}")))));
             } else if (at.starts_with("steps") || at.starts_with("exit"))
@@ -104,7 +104,7 @@ pub(super) async fn restore_templates(api: &Api, draft: &mut Draft, version: u64
 }
 
 /// The templates of the draft's journey, each with the fields that name it.
-fn templates(draft: &Draft) -> BTreeMap<String, Vec<Path>> {
+fn templates(draft: &Draft) -> BTreeMap<String, Vec<DocumentPath>> {
     let journey = draft.tree(&draft.main).unwrap_or_default();
     let mut templates = BTreeMap::<_, Vec<_>>::new();
     for index in broadcast::messages(&journey) {
@@ -116,7 +116,7 @@ fn templates(draft: &Draft) -> BTreeMap<String, Vec<Path>> {
     templates
 }
 
-fn add_copy(draft: &mut Draft, text: &str, fields: &[Path]) -> Result<(), NotEditable> {
+fn add_copy(draft: &mut Draft, text: &str, fields: &[DocumentPath]) -> Result<(), NotEditableError> {
     let file = draft.main.clone();
     let id = draft.add("Template", split(&file).1, text)?.into();
     fields.iter().try_for_each(|at| draft.edit(&file, |journey| edit::set(journey, at, &id)))

@@ -1,7 +1,7 @@
 //! The documents that are edited together. Until the first change, a draft is only a view of the published document.
 
-use baton_journey::text::edit::{self, NotEditable};
-use baton_journey::text::path::Path;
+use baton_journey::text::edit::{self, NotEditableError};
+use baton_journey::text::path::DocumentPath;
 use baton_wire::pb::v1 as pb;
 use serde_json::Value;
 use tonic::{Code, Status};
@@ -175,21 +175,21 @@ impl Draft {
 
     /// `None` if the text is not one YAML map.
     pub(super) fn tree(&self, name: &str) -> Option<Value> {
-        edit::get(self.text(name)?, &Path::root()).filter(Value::is_object)
+        edit::get(self.text(name)?, &DocumentPath::root()).filter(Value::is_object)
     }
 
     pub(super) fn edit(
         &mut self,
         name: &str,
-        change: impl FnOnce(&str) -> Result<String, NotEditable>,
-    ) -> Result<(), NotEditable> {
-        let file = self.files.iter_mut().find(|file| file.name == name).ok_or(NotEditable { path: path(name) })?;
+        change: impl FnOnce(&str) -> Result<String, NotEditableError>,
+    ) -> Result<(), NotEditableError> {
+        let file = self.files.iter_mut().find(|file| file.name == name).ok_or(NotEditableError { path: path(name) })?;
         file.text = change(&file.text)?;
         Ok(())
     }
 
     /// Adds a document under an id like `wanted` that no other has, and returns that id.
-    pub(super) fn add(&mut self, kind: &str, wanted: &str, text: &str) -> Result<String, NotEditable> {
+    pub(super) fn add(&mut self, kind: &str, wanted: &str, text: &str) -> Result<String, NotEditableError> {
         let id = unused(wanted, |id| self.ids(kind).contains(&id));
         let mut text = edit::set(text, &path("id"), &id.as_str().into())?;
         // A copy must not look like its original.
@@ -201,6 +201,6 @@ impl Draft {
     }
 }
 
-pub(super) fn path(text: &str) -> Path {
-    Path::root().join(text)
+pub(super) fn path(text: &str) -> DocumentPath {
+    DocumentPath::root().join(text)
 }

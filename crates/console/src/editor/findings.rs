@@ -1,8 +1,8 @@
 //! The problems and warnings of a draft, each with the field that it is about. Problems block publishing, but never saving.
 
-use baton_journey::text::node::Node;
-use baton_journey::text::path::Path;
-use baton_journey::text::{Source, edit, yaml};
+use baton_journey::text::node::YamlNode;
+use baton_journey::text::path::DocumentPath;
+use baton_journey::text::{SourceText, edit, yaml};
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 use serde_json::Value;
@@ -164,8 +164,8 @@ impl Editor {
     }
 }
 
-pub(super) fn parse(draft: &Draft, file: &str) -> Option<Node> {
-    yaml::parse(&Source::new(file, draft.text(file)?)).ok()
+pub(super) fn parse(draft: &Draft, file: &str) -> Option<YamlNode> {
+    yaml::parse(&SourceText::new(file, draft.text(file)?)).ok()
 }
 
 /// The translations to check, and the conditions that can never be true.
@@ -200,7 +200,8 @@ async fn mistakes(api: &Api, draft: &Draft, file: &str, names: &Names) -> Result
         };
         [TRAITS, PROPERTIES].iter().find_map(of)
     };
-    let found: Vec<_> = strings(&tree, &Path::root()).into_iter().filter_map(|it| Some((mistake(it.2)?, it))).collect();
+    let found: Vec<_> =
+        strings(&tree, &DocumentPath::root()).into_iter().filter_map(|it| Some((mistake(it.2)?, it))).collect();
     let published = match draft.published(file).filter(|_| !found.is_empty()) {
         Some(document) => api.parsed(&document.kind, &document.id).await?.to_string(),
         None => String::new(),
@@ -215,7 +216,7 @@ async fn mistakes(api: &Api, draft: &Draft, file: &str, names: &Names) -> Result
 }
 
 /// The path, the first line and the text of each string in a value.
-pub(super) fn strings<'n>(node: &'n Node, at: &Path) -> Vec<(String, u64, &'n str)> {
+pub(super) fn strings<'n>(node: &'n YamlNode, at: &DocumentPath) -> Vec<(String, u64, &'n str)> {
     let own = node.as_str().map(|text| (at.to_string(), node.at.line.into(), text));
     let fields = node.fields().iter().flat_map(|field| strings(&field.value, &at.field(&field.name)));
     let items = node.items().iter().enumerate().flat_map(|(index, item)| strings(item, &at.item(index)));

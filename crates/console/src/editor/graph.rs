@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use baton_journey::text::edit::{self, NotEditable};
+use baton_journey::text::edit::{self, NotEditableError};
 use serde_json::{Value, json};
 
 use super::commands::append;
@@ -66,7 +66,7 @@ pub(super) fn edges(journey: &Value) -> Vec<Edge> {
 }
 
 /// Inserts a step into an edge. Each of its empty targets becomes the old target of that edge.
-pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEditable> {
+pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEditableError> {
     let journey = read(text);
     let new = Some(id(step).to_owned());
     let all = steps(&journey);
@@ -75,7 +75,7 @@ pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEd
     let mut text = text.to_owned();
     let (index, to) = match edge {
         None if at == ENTRY => (0, all.first().map(|first| id(first).to_owned())),
-        None => return Err(NotEditable { path: path(at) }),
+        None => return Err(NotEditableError { path: path(at) }),
         Some(Edge { from, to, .. }) if at.ends_with("].next") => {
             defaults.insert(id(&all[from]).to_owned(), new);
             (from + 1, to)
@@ -100,7 +100,7 @@ pub(super) fn insert(text: &str, at: &str, step: &Value) -> Result<String, NotEd
 }
 
 /// Deletes a step. What led to it then leads where its first edge did.
-pub(super) fn delete(text: &str, index: usize) -> Result<String, NotEditable> {
+pub(super) fn delete(text: &str, index: usize) -> Result<String, NotEditableError> {
     let journey = read(text);
     let deleted = steps(&journey).get(index).map(|step| id(step).to_owned());
     let mut defaults = defaults(&journey);
@@ -175,7 +175,7 @@ fn defaults(journey: &Value) -> BTreeMap<String, Option<String>> {
     steps(journey).iter().enumerate().map(|(index, step)| (id(step).to_owned(), next(journey, index))).collect()
 }
 
-fn reconnect(mut text: String, defaults: &BTreeMap<String, Option<String>>) -> Result<String, NotEditable> {
+fn reconnect(mut text: String, defaults: &BTreeMap<String, Option<String>>) -> Result<String, NotEditableError> {
     let journey = read(&text);
     let all = steps(&journey);
     let edges = edges(&journey);
@@ -197,7 +197,7 @@ fn reconnect(mut text: String, defaults: &BTreeMap<String, Option<String>>) -> R
 }
 
 /// A field cannot name the end of the journey, so that gets a step.
-fn connect(text: &str, at: &str, prefix: &str, to: Option<&str>) -> Result<String, NotEditable> {
+fn connect(text: &str, at: &str, prefix: &str, to: Option<&str>) -> Result<String, NotEditableError> {
     let journey = read(text);
     match to.or(steps(&journey).iter().find(|step| is_end(step)).map(id)) {
         Some(to) => edit::set(text, &path(at), &format!("{prefix}{to}").into()),

@@ -3,8 +3,8 @@
 //! A starter's first document is the main one. The others are the templates of its message steps, in order.
 
 use axum::http::StatusCode;
-use baton_journey::text::edit::{self, NotEditable};
-use baton_journey::text::{Source, yaml};
+use baton_journey::text::edit::{self, NotEditableError};
+use baton_journey::text::{SourceText, yaml};
 use baton_wire::pb::v1 as pb;
 use maud::{Markup, html};
 
@@ -201,9 +201,9 @@ async fn earlier(visitor: &Visitor, form: &Address) -> Result<(String, Vec<pb::D
 }
 
 /// Adds the documents of a starter to an empty draft.
-pub(super) fn fill(draft: &mut Draft, starter: &str) -> Result<(), NotEditable> {
+pub(super) fn fill(draft: &mut Draft, starter: &str) -> Result<(), NotEditableError> {
     let main = draft.main.clone();
-    let documents = yaml::cut(&Source::new("", starter));
+    let documents = yaml::split_documents(&SourceText::new("", starter));
     let id = draft.add(split(&main).0, split(&main).1, &documents[0].text)?;
     let tree = draft.tree(&main).unwrap_or_default();
     let mut values = Vec::new();

@@ -1,6 +1,6 @@
 //! The kinds of steps that the editor can add, and the form of a step.
 
-use baton_journey::text::edit::NotEditable;
+use baton_journey::text::edit::NotEditableError;
 use baton_model::span::CalendarSpan;
 use maud::{Markup, html};
 use serde_json::{Value, json};
@@ -59,7 +59,7 @@ pub(super) fn chooser(form: &Form<'_>, edge: &str) -> Markup {
 }
 
 /// Inserts a step, and returns its id. A message gets a template of its own.
-pub(super) fn add(draft: &mut Draft, file: &str, edge: &str, kind: &str) -> Result<String, NotEditable> {
+pub(super) fn add(draft: &mut Draft, file: &str, edge: &str, kind: &str) -> Result<String, NotEditableError> {
     let wanted = KINDS.iter().find(|known| known.0 == kind).map_or(kind, |known| known.1);
     let id = graph::unused_id(&draft.tree(file).unwrap_or_default(), wanted);
     let long_id = format!("{}-{id}", split(file).1);

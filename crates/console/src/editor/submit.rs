@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use axum::http::StatusCode;
 use axum::response::Response;
-use baton_journey::text::edit::{self, NotEditable};
+use baton_journey::text::edit::{self, NotEditableError};
 use maud::html;
 use serde_json::Value;
 use tonic::Status;
@@ -157,8 +157,8 @@ pub(super) fn apply(draft: &mut Draft, fields: &[Field], names: &Names) -> Resul
     Ok(())
 }
 
-impl From<NotEditable> for Problem {
-    fn from(NotEditable { path }: NotEditable) -> Self {
+impl From<NotEditableError> for Problem {
+    fn from(NotEditableError { path }: NotEditableError) -> Self {
         let message = format!("the forms cannot change `{path}` in the way it is written, so edit it in the YAML tab");
         Self::new(StatusCode::BAD_REQUEST, &message)
     }

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-use baton_journey::text::{Source, edit, yaml};
+use baton_journey::text::{SourceText, edit, yaml};
 use baton_wire::pb::v1 as pb;
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -30,8 +30,10 @@ static DOCUMENTS: LazyLock<Vec<String>> = LazyLock::new(|| {
         files.extend(file.read_dir().into_iter().flatten().map(|entry| entry.unwrap().path()));
         texts.extend(std::fs::read_to_string(file));
     }
-    let documents =
-        texts.iter().flat_map(|text| yaml::cut(&Source::new("", text))).map(|document| document.text.to_string());
+    let documents = texts
+        .iter()
+        .flat_map(|text| yaml::split_documents(&SourceText::new("", text)))
+        .map(|document| document.text.to_string());
     let has_forms = |text: &String| ["Journey", "Segment", "Template"].iter().any(|kind| tree(text)["kind"] == *kind);
     documents.filter(has_forms).collect()
 });
@@ -120,7 +122,7 @@ fn in_block_style(value: &Value, at: &str, indent: &str) -> String {
         .flatten()
         .enumerate()
         .map(|(index, value)| ("-".to_owned(), path(at).item(index), value));
-    let entry = |(marker, at, value): (String, baton_journey::text::path::Path, _)| {
+    let entry = |(marker, at, value): (String, baton_journey::text::path::DocumentPath, _)| {
         format!("\n{indent}# {at}\n{indent}{marker}{}", in_block_style(value, &at.to_string(), &format!("{indent}  ")))
     };
     Some(fields.chain(items).map(entry).collect::<String>())

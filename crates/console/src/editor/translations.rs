@@ -1,14 +1,14 @@
 //! The languages of a template. With blocks, they share the structure and differ in words.
 
-use baton_journey::document::block::Block;
-use baton_journey::text::edit::{self, NotEditable};
+use baton_journey::document::block::EmailBlock;
+use baton_journey::text::edit::{self, NotEditableError};
 use serde_json::Value;
 
 use super::commands;
 use super::draft::path;
 
 /// A new translation begins as a copy of the default content.
-pub(super) fn add(text: &str, language: &str) -> Result<String, NotEditable> {
+pub(super) fn add(text: &str, language: &str) -> Result<String, NotEditableError> {
     let at = path("languages").field(language);
     if language.is_empty() || edit::get(text, &at).is_some() {
         return Ok(text.to_owned());
@@ -19,7 +19,7 @@ pub(super) fn add(text: &str, language: &str) -> Result<String, NotEditable> {
     edit::set(text, &at, &copied.collect())
 }
 
-pub(super) fn remove(text: &str, language: &str) -> Result<String, NotEditable> {
+pub(super) fn remove(text: &str, language: &str) -> Result<String, NotEditableError> {
     let mut text = commands::remove(text, &format!("languages.{language}"))?;
     for (index, block) in blocks(&text).iter().enumerate() {
         if block["languages"].get(language).is_some() {
@@ -30,12 +30,12 @@ pub(super) fn remove(text: &str, language: &str) -> Result<String, NotEditable> 
 }
 
 /// In a template with blocks, marks the translations whose original an edit has changed, and unmarks edited translations.
-pub(super) fn mark_outdated(before: &str, after: &str) -> Result<String, NotEditable> {
+pub(super) fn mark_outdated(before: &str, after: &str) -> Result<String, NotEditableError> {
     let mut text = after.to_owned();
     let [before, after] = [before, after].map(|text| edit::get(text, &path("")).unwrap_or_default());
     let Some(blocks) = after["blocks"].as_array() else { return Ok(text) };
     let differ = |old: &Value, new: &Value| {
-        Block::WORDS.iter().chain(&["subject", "preview_text"]).any(|field| old[field] != new[field])
+        EmailBlock::TRANSLATABLE_FIELDS.iter().chain(&["subject", "preview_text"]).any(|field| old[field] != new[field])
     };
     let blocks =
         blocks.iter().enumerate().map(|(index, block)| (path("blocks").item(index), &before["blocks"][index], block));
@@ -56,7 +56,7 @@ pub(super) fn mark_outdated(before: &str, after: &str) -> Result<String, NotEdit
 pub(super) fn needs_check(block: &Value, language: &str) -> bool {
     let translation = &block["languages"][language];
     translation["to_check"] == true
-        || Block::WORDS.iter().any(|field| block[field].is_string() && translation[field].is_null())
+        || EmailBlock::TRANSLATABLE_FIELDS.iter().any(|field| block[field].is_string() && translation[field].is_null())
 }
 
 /// Each language of a template with the paths of the translations that need a check.

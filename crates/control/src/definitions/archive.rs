@@ -8,17 +8,17 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use baton_journey::definitions::Deletions;
-use baton_journey::digest::Digest;
+use baton_journey::definitions::JourneyDeletions;
+use baton_journey::digest::DocumentDigest;
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::journey::Journey;
-use baton_journey::library::{Archive, Library, LoadError, Version};
+use baton_journey::library::{CompiledVersion, DefinitionsLibrary, LoadVersionError, VersionArchive};
 use baton_journey::parse::parse;
 use baton_journey::publish::revise;
 use baton_journey::step::StepKind;
 use baton_journey::template::Template;
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CatalogId, JourneyId};
 use baton_ports::record_store::Records;
@@ -68,7 +68,7 @@ impl StoredVersions {
     /// Each maps to one version that reads it.
     pub(super) fn catalogs_used_by(
         &self,
-        library: &Library,
+        library: &DefinitionsLibrary,
         journey: &Journey,
         since: DefinitionsVersion,
     ) -> Result<BTreeMap<CatalogId, DefinitionsVersion>, StoredDocumentsError> {
@@ -104,10 +104,10 @@ impl StoredVersions {
     }
 }
 
-impl Archive for StoredVersions {
-    fn load(&self, version: DefinitionsVersion, base: &Version) -> Result<Version, LoadError> {
+impl VersionArchive for StoredVersions {
+    fn load(&self, version: DefinitionsVersion, base: &CompiledVersion) -> Result<CompiledVersion, LoadVersionError> {
         self.read(|records| derive_version(records, version, base))
-            .map_err(|error| LoadError { version, reason: error.to_string() })
+            .map_err(|error| LoadVersionError { version, reason: error.to_string() })
     }
 }
 
@@ -120,8 +120,8 @@ impl fmt::Debug for StoredVersions {
 fn derive_version(
     records: &dyn Records,
     version: DefinitionsVersion,
-    base: &Version,
-) -> Result<Version, StoredDocumentsError> {
+    base: &CompiledVersion,
+) -> Result<CompiledVersion, StoredDocumentsError> {
     let mut removed = Vec::new();
     let mut rows = Vec::new();
     let mut deletions = Arc::clone(&base.definitions.deletions);
@@ -150,7 +150,7 @@ fn derive_version(
     let mut scheduled_since = BTreeMap::new();
     for (id, journey) in &definitions.journeys {
         let is_shared = base.definitions.journeys.get(id).is_some_and(|known| Arc::ptr_eq(known, journey));
-        let (changed, at) = match base.since.get(id) {
+        let (changed, at) = match base.last_changed.get(id) {
             Some(changed) if is_shared => (*changed, base.definitions.scheduled_since.get(id).copied()),
             _ => {
                 let (changed, at) = journey_versions(records, id, version, 1)?.first().copied().unzip();
@@ -162,7 +162,7 @@ fn derive_version(
         scheduled_since.extend(at.filter(|_| journey.entry.schedule.is_some()).map(|at| (id.clone(), at)));
     }
     definitions.scheduled_since = scheduled_since;
-    Ok(Version::new(Arc::new(definitions), since))
+    Ok(CompiledVersion::new(Arc::new(definitions), since))
 }
 
 /// Returns the kinds and ids of the documents whose compiled form two versions cannot share, because they or their
@@ -213,13 +213,13 @@ fn documents_to_recompile(
 }
 
 /// Records or clears a journey's deletion, given its newest `Journey` or `JOURNEY_EXIT` row. Ignores other kinds.
-fn update_deletions(deletions: &mut Arc<Deletions>, kind: &str, id: &str, row: Option<&PublishedDocument>) {
+fn update_deletions(deletions: &mut Arc<JourneyDeletions>, kind: &str, id: &str, row: Option<&PublishedDocument>) {
     let is_exit = kind == JOURNEY_EXIT;
     let Some(id) = JourneyId::new(id).ok().filter(|_| is_exit || kind == DocumentKind::Journey.name()) else { return };
     let version = row.filter(|row| row.is_deletion()).map(|row| row.version);
     let known = if is_exit { &deletions.exit_before } else { &deletions.deleted };
     if known.get(&id).copied() != version {
-        let Deletions { deleted, exit_before } = Arc::make_mut(deletions);
+        let JourneyDeletions { deleted, exit_before } = Arc::make_mut(deletions);
         let known = if is_exit { exit_before } else { deleted };
         known.remove(&id);
         known.extend(version.map(|version| (id, version)));
@@ -238,7 +238,11 @@ fn journey_versions(
     let mut later = None;
     for row in revisions(records, DocumentKind::Journey.name(), journey.as_str(), DefinitionsVersion(0)..=newest) {
         let row = row?;
-        let digest = if row.is_deletion() { None } else { Some(Digest::of(&parse_rows(std::slice::from_ref(&row))?)) };
+        let digest = if row.is_deletion() {
+            None
+        } else {
+            Some(DocumentDigest::from_documents(&parse_rows(std::slice::from_ref(&row))?))
+        };
         if digest.is_some() && digest == later {
             versions.pop();
         } else if versions.len() == limit {
@@ -273,7 +277,7 @@ fn parse_rows(rows: &[PublishedDocument]) -> Result<Vec<Document>, StoredDocumen
     for row in rows.iter().filter(|row| row.is_document()) {
         let name = row.file.as_str().into();
         let text = row.text.as_str().into();
-        documents.extend(parse(&Source { name, first_line: row.first_line, text })?);
+        documents.extend(parse(&SourceText { name, first_line: row.first_line, text })?);
     }
     Ok(documents)
 }

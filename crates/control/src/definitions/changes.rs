@@ -1,7 +1,7 @@
 //! Compares a publish request with the published documents, detects conflicting edits, and builds the rows to write.
 
 use baton_journey::document::{Document, DocumentKind, SCHEMA_VERSION};
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::audit::AuditChange;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
@@ -56,8 +56,8 @@ impl DefinitionStore {
     /// Builds the rows of a publish. Unchanged documents get none.
     pub(super) fn publish_rows(&self, checked: &ValidatedPublish) -> Vec<RowWrite> {
         let published_at = self.clock.now();
-        let nothing = Source::new("", "");
-        let row = |kind: &str, id: &str, source: &Source| {
+        let nothing = SourceText::new("", "");
+        let row = |kind: &str, id: &str, source: &SourceText| {
             document_write(&PublishedDocument {
                 kind: kind.to_owned(),
                 id: id.to_owned(),
@@ -72,7 +72,7 @@ impl DefinitionStore {
         let changed = checked.changed.iter().map(|Document { kind, id, source, .. }| row(kind.name(), id, source));
         let deleted = checked.deleted.iter().map(|(kind, id)| row(kind.name(), id, &nothing));
         let exited = checked.exited.iter().map(|id| row(JOURNEY_EXIT, id, &nothing));
-        let states = checked.states.iter().map(|(kind, id, text)| row(kind, id, &Source::new("", text)));
+        let states = checked.states.iter().map(|(kind, id, text)| row(kind, id, &SourceText::new("", text)));
         changed.chain(deleted).chain(exited).chain(states).collect()
     }
 }

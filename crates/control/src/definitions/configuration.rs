@@ -1,7 +1,7 @@
 //! Warns about documents that need something which this node's configuration lacks.
 
 use baton_journey::document::{Document, DocumentKind};
-use baton_journey::text::path::Path;
+use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_ports::errors::DocumentDiagnostic;
 
@@ -17,10 +17,9 @@ impl DefinitionStore {
         let mut warnings = Vec::new();
         let mut warn = |kind: DocumentKind, id: &str, message: String| {
             let document = all_documents.iter().find(|document| document.kind == kind && document.id == id);
-            warnings
-                .extend(document.map(|document| {
-                    fault(&document.diagnostic(DiagnosticCode::NotConfigured, &Path::root(), message))
-                }));
+            warnings.extend(document.map(|document| {
+                fault(&document.diagnostic(DiagnosticCode::NotConfigured, &DocumentPath::root(), message))
+            }));
         };
         if !self.has_links {
             let until = "until `public.url` is configured on the nodes";
@@ -41,7 +40,7 @@ impl DefinitionStore {
             }
             for (id, journey) in &definitions.journeys {
                 for (step, _) in
-                    journey.messages().filter(|(_, message)| message.ask.is_some() || message.confirm.is_some())
+                    journey.messages().filter(|(_, message)| message.question.is_some() || message.confirm.is_some())
                 {
                     warn(
                         DocumentKind::Journey,

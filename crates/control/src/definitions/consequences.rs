@@ -8,9 +8,9 @@ use baton_journey::document::{Document, DocumentKind};
 use baton_journey::error::DocumentError;
 use baton_journey::journey::{Journey, RunningPolicy};
 use baton_journey::publish::{broadcast_warnings, likely_mistakes};
-use baton_journey::references::{Name, Users};
-use baton_journey::step::message::Message;
-use baton_journey::text::path::Path;
+use baton_journey::references::{DocumentDependents, DocumentKey};
+use baton_journey::step::message::MessageStep;
+use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::plural::agreeing;
 use baton_model::send::Category;
@@ -57,7 +57,7 @@ impl PublishDiff<'_> {
                     agreeing(others.len(), "journey", "journeys"),
                     others.join("`, `")
                 );
-                warnings.push(document.diagnostic(DiagnosticCode::AffectsOthers, &Path::root(), message));
+                warnings.push(document.diagnostic(DiagnosticCode::AffectsOthers, &DocumentPath::root(), message));
             }
             affected.extend(others);
         }
@@ -69,7 +69,7 @@ impl PublishDiff<'_> {
             if is_broadcast && changed.contains(id) && self.paused.iter().any(|paused| paused.as_str() == id) {
                 warnings.push(document.diagnostic(
                     DiagnosticCode::BroadcastPaused,
-                    &Path::root(),
+                    &DocumentPath::root(),
                     "this broadcast sends nothing until you resume it",
                 ));
             }
@@ -106,7 +106,7 @@ impl PublishDiff<'_> {
         let reaches_all = closure.iter().any(|(kind, id)| *kind == DocumentKind::Policy && is_global(id));
         let depends = |journey: &Journey| {
             closure.contains(&(DocumentKind::Journey, journey.id.to_string()))
-                || (reaches_all && journey.category != Category::Transactional && journey.sends())
+                || (reaches_all && journey.category != Category::Transactional && journey.has_message_step())
         };
         next.journeys
             .values()
@@ -117,13 +117,13 @@ impl PublishDiff<'_> {
 
     /// Returns whether a journey is a one-off send, and even its last deferred message has expired.
     fn is_over(&self, journey: &Journey) -> bool {
-        journey.is_single_mailing()
+        journey.is_single_message_broadcast()
             && !self.paused.contains(&journey.id)
             && self.next.definitions.has_ended(journey, journey.max_defer.before(self.now, &TimeZone::UTC))
     }
 
     /// Returns the templates whose content changed, and all documents that depend on them.
-    fn edited_templates(&self) -> BTreeSet<Name> {
+    fn edited_templates(&self) -> BTreeSet<DocumentKey> {
         let differs = |id: &str| self.before.templates.get(id) != self.next.definitions.templates.get(id);
         with_users(
             self.changed.iter().filter(|it| it.kind == DocumentKind::Template && differs(&it.id)),
@@ -174,7 +174,7 @@ pub(super) fn mistake_warnings(
     warnings.iter().map(fault).collect()
 }
 
-fn with_users<'d>(documents: impl Iterator<Item = &'d Document>, users: &Users) -> BTreeSet<Name> {
+fn with_users<'d>(documents: impl Iterator<Item = &'d Document>, users: &DocumentDependents) -> BTreeSet<DocumentKey> {
     documents.flat_map(|document| users.closure(&document.name())).collect()
 }
 
@@ -198,19 +198,24 @@ fn verdict_restart_warning(document: &Document, old: &Journey, new: &Journey) ->
     (old.window().is_some() && experiments.any(|split| !old.is_testing(new.design(split)))).then(|| {
         let message =
             format!("this changes what `{}` tests, so its verdict starts again without the results so far", new.id);
-        document.diagnostic(DiagnosticCode::VerdictRestarts, &Path::root(), message)
+        document.diagnostic(DiagnosticCode::VerdictRestarts, &DocumentPath::root(), message)
     })
 }
 
 /// Returns the message steps whose new text will not reach customers who are already enrolled.
-fn outdated_steps(document: &Document, old: &Journey, new: &Journey, edited: &BTreeSet<Name>) -> Option<OutdatedSteps> {
+fn outdated_steps(
+    document: &Document,
+    old: &Journey,
+    new: &Journey,
+    edited: &BTreeSet<DocumentKey>,
+) -> Option<OutdatedSteps> {
     let is_pinned = new.running.policy == RunningPolicy::Pin;
-    let keeps_text = |(step, message): &(&StepId, &Message)| {
+    let keeps_text = |(step, message): &(&StepId, &MessageStep)| {
         // Unless enrolments are pinned to their version, the messages of a removed step are cancelled.
         let Some((_, now)) = new.messages().find(|(id, _)| id == step) else { return is_pinned };
         let differs =
             now.template != message.template || edited.contains(&(DocumentKind::Template, now.template.to_string()));
-        differs && message.channels.iter().any(|channel| new.correction(old, step, channel).is_none())
+        differs && message.channels.iter().any(|channel| new.replacement_message_step(old, step, channel).is_none())
     };
     let steps: Vec<_> = old.messages().filter(keeps_text).map(|(step, _)| step.to_string()).collect();
     let advice = if is_pinned && new.entry.broadcast().is_none() {
@@ -221,13 +226,13 @@ fn outdated_steps(document: &Document, old: &Journey, new: &Journey, edited: &BT
     (!steps.is_empty()).then(|| OutdatedSteps {
         journey: new.id.clone(),
         steps,
-        warning: fault(&document.diagnostic(DiagnosticCode::OldText, &Path::root(), advice)),
+        warning: fault(&document.diagnostic(DiagnosticCode::OldText, &DocumentPath::root(), advice)),
     })
 }
 
 fn message_steps(journey: &Journey) -> Vec<pb::MessageStep> {
     let named = |step: &str| pb::MessageStep { journey: journey.id.to_string(), step: step.to_owned() };
-    if journey.is_single_mailing() && journey.sends() {
+    if journey.is_single_message_broadcast() && journey.has_message_step() {
         vec![named("")]
     } else {
         journey.messages().map(|(step, _)| named(step.as_str())).collect()

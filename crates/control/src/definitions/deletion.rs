@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use baton_journey::definitions::Definitions;
 use baton_journey::document::{Document, DocumentKind};
-use baton_journey::references::{Name, parse_name};
+use baton_journey::references::{DocumentKey, parse_document_key};
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::plural::counted;
@@ -31,8 +31,8 @@ impl DefinitionStore {
         request: &ApplyRequest,
         (base, changes): (&[Document], &[Document]),
         before: &Definitions,
-    ) -> Result<Vec<Name>, DefinitionsError> {
-        let names = |documents: &[Document]| -> BTreeSet<Name> {
+    ) -> Result<Vec<DocumentKey>, DefinitionsError> {
+        let names = |documents: &[Document]| -> BTreeSet<DocumentKey> {
             documents.iter().map(|document| (document.kind, document.id.clone())).collect()
         };
         let named = match &request.delete {
@@ -80,7 +80,7 @@ impl DefinitionStore {
     ) -> Result<(), DefinitionsError> {
         self.check_deletable().await?;
 
-        let mut deleted: Vec<Name> = deleted.iter().filter_map(|name| parse_name(name)).collect();
+        let mut deleted: Vec<DocumentKey> = deleted.iter().filter_map(|name| parse_document_key(name)).collect();
         deleted.retain(|(kind, _)| !matches!(kind, DocumentKind::Template | DocumentKind::Source | DocumentKind::Fit));
         if deleted.is_empty() {
             return Ok(());
@@ -91,8 +91,11 @@ impl DefinitionStore {
             {
                 let Some(set) = library.load(*version)? else { continue };
                 let name = (DocumentKind::Journey, id.to_string());
-                let used =
-                    set.references.documents_of(&name).map(|(_, used)| used).filter(|used| deleted.contains(used));
+                let used = set
+                    .references
+                    .referenced_documents(&name)
+                    .map(|(_, used)| used)
+                    .filter(|used| deleted.contains(used));
                 let used: BTreeSet<_> = used.map(|(kind, id)| format!("{kind}/{id}")).collect();
                 let user = format!("enrolments or pending messages of Journey/{id}");
                 references.extend(used.into_iter().map(|name| format!("{name} is used by {user}, version {version}")));
@@ -115,7 +118,7 @@ impl DefinitionStore {
     }
 
     /// A warning for each deleted catalog that has uploaded items.
-    pub(super) async fn item_warnings(&self, deleted: &[Name]) -> Result<Vec<String>, DefinitionsError> {
+    pub(super) async fn item_warnings(&self, deleted: &[DocumentKey]) -> Result<Vec<String>, DefinitionsError> {
         let mut warnings = Vec::new();
         for catalog in catalog_ids(deleted) {
             let id = catalog.clone();
@@ -159,7 +162,7 @@ impl DefinitionStore {
 /// Compiles a set without the `deleted` documents, unless the others refer to one of them.
 pub(super) fn compile_without(
     mut documents: Vec<Document>,
-    deleted: &[Name],
+    deleted: &[DocumentKey],
     version: DefinitionsVersion,
     history: CalendarSpan,
 ) -> Result<(CompiledDocuments, Vec<Document>), DefinitionsError> {
@@ -179,7 +182,7 @@ pub(super) fn compile_without(
     }
 }
 
-fn check_unreferenced(compiled: &CompiledDocuments, deleted: &[Name]) -> Result<(), DefinitionsError> {
+fn check_unreferenced(compiled: &CompiledDocuments, deleted: &[DocumentKey]) -> Result<(), DefinitionsError> {
     let mut references = Vec::new();
     for used @ (kind, id) in deleted {
         for (user, path) in compiled.users.direct(used).filter(|(user, _)| !deleted.contains(user)) {
@@ -189,7 +192,7 @@ fn check_unreferenced(compiled: &CompiledDocuments, deleted: &[Name]) -> Result<
     if references.is_empty() { Ok(()) } else { Err(DefinitionsError::Referenced { references }) }
 }
 
-fn catalog_ids(names: &[Name]) -> Vec<CatalogId> {
+fn catalog_ids(names: &[DocumentKey]) -> Vec<CatalogId> {
     names
         .iter()
         .filter(|(kind, _)| *kind == DocumentKind::Catalog)

@@ -2,7 +2,7 @@
 
 use baton_journey::document::{Document, DocumentKind};
 use baton_journey::parse::parse;
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::ids::DefinitionsVersion;
 use baton_ports::errors::DefinitionsError;
 use baton_storage::records::{PublishedDocument, ReadRowError, revisions};
@@ -23,7 +23,7 @@ impl DefinitionStore {
         });
         let mut fits = Vec::new();
         for row in rows.await.map_err(|error| unavailable(&error))? {
-            let parsed = parse(&Source::new(&row.file, &row.text)).map_err(|errors| invalid(&errors))?;
+            let parsed = parse(&SourceText::new(&row.file, &row.text)).map_err(|errors| invalid(&errors))?;
             fits.extend(parsed.into_iter().next().map(|document| (view(row), document)));
         }
         Ok(fits)

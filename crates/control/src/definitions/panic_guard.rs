@@ -33,14 +33,14 @@ mod tests {
     //! Tests with a parser that panics on one of two documents.
 
     use baton_journey::parse::parse_all;
-    use baton_journey::text::Source;
+    use baton_journey::text::SourceText;
 
     use super::*;
 
     #[test]
     fn parser_panic_is_reported_for_the_document_that_caused_it() {
         let text = "{kind: Template, id: news, text: a}\n---\n{kind: Template, id: offers, text: b}\n";
-        let documents = parse_all(&[Source::new("templates.yaml", text)]).unwrap();
+        let documents = parse_all(&[SourceText::new("templates.yaml", text)]).unwrap();
         let read = |documents: &[Document]| assert!(documents.iter().all(|document| document.id != "offers"));
         let fault = catch_parser_panic(&documents, read).unwrap_err();
         assert_eq!((fault.file.as_str(), fault.line), ("templates.yaml", documents[1].source.first_line.into()));

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, PoisonError, RwLock};
 
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::conversation::AGENT_REPLY_ID;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::selection::FieldSelection;
@@ -22,17 +22,17 @@ type TemplateVersions = BTreeMap<DefinitionsVersion, Arc<TemplateSet>>;
 
 /// The compiled templates of the versions that are in memory.
 pub(super) struct VersionedRenderer {
-    library: Arc<RwLock<Arc<Library>>>,
+    library: Arc<RwLock<Arc<DefinitionsLibrary>>>,
     compiled: RwLock<BTreeMap<TemplateId, TemplateVersions>>,
 }
 
 impl VersionedRenderer {
-    pub(super) fn new(library: Arc<RwLock<Arc<Library>>>) -> Self {
+    pub(super) fn new(library: Arc<RwLock<Arc<DefinitionsLibrary>>>) -> Self {
         Self { library, compiled: RwLock::default() }
     }
 
     /// Drops the templates of the versions that `library` has unloaded.
-    pub(super) fn retain_loaded(&self, library: &Library) {
+    pub(super) fn retain_loaded(&self, library: &DefinitionsLibrary) {
         self.compiled.write().unwrap_or_else(PoisonError::into_inner).retain(|_, versions| {
             versions.retain(|version, _| library.is_loaded(*version));
             !versions.is_empty()

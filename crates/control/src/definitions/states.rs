@@ -6,12 +6,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_journey::broadcast::Intervention;
+use baton_journey::broadcast::BroadcastIntervention;
 use baton_journey::definitions::Definitions;
-use baton_journey::digest::Digest;
+use baton_journey::digest::DocumentDigest;
 use baton_journey::document::DocumentKind;
-use baton_journey::rebuild::Rebuild;
-use baton_journey::references::Name;
+use baton_journey::rebuild::SegmentRebuild;
+use baton_journey::references::DocumentKey;
 use baton_model::text_id::JourneyId;
 use baton_storage::records::{BROADCAST_STATE, PublishedDocument, SEGMENT_STATE, SOURCE_STATE};
 use jiff::Timestamp;
@@ -26,7 +26,7 @@ pub(super) fn advance(
     next: &mut Definitions,
     before: &Definitions,
     request: &ApplyRequest,
-    deleted: &[Name],
+    deleted: &[DocumentKey],
     now: Timestamp,
 ) -> Vec<JourneyId> {
     next.set_rebuilds(next.rebuilds_after(before));
@@ -55,7 +55,7 @@ pub(super) fn advance(
             (BroadcastAction::Resume, true) => Some(now),
             (BroadcastAction::Resume, false) => continue,
         };
-        next.interventions.insert(id.clone(), Intervention { start: broadcast.start, resumed_at });
+        next.interventions.insert(id.clone(), BroadcastIntervention { start: broadcast.start, resumed_at });
     }
     cancelled
 }
@@ -79,13 +79,15 @@ pub(super) fn read(set: &mut Definitions, kind: &str, id: &str, row: Option<&Pub
         }
         (BROADCAST_STATE, Some(row)) => {
             let (state, start) = row.text.split_once(' ')?;
-            let start = Digest(u128::from_str_radix(start, 16).ok()?);
+            let start = DocumentDigest(u128::from_str_radix(start, 16).ok()?);
             let resumed_at = (state == "resumed").then_some(row.published_at);
-            set.interventions.insert(id.parse().ok()?, Intervention { start, resumed_at });
+            set.interventions.insert(id.parse().ok()?, BroadcastIntervention { start, resumed_at });
         }
         (SEGMENT_STATE, Some(row)) => {
-            set.rebuilds
-                .insert(id.parse().ok()?, if row.text == "frozen" { Rebuild::Frozen } else { Rebuild::Unbuilt });
+            set.rebuilds.insert(
+                id.parse().ok()?,
+                if row.text == "frozen" { SegmentRebuild::Frozen } else { SegmentRebuild::Unbuilt },
+            );
         }
         (SOURCE_STATE, None) => {
             set.entry_numbers.remove(id);
@@ -102,14 +104,14 @@ pub(super) fn read(set: &mut Definitions, kind: &str, id: &str, row: Option<&Pub
 }
 
 fn encode_states(set: &Definitions) -> BTreeMap<(&'static str, &str), String> {
-    let broadcasts = set.interventions.iter().map(|(id, Intervention { start, resumed_at })| {
+    let broadcasts = set.interventions.iter().map(|(id, BroadcastIntervention { start, resumed_at })| {
         let state = if resumed_at.is_some() { "resumed" } else { "cancelled" };
         ((BROADCAST_STATE, id.as_str()), format!("{state} {start}"))
     });
     let segments = set.rebuilds.iter().map(|(id, rebuild)| {
         let state = match rebuild {
-            Rebuild::Frozen => "frozen",
-            Rebuild::Unbuilt => "unbuilt",
+            SegmentRebuild::Frozen => "frozen",
+            SegmentRebuild::Unbuilt => "unbuilt",
         };
         ((SEGMENT_STATE, id.as_str()), state.to_owned())
     });

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use baton_journey::binding::Binding;
+use baton_journey::binding::ValueBinding;
 use baton_journey::definitions::Definitions;
 use baton_journey::step::StepKind;
 use baton_journey::template::Template;
@@ -19,10 +19,10 @@ pub(super) fn template_sources(definitions: &Definitions) -> impl Iterator<Item 
 pub fn template_source(definitions: &Definitions, id: &TemplateId) -> Option<TemplateSource> {
     definitions.templates.get(id).map(|template| TemplateSource {
         id: template.id.clone(),
-        texts: (*template.texts).clone(),
+        content: (*template.content).clone(),
         languages: (*template.languages).clone(),
         variables: template.variables.keys().cloned().collect(),
-        written: literal_strings(definitions, template),
+        trusted_literals: literal_strings(definitions, template),
     })
 }
 
@@ -35,7 +35,7 @@ fn literal_strings(definitions: &Definitions, template: &Template) -> BTreeSet<S
     for step in definitions.journeys.values().flat_map(|journey| &journey.steps) {
         let StepKind::Message(message) = &step.kind else { continue };
         for binding in message.vars.values().filter(|_| message.template == template.id) {
-            if let Binding::Literal(value) = binding {
+            if let ValueBinding::Literal(value) = binding {
                 collect_strings(value, &mut strings);
             }
         }
@@ -60,7 +60,7 @@ mod tests {
 
     use baton_journey::parse::parse_all;
     use baton_journey::publish;
-    use baton_journey::text::Source;
+    use baton_journey::text::SourceText;
     use baton_model::ids::DefinitionsVersion;
 
     use super::*;
@@ -99,10 +99,10 @@ vars: {name: {}}
 
     #[test]
     fn template_source_includes_the_literal_values_of_its_variables() {
-        let documents = parse_all(&[Source::new("set.yaml", DOCUMENTS)]).unwrap();
+        let documents = parse_all(&[SourceText::new("set.yaml", DOCUMENTS)]).unwrap();
         let definitions = publish(&documents, DefinitionsVersion(1), days(400)).unwrap();
         let written: Vec<(String, Vec<String>)> = template_sources(&definitions)
-            .map(|source| (source.id.to_string(), source.written.into_iter().collect()))
+            .map(|source| (source.id.to_string(), source.trusted_literals.into_iter().collect()))
             .collect();
         let strings = |strings: &[&str]| strings.iter().map(|text| (*text).to_owned()).collect();
         let expected =

@@ -14,9 +14,9 @@ use baton_journey::parse::parse_all;
 use baton_journey::publish::{
     check_dates, check_format, check_links, check_migrations, long_message_windows, unseen_names,
 };
-use baton_journey::references::Name;
-use baton_journey::text::Source;
-use baton_journey::text::path::Path;
+use baton_journey::references::DocumentKey;
+use baton_journey::text::SourceText;
+use baton_journey::text::path::DocumentPath;
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::format::DataFormat;
 use baton_model::ids::DefinitionsVersion;
@@ -45,7 +45,7 @@ pub(super) struct ValidatedPublish {
     /// The submitted documents that are new or differ from the published ones.
     pub changed: Vec<Document>,
     /// The documents to delete.
-    pub deleted: Vec<Name>,
+    pub deleted: Vec<DocumentKey>,
     /// The number of submitted documents that equal the published ones.
     pub unchanged: usize,
     /// The journeys whose enrolments exit.
@@ -68,7 +68,8 @@ impl DefinitionStore {
         let (before, base) = read.await.map_err(|error| unavailable(&error))?;
         let before = &before
             .ok_or_else(|| DefinitionsError::NotFound { kind: "version".to_owned(), id: version.to_string() })?;
-        let sources: Vec<Source> = request.sources.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+        let sources: Vec<SourceText> =
+            request.sources.iter().map(|file| SourceText::new(&file.name, &file.text)).collect();
         let mut changes =
             run_blocking_locked(&guard, move || parse_all(&sources)).await?.map_err(|errors| invalid(&errors))?;
         let ignored = if request.is_fit { Vec::new() } else { take_fits(&mut changes) };
@@ -157,7 +158,7 @@ pub fn check_offline(
     files: &[DocumentFile],
 ) -> Result<(Vec<Document>, Vec<DocumentDiagnostic>), Vec<DocumentDiagnostic>> {
     let faults = |errors: Vec<DocumentError>| errors.iter().map(fault).collect::<Vec<_>>();
-    let sources: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+    let sources: Vec<SourceText> = files.iter().map(|file| SourceText::new(&file.name, &file.text)).collect();
     let mut documents = parse_all(&sources).map_err(faults)?;
     let mut warnings = take_fits(&mut documents);
     warnings.extend(check_set(&documents)?);
@@ -213,7 +214,10 @@ async fn run_blocking_locked<T: Send + 'static>(
 
 /// Keeps a deletion from restarting A/B variants that a guardrail has stopped. Removes the fits that record such stops
 /// from `deleted`, and returns them without their learned weights.
-fn keep_guardrail_stops(deleted: &mut Vec<Name>, before: &Definitions) -> Result<Vec<Document>, Vec<DocumentError>> {
+fn keep_guardrail_stops(
+    deleted: &mut Vec<DocumentKey>,
+    before: &Definitions,
+) -> Result<Vec<Document>, Vec<DocumentError>> {
     let mut sources = Vec::new();
     for (_, split) in before.journeys.values().flat_map(|journey| journey.splits()) {
         if let Some(fit) = split.fit(before).filter(|fit| !split.stops(Some(fit)).is_empty())
@@ -221,7 +225,7 @@ fn keep_guardrail_stops(deleted: &mut Vec<Name>, before: &Definitions) -> Result
                 deleted.iter().position(|(kind, id)| *kind == DocumentKind::Fit && id == fit.id.as_str())
         {
             deleted.remove(index);
-            sources.push(Source::new("fit.yaml", &fit.without_weights(before.version.0).text()));
+            sources.push(SourceText::new("fit.yaml", &fit.without_weights(before.version.0).text()));
         }
     }
     if sources.is_empty() { Ok(Vec::new()) } else { parse_all(&sources) }
@@ -234,14 +238,14 @@ fn take_fits(documents: &mut Vec<Document>) -> Vec<DocumentDiagnostic> {
             "Fit/{} is ignored, because Baton writes fits itself: use `baton model restore` to go back to one",
             document.id
         );
-        fault(&document.diagnostic(DiagnosticCode::Ignored, &Path::root(), message))
+        fault(&document.diagnostic(DiagnosticCode::Ignored, &DocumentPath::root(), message))
     };
     documents.extract_if(.., |document| document.kind == DocumentKind::Fit).map(warning).collect()
 }
 
 /// Returns the ids of the `Source` documents in validated files.
 pub fn source_ids(files: &[DocumentFile]) -> Vec<String> {
-    let files: Vec<Source> = files.iter().map(|file| Source::new(&file.name, &file.text)).collect();
+    let files: Vec<SourceText> = files.iter().map(|file| SourceText::new(&file.name, &file.text)).collect();
     let documents = parse_all(&files).unwrap_or_default().into_iter();
     documents.filter(|document| document.kind == DocumentKind::Source).map(|document| document.id).collect()
 }

@@ -1,7 +1,7 @@
 //! Tests the calendar arithmetic of waiting steps: the next local time, time windows and random delays, including days
 //! on which daylight saving time starts or ends.
 
-use baton_journey::step::time_window::TimeWindow;
+use baton_journey::step::time_window::TimeWindowStep;
 use baton_journey::weekdays::Weekdays;
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::text_id::StepId;
@@ -75,7 +75,7 @@ fn the_next_local_time_saturates_at_the_maximum_timestamp() {
 /// is a timestamp, or `open` if the window is open at `at`.
 #[track_caller]
 fn check_window(zone: &str, (from, to): (&str, &str), weekdays: &[Weekday], closed: &[&str], at: &str, expected: &str) {
-    let window = TimeWindow {
+    let window = TimeWindowStep {
         days: days(weekdays),
         from: from.parse().unwrap(),
         to: to.parse().unwrap(),

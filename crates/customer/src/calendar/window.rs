@@ -1,6 +1,6 @@
 //! Computes when a `time_window` step is open in a time zone.
 
-use baton_journey::step::time_window::TimeWindow;
+use baton_journey::step::time_window::TimeWindowStep;
 use jiff::Timestamp;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
@@ -20,7 +20,7 @@ pub(crate) enum WindowOpening {
 }
 
 /// Whether `window` is open at `at` on the wall clock of `zone`, else when it opens next.
-pub(crate) fn opening(window: &TimeWindow, at: Timestamp, zone: &TimeZone) -> WindowOpening {
+pub(crate) fn opening(window: &TimeWindowStep, at: Timestamp, zone: &TimeZone) -> WindowOpening {
     let dates = dates_from_previous_day(local_date(at, zone)).take(DATES_MAX + window.closed.len());
     for date in dates.filter(|date| opens_on(window, *date)) {
         let Some((from, to)) = bounds(window, date, zone) else {
@@ -37,12 +37,12 @@ pub(crate) fn opening(window: &TimeWindow, at: Timestamp, zone: &TimeZone) -> Wi
 }
 
 /// Whether a window begins on that local date.
-fn opens_on(window: &TimeWindow, date: Date) -> bool {
+fn opens_on(window: &TimeWindowStep, date: Date) -> bool {
     window.days.contains(date.weekday()) && window.closed.binary_search(&date).is_err()
 }
 
 /// The window that begins on `date`, as `[from, to)`.
-fn bounds(window: &TimeWindow, date: Date, zone: &TimeZone) -> Option<(Timestamp, Timestamp)> {
+fn bounds(window: &TimeWindowStep, date: Date, zone: &TimeZone) -> Option<(Timestamp, Timestamp)> {
     let last_date = if window.from < window.to { date } else { date.tomorrow().ok()? };
     Some((to_instant(date, window.from, zone)?, to_instant(last_date, window.to, zone)?))
 }

@@ -7,7 +7,7 @@ mod timing;
 use std::sync::Arc;
 
 use baton_governance::{EventTrust, Provenance};
-use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY, Trigger};
+use baton_journey::journey::{EntryTrigger, JOURNEY_PROPERTY, JOURNEY_STARTED};
 use baton_model::decision::{DecisionCause, DecisionOutcome, DecisionRecord};
 use baton_model::event::{Event, EventWarning};
 use baton_model::history::{InputNumber, StoredEvent};
@@ -33,7 +33,7 @@ pub(super) fn run(turn: &mut Turn<'_>, mut event: Event) -> Result<CommandRespon
     let started = check_started(turn, &event)?;
     fire_timers::fire_due(turn);
     let earlier_records = turn.output.records.len();
-    let sensitive = turn.current.index.conceal(&mut event);
+    let sensitive = turn.current.index.extract_sensitive(&mut event);
     let provenance = Provenance { sensitive, ..provenance::for_incoming_event(turn, &event) };
     update_profile(turn, &mut event, timing, &provenance)?;
     let warning = no_effect_warning(turn, &event, &provenance);
@@ -106,8 +106,9 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, Ab
     if event.name.as_str() != JOURNEY_STARTED {
         return Ok(None);
     }
-    let journey = baton_journey::journey::started(&event.name, &event.properties);
-    let known = journey.as_ref().is_some_and(|id| !turn.current.entered_by(&Trigger::Started(id.clone())).is_empty());
+    let journey = baton_journey::journey::journey_started_by(&event.name, &event.properties);
+    let known =
+        journey.as_ref().is_some_and(|id| !turn.current.entered_by(&EntryTrigger::Started(id.clone())).is_empty());
     if known {
         return Ok(journey);
     }
@@ -115,7 +116,7 @@ fn check_started(turn: &Turn<'_>, event: &Event) -> Result<Option<JourneyId>, Ab
         Some(id) => format!("there is no published journey `{id}` with `entry: {{api: true}}`"),
         None => "missing or not a string: expected a journey id".to_owned(),
     };
-    let field = format!("properties.{STARTED_JOURNEY}");
+    let field = format!("properties.{JOURNEY_PROPERTY}");
     Err(AbortReason::Rejected(EventRejection { reason: ReasonCode::InvalidEvent, field, detail }))
 }
 
@@ -135,7 +136,7 @@ fn not_started_warning(journey: &JourneyId, records: &[DecisionRecord], timing: 
         reason => reason?.name(),
     };
     let message = format!("the customer did not enter `{journey}`: {why}");
-    Some(EventWarning::new("not_started", &format!("properties.{STARTED_JOURNEY}"), message))
+    Some(EventWarning::new("not_started", &format!("properties.{JOURNEY_PROPERTY}"), message))
 }
 
 /// Returns a warning if the event is from a guest (another person in the customer's browser), or is an opt-in that an

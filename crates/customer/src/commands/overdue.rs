@@ -4,7 +4,7 @@
 //! the lost cluster. A call is different, because the journey needs its response: the enrolment waits until the call is
 //! really made.
 
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::decision::DecisionCause;
 use baton_model::ids::SendId;
 
@@ -26,7 +26,7 @@ pub(super) fn run(turn: &mut Turn<'_>, send: SendId, drop: bool) -> CommandRespo
     });
     turn.record_send_decisions(decided);
     let known = turn.state.ledger.get(send);
-    if let Some(call) = known.as_ref().filter(|known| known.kind.channel.as_str() == CALL)
+    if let Some(call) = known.as_ref().filter(|known| known.kind.channel.as_str() == CALL_CHANNEL)
         && let Some(enrolment) = turn.enrolment_mut(call.enrolment)
         && let WaitState::Sends { deadline } = &mut enrolment.position.waiting
     {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use baton_governance::{AttemptId, EnrolmentData, PermitVerdict as Governed, Provenance, StepValues};
 use baton_journey::definitions::Definitions;
-use baton_journey::recommender::Recommender;
+use baton_journey::recommender::RecommenderDefinition;
 use baton_journey::step::StepKind;
-use baton_journey::step::message::Message;
+use baton_journey::step::message::MessageStep;
 use baton_journey::template::Template;
 use baton_model::budget::BudgetCharge;
 use baton_model::decision::DecisionCause;
@@ -149,7 +149,7 @@ pub(crate) fn is_guard_false(turn: &mut Turn<'_>, send: SendId) -> bool {
     })
 }
 
-fn step_and_template<'t>(turn: &Turn<'t>, send: SendId) -> Option<(&'t Message, &'t Template)> {
+fn step_and_template<'t>(turn: &Turn<'t>, send: SendId) -> Option<(&'t MessageStep, &'t Template)> {
     let kind = &turn.state.ledger.pending().find(|pending| pending.id == send)?.kind;
     let library = turn.environment.library;
     library
@@ -229,7 +229,7 @@ fn device(turn: &mut Turn<'_>, send: &OutboundMessage) -> Option<(String, Device
 fn lacks_items(turn: &Turn<'_>, send: &OutboundMessage) -> bool {
     let template =
         turn.environment.library.version(send.kind.version).and_then(|it| it.templates.get(&send.kind.template));
-    template.is_some_and(|template| template.has_items() || !template.texts.email.attachments.is_empty())
+    template.is_some_and(|template| template.has_items() || !template.content.email.attachments.is_empty())
         && !turn.state.ledger.contents().items.contains_key(&send.id)
 }
 
@@ -406,13 +406,16 @@ pub(crate) fn add_own_items(turn: &Turn<'_>, definitions: &Definitions, template
             vars.get(name.as_str()).is_some_and(|given| *given != Value::Null && *given != Value::List(Vec::new()));
         if let Some(recommender) = definitions.recommenders.get(id).filter(|_| !is_given) {
             let own = recommender.basket(turn.log.events(), turn.at).items.into_iter().map(Value::String).collect();
-            vars.insert(name.clone(), Value::Map(Fields::from_iter([(Recommender::OWN.to_owned(), Value::List(own))])));
+            vars.insert(
+                name.clone(),
+                Value::Map(Fields::from_iter([(RecommenderDefinition::OWN_ITEMS_FIELD.to_owned(), Value::List(own))])),
+            );
         }
     }
 }
 
 /// Evaluates the `vars` of a message step, omitting those without a value.
-pub(crate) fn variables(turn: &mut Turn<'_>, message: &Message, view: EvaluationView<'_>) -> Fields {
+pub(crate) fn variables(turn: &mut Turn<'_>, message: &MessageStep, view: EvaluationView<'_>) -> Fields {
     let values = message.vars.iter();
     values.filter_map(|(name, binding)| Some((name.clone(), turn.binding_value(binding, view)?))).collect()
 }

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use baton_governance::{ChannelStrategy, EnrolmentData, MessageLookup, Provenance, SendLedger};
 use baton_journey::document::DocumentKind;
 use baton_journey::step::StepKind;
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_journey::template::Template;
-use baton_journey::text::path::Path;
+use baton_journey::text::path::DocumentPath;
 use baton_model::decision::DecisionCause;
 use baton_model::event::{EventKind, SUPPORT};
 use baton_model::history::{HistorySource, StoredEvent};
@@ -143,7 +143,7 @@ fn check_retry(turn: &Turn<'_>, send: &OutboundMessage) -> Result<(), String> {
         let channel = &kind.channel;
         return Err(format!("cannot retry the message: step `{step}` no longer sends on channel `{channel}`"));
     };
-    if kind.channel.as_str() == CALL {
+    if kind.channel.as_str() == CALL_CHANNEL {
         return Err("cannot retry a call to a service: only messages can be retried".to_owned());
     }
     let replaces =
@@ -192,9 +192,9 @@ pub(super) fn deleted_document(turn: &Turn<'_>, send: &OutboundMessage) -> Optio
     let is_live = !send.is_final()
         && !turn.state.ledger.is_resend_or_retry(send.id)
         && send.kind.category != Category::Transactional;
-    let scope = if is_live { Path::root() } else { Path::root().field("steps").item(index.0.into()) };
+    let scope = if is_live { DocumentPath::root() } else { DocumentPath::root().field("steps").item(index.0.into()) };
     let name = (DocumentKind::Journey, journey.id.to_string());
-    let segment = earlier.references.documents_of(&name).find_map(|(location, (kind, id))| {
+    let segment = earlier.references.referenced_documents(&name).find_map(|(location, (kind, id))| {
         let is_deleted = kind == DocumentKind::Segment && !current.contains(kind, &id) && earlier.contains(kind, &id);
         (is_deleted && location.path.is_within(&scope)).then_some(id)
     });

@@ -19,7 +19,7 @@ pub(super) fn run(turn: &mut Turn<'_>, failed: CustomerCommand, dead_letter: &st
     let number = turn.state.head.next_input;
     let event = match failed {
         CustomerCommand::Ingest(mut event) | CustomerCommand::Screen(mut event) => {
-            turn.current.index.conceal(&mut event);
+            turn.current.index.extract_sensitive(&mut event);
             let timing = ingest::failed_event_timing(turn.at);
             Some(Arc::new(ingest::to_stored_event(*event, timing, number, turn.at)))
         }

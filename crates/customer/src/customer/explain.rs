@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use baton_governance::{cap_uses, expires_at};
-use baton_journey::journey::Trigger;
+use baton_journey::journey::EntryTrigger;
 use baton_model::cap_usage::CapUsage;
 use baton_model::decision::{CheckRecord, DecisionRecord};
 use baton_model::ids::SendId;
@@ -60,11 +60,11 @@ impl Customer {
         let Some(event) = ignored::event_of(row) else { return Vec::new() };
         let library = environment.library;
         // An earlier version may have to be loaded, which an unchanged journey does not need.
-        let is_unchanged = journey.is_some_and(|id| library.since(id, library.current().version) <= row.version);
+        let is_unchanged = journey.is_some_and(|id| library.last_changed(id, library.current().version) <= row.version);
         let Some(then) = (if is_unchanged { Some(library.current()) } else { library.version(row.version) }) else {
             return Vec::new();
         };
-        let triggered = then.entered_by(&Trigger::Event(event.name.clone())).iter();
+        let triggered = then.entered_by(&EntryTrigger::Event(event.name.clone())).iter();
         let selected = triggered.filter(|one| journey.is_none_or(|id| *id == one.id));
         selected.filter_map(|journey| ignored::refusal(&mut self.dry_run_turn(environment), journey, row)).collect()
     }

@@ -10,7 +10,7 @@ mod messages;
 use std::sync::Arc;
 
 use baton_governance::SendLedger;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::decision::EnrolmentRef;
 use baton_model::ids::{DefinitionsVersion, SendId};
 use baton_model::send::SendState;
@@ -70,7 +70,7 @@ impl Customer {
     }
 
     /// Returns the facts of the decision that was just applied.
-    pub fn facts(&self, before: &StatsBaseline, decision: &Decision, library: &Library) -> Vec<Fact> {
+    pub fn facts(&self, before: &StatsBaseline, decision: &Decision, library: &DefinitionsLibrary) -> Vec<Fact> {
         let mut facts = FactCollector { customer: &self.id, library, all: decision.counted.clone() };
         for SegmentMemberChange { segment, entered } in &decision.memberships {
             let subject = Subject::unversioned(Scope::Segment(segment.clone()));
@@ -93,7 +93,7 @@ impl Customer {
     }
 
     /// Returns the customer's contribution to gauges, such as the number of waiting enrolments.
-    pub fn gauges(&self, library: &Library) -> Vec<Fact> {
+    pub fn gauges(&self, library: &DefinitionsLibrary) -> Vec<Fact> {
         let mut facts = FactCollector { customer: &self.id, library, all: Vec::new() };
         self.change_gauges(&mut facts, &StatsBaseline::default(), SectionSet::ALL);
         facts.all
@@ -147,7 +147,7 @@ fn needs_attention(ledger: &SendLedger, failures: &DecisionFailures) -> bool {
 /// Collects the facts of one customer.
 struct FactCollector<'f> {
     customer: &'f CustomerId,
-    library: &'f Library,
+    library: &'f DefinitionsLibrary,
     all: Vec<Fact>,
 }
 
@@ -232,7 +232,7 @@ impl FactCollector<'_> {
     }
 
     fn subject(&self, journey: &JourneyId, version: DefinitionsVersion) -> Subject {
-        Subject { scope: Scope::Journey(journey.clone()), version: self.library.since(journey, version) }
+        Subject { scope: Scope::Journey(journey.clone()), version: self.library.last_changed(journey, version) }
     }
 
     fn count_customers(&mut self, version: DefinitionsVersion, measure: Measure, count: i64) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use baton_governance::AttemptOutcome;
 use baton_journey::journey::Journey;
-use baton_journey::schedule::Calendar;
+use baton_journey::schedule::ScheduleKind;
 use baton_model::budget::BudgetCharge;
 use baton_model::text_id::StepId;
 use jiff::Timestamp;
@@ -57,7 +57,7 @@ impl CustomerForecast {
 
     /// Whether forecasts of a journey run up to its send time. Otherwise their attempts lack the values of an event.
     pub fn is_simulated(journey: &Journey) -> bool {
-        journey.entry.schedule.as_ref().is_some_and(|schedule| !matches!(schedule.calendar, Calendar::Own(_)))
+        journey.entry.schedule.as_ref().is_some_and(|schedule| !matches!(schedule.kind, ScheduleKind::CustomerDate(_)))
     }
 
     /// The customer at the point that the forecast has reached.

@@ -1,7 +1,7 @@
 //! Extracts one customer's training data for the engagement model.
 
 use baton_governance::interactions;
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_learning::engagement::History;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -13,7 +13,7 @@ impl Customer {
     /// their own time zone is unknown.
     pub fn interactions(&self, zone: &TimeZone, sent_by: Timestamp) -> History {
         let mut messages = interactions::by_message(&self.state.ledger, sent_by);
-        messages.retain(|(channel, _)| channel.as_str() != CALL);
+        messages.retain(|(channel, _)| channel.as_str() != CALL_CHANNEL);
         History {
             hours: interactions::local_hours(&self.state.ledger, self.state.zone.get().unwrap_or(zone)),
             messages,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use baton_governance::SendIntent;
 use baton_journey::journey::Journey;
-use baton_journey::step::{Step, StepKind};
+use baton_journey::step::{JourneyStep, StepKind};
 use baton_model::decision::{DecisionOutcome, SendStatusChange};
 use baton_model::ids::{EnrolmentId, Run, Visit};
 use baton_model::reason::ReasonCode;
@@ -50,7 +50,7 @@ impl Customer {
     pub(super) fn preview_permits(
         &mut self,
         journey: &Journey,
-        step: &Step,
+        step: &JourneyStep,
         environment: &DecisionEnvironment<'_>,
     ) -> Vec<DeliveryPermit> {
         let mut turn = self.dry_run_turn(environment);
@@ -78,7 +78,7 @@ impl Customer {
     pub(super) fn predict_outcome(
         &mut self,
         journey: &Journey,
-        step: &Step,
+        step: &JourneyStep,
         environment: &DecisionEnvironment<'_>,
     ) -> PredictedOutcome {
         let mut turn = self.dry_run_turn(environment);
@@ -131,7 +131,7 @@ pub(super) fn outcome_from_verdict(verdict: &DecisionOutcome) -> Option<Predicte
     }
 }
 
-fn intent(turn: &Turn<'_>, journey: &Journey, step: &Step) -> SendIntent {
+fn intent(turn: &Turn<'_>, journey: &Journey, step: &JourneyStep) -> SendIntent {
     // No real enrolment has this run number, so the id cannot collide.
     let enrolment = EnrolmentId::derive(turn.id, &journey.id, None, Run(u32::MAX));
     SendIntent {

@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use baton_journey::journey::{JOURNEY_STARTED, Journey, Trigger};
+use baton_journey::journey::{EntryTrigger, JOURNEY_STARTED, Journey};
 use baton_journey::step::StepKind;
-use baton_journey::step::message::Message;
+use baton_journey::step::message::MessageStep;
 use baton_model::history::{HistorySource as _, StoredEvent};
 use baton_model::text_id::{ChannelId, EventName, JourneyId, StepId, TemplateId};
 use baton_model::value::{EncodedFields, Fields};
@@ -50,7 +50,7 @@ pub struct TemplateSample {
 }
 
 /// A step that sends the template.
-type SendingStep<'j> = (&'j Arc<Journey>, &'j StepId, &'j Message);
+type SendingStep<'j> = (&'j Arc<Journey>, &'j StepId, &'j MessageStep);
 
 impl Customer {
     /// Returns the data to preview a published template. All events must be in memory.
@@ -121,14 +121,14 @@ fn enrolment<'t>(turn: &'t Turn<'_>, journey: &Journey) -> Option<&'t Enrolment>
 fn newest_event(turn: &Turn<'_>, journey: &Journey) -> Option<Arc<StoredEvent>> {
     let events = turn.log.events();
     match &journey.entry.on {
-        Trigger::Event(name) => events.named_within(name, None, Timestamp::MAX).next_back().cloned(),
-        Trigger::Started(id) => {
+        EntryTrigger::Event(name) => events.named_within(name, None, Timestamp::MAX).next_back().cloned(),
+        EntryTrigger::Started(id) => {
             let name: EventName = JOURNEY_STARTED.parse().ok()?;
             let starts = |event: &&Arc<StoredEvent>| {
-                baton_journey::journey::started(&event.name, &event.properties).as_ref() == Some(id)
+                baton_journey::journey::journey_started_by(&event.name, &event.properties).as_ref() == Some(id)
             };
             events.named_within(&name, None, Timestamp::MAX).rev().find(starts).cloned()
         }
-        Trigger::Scheduled | Trigger::Segment { .. } => None,
+        EntryTrigger::Scheduled | EntryTrigger::Segment { .. } => None,
     }
 }

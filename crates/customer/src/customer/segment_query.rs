@@ -2,7 +2,7 @@
 
 use baton_journey::definitions::Definitions;
 use baton_model::text_id::SegmentId;
-use baton_rules::Reads;
+use baton_rules::RuleReads;
 
 use crate::phases::segments;
 use crate::{Customer, DecisionEnvironment};
@@ -13,14 +13,14 @@ pub struct SegmentQuery {
     segment: SegmentId,
     /// Their positions among the segments, each before its dependencies.
     positions: Vec<usize>,
-    reads: Reads,
+    reads: RuleReads,
 }
 
 impl SegmentQuery {
     /// Returns `None` if the documents have no such segment.
     pub fn new(definitions: &Definitions, segment: &SegmentId) -> Option<Self> {
         let mut positions = Vec::new();
-        let mut reads = Reads::default();
+        let mut reads = RuleReads::default();
         for (position, known) in definitions.segments.iter().enumerate().rev() {
             if known.id == *segment || reads.all_segments || reads.segments.contains(&known.id) {
                 positions.push(position);

@@ -1,7 +1,7 @@
 //! Extracts one customer's training data for a predictive score.
 
-use baton_journey::score::Prediction;
-use baton_rules::Score;
+use baton_journey::score::ScorePrediction;
+use baton_rules::ScoreModel;
 
 use super::Customer;
 use crate::DecisionEnvironment;
@@ -11,8 +11,8 @@ impl Customer {
     /// has come true since. Returns `None` if the customer had no event by then. All events must be in memory.
     pub fn training_example(
         &mut self,
-        score: &Score,
-        prediction: &Prediction,
+        score: &ScoreModel,
+        prediction: &ScorePrediction,
         environment: &DecisionEnvironment<'_>,
     ) -> Option<(u64, bool)> {
         let then = prediction.within.before(environment.at, &environment.settings.fallback_zone);

@@ -20,8 +20,8 @@ mod unsigned;
 
 use std::sync::Arc;
 
-use baton_journey::library::Library;
-use baton_journey::text::Source;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::text::SourceText;
 use baton_model::decision::DecisionOutcome;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::DataFormat;
@@ -74,14 +74,14 @@ fn settle_as_accepted(send: SendId) -> CustomerCommand {
 /// One in-memory customer with the published documents (initially [`JOURNEY`]) and a clock that tests set by hand.
 struct Fixture {
     customer: Customer,
-    library: Library,
+    library: DefinitionsLibrary,
     settings: DecisionSettings,
     now: Timestamp,
 }
 
 impl Fixture {
     fn new() -> Self {
-        let mut library = Library::new();
+        let mut library = DefinitionsLibrary::new();
         library.insert(Arc::new(publish(JOURNEY, 1)));
         Self {
             customer: Customer::new(CustomerId::new("ana").unwrap()),
@@ -111,7 +111,7 @@ impl Fixture {
 
 /// Compiles YAML documents into the definitions of the given version.
 fn publish(text: &str, version: u64) -> baton_journey::definitions::Definitions {
-    let documents = baton_journey::parse(&Source::new("test.yaml", text)).unwrap();
+    let documents = baton_journey::parse(&SourceText::new("test.yaml", text)).unwrap();
     baton_journey::publish(&documents, DefinitionsVersion(version), "400d".parse().unwrap()).unwrap()
 }
 

@@ -5,7 +5,7 @@
 
 use baton_model::format::DataFormat;
 use baton_model::history::{EventHistory, InputNumber, StoredEvent};
-use baton_rules::{Recall, RuleState, Save, Tracked};
+use baton_rules::{RuleHistory, RuleState, RuleStateWrite, TrackedHistory};
 
 use super::EventLog;
 use crate::{CustomerHead, SectionSet};
@@ -18,13 +18,13 @@ pub const CHECKPOINT_INPUTS: u64 = 32;
 const FREQUENT_CHECKPOINT_INPUTS: u64 = 8;
 const SMALL_STATE_BYTES: usize = 8 << 10;
 
-impl Recall for EventLog {
-    fn tracked(&self) -> Option<&dyn Tracked> {
+impl RuleHistory for EventLog {
+    fn tracked(&self) -> Option<&dyn TrackedHistory> {
         Some(self)
     }
 }
 
-impl Tracked for EventLog {
+impl TrackedHistory for EventLog {
     fn state(&self) -> &RuleState {
         &self.rules
     }
@@ -76,9 +76,9 @@ impl EventLog {
         }
         let checkpoint = if is_due && has_base { SectionSet::CHECKPOINT } else { SectionSet::default() };
         checkpoint.with(match self.rules.save() {
-            Save::Nothing => SectionSet::default(),
-            Save::Position => SectionSet::RULES_POSITION,
-            Save::Tracks => SectionSet::RULES,
+            RuleStateWrite::Nothing => SectionSet::default(),
+            RuleStateWrite::Position => SectionSet::RULES_POSITION,
+            RuleStateWrite::Tracks => SectionSet::RULES,
         })
     }
 }

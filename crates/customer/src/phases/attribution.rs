@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
 use baton_journey::goal::Goal;
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
 use baton_model::send::OutboundMessage;
@@ -34,8 +34,8 @@ pub(super) fn credit(turn: &mut Turn<'_>, signal: GoalSignal<'_>, reached: &[Rea
         let mut messages = BTreeSet::new();
         for send in turn.state.ledger.sends().for_enrolment(enrolment) {
             // A message to several devices is one touch.
-            if let Some(at) =
-                sent_before(&send, event).filter(|_| send.kind.channel.as_str() != CALL && send.kind.is_to_customer())
+            if let Some(at) = sent_before(&send, event)
+                .filter(|_| send.kind.channel.as_str() != CALL_CHANNEL && send.kind.is_to_customer())
                 && messages.insert((send.kind.step.clone(), send.visit, send.kind.channel.clone()))
             {
                 touches.push((at, send.id, value));

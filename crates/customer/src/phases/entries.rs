@@ -8,7 +8,7 @@ mod refusal;
 use std::sync::Arc;
 
 use baton_governance::Provenance;
-use baton_journey::journey::{Journey, OnDuplicateKey, Trigger, started};
+use baton_journey::journey::{EntryTrigger, Journey, OnDuplicateKey, journey_started_by};
 use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::event::Event;
 use baton_model::history::StoredEvent;
@@ -38,15 +38,15 @@ pub(crate) fn react(turn: &mut Turn<'_>, event: &Arc<StoredEvent>) {
             try_enter(turn, std::slice::from_ref(journey), event);
         }
     }
-    if let Some(journey) = started(&event.name, &event.properties) {
-        try_enter(turn, current.entered_by(&Trigger::Started(journey)), event);
+    if let Some(journey) = journey_started_by(&event.name, &event.properties) {
+        try_enter(turn, current.entered_by(&EntryTrigger::Started(journey)), event);
     }
 }
 
 /// Tries to enter the journeys that a segment change triggers. The change becomes their entry event.
 pub(crate) fn react_to_segment(turn: &mut Turn<'_>, segment: &SegmentId, entered: bool) {
     let current = Arc::clone(&turn.current);
-    let journeys = current.entered_by(&Trigger::Segment { segment: segment.clone(), entered });
+    let journeys = current.entered_by(&EntryTrigger::Segment { segment: segment.clone(), entered });
     if !journeys.is_empty() {
         turn.note_provenance(provenance::for_segment_change(turn));
         let event = ingest::ingest_emitted(turn, emit::segment_changed(segment, entered, turn.state.head.next_input));
@@ -65,7 +65,7 @@ pub(super) fn enter_with_generated_event(turn: &mut Turn<'_>, journey: &Arc<Jour
 
 fn try_enter(turn: &mut Turn<'_>, journeys: &[Arc<Journey>], event: &Arc<StoredEvent>) {
     // A pending sign-up is not a person yet, and enters only the journey of its form.
-    if turn.id.is_sign_up() && started(&event.name, &event.properties).is_none() {
+    if turn.id.is_sign_up() && journey_started_by(&event.name, &event.properties).is_none() {
         return;
     }
     for journey in journeys {

@@ -264,7 +264,7 @@ fn count_unit(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, chance:
 fn count(turn: &mut Turn<'_>, arm: TrialArm<'_>, trial: &UnitTrial, measure: &Measure, amount: &Amount) {
     let version = match (&trial.stratum, arm.owner) {
         (Some(stratum), _) => stratum.version,
-        (None, ExperimentOwner::Journey(journey)) => turn.environment.library.since(journey, trial.version),
+        (None, ExperimentOwner::Journey(journey)) => turn.environment.library.last_changed(journey, trial.version),
         (None, ExperimentOwner::Policy(_)) => return,
     };
     let at: Option<Timestamp> = trial.watch.until().filter(|_| turn.environment.settings.format >= DataFormat::TRIALS);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use baton_journey::measure::{EventMeasure, Events, Quantity};
+use baton_journey::measure::{EventFilter, EventMeasure, MeasuredQuantity};
 use baton_model::format::DataFormat;
 use baton_model::history::StoredEvent;
 use baton_model::ids::DefinitionsVersion;
@@ -38,7 +38,7 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
         }
         let key = (measure.id.clone(), key.flatten());
         let at = event.occurred_at;
-        let matches = |turn: &mut Turn<'_>, Events { name, filter }: &Events| {
+        let matches = |turn: &mut Turn<'_>, EventFilter { name, filter }: &EventFilter| {
             *name == event.name && filter.as_ref().is_none_or(|filter| turn.evaluate(filter, view).value)
         };
         if matches(turn, &measure.observed)
@@ -48,7 +48,7 @@ pub(crate) fn observe(turn: &mut Turn<'_>, event: &StoredEvent) {
             count(turn, measure, at, figure, value);
         }
         // After the observation, so that an event can end one duration and start the next.
-        if matches!(&measure.quantity, Quantity::Duration { since, .. } if matches(turn, since)) {
+        if matches!(&measure.quantity, MeasuredQuantity::Duration { since, .. } if matches(turn, since)) {
             let known = turn.state.enrolments.analytics.stopwatches.get(&key);
             if known.is_none_or(|known| !measure.first && known.started_at <= at) {
                 store_stopwatch(turn, key, Stopwatch { started_at: at, is_completed: false });
@@ -72,9 +72,9 @@ fn measure_quantity(
         return None;
     }
     let value = match &measure.quantity {
-        Quantity::Count => 0.0,
-        Quantity::Value(value) => worth(turn.value(value, view).as_ref())?,
-        Quantity::Duration { seconds, .. } => {
+        MeasuredQuantity::Count => 0.0,
+        MeasuredQuantity::Value(value) => worth(turn.value(value, view).as_ref())?,
+        MeasuredQuantity::Duration { seconds, .. } => {
             let Stopwatch { started_at, is_completed } = known?;
             let elapsed = Some(at.duration_since(started_at).as_secs_f64()).filter(|it| seconds.contains(it))?;
             if !is_completed {
@@ -93,9 +93,9 @@ fn measure_quantity(
 fn histogram_bucket(turn: &mut Turn<'_>, measure: &EventMeasure, value: f64, view: EvaluationView<'_>) -> Measure {
     let bounds: &[f64] = match &measure.quantity {
         _ if !measure.bounds.is_empty() => &measure.bounds,
-        Quantity::Count => &[],
-        Quantity::Value(_) => &NUMBER_BOUNDS,
-        Quantity::Duration { .. } => &DURATION_BOUNDS,
+        MeasuredQuantity::Count => &[],
+        MeasuredQuantity::Value(_) => &NUMBER_BOUNDS,
+        MeasuredQuantity::Duration { .. } => &DURATION_BOUNDS,
     };
     let group = match measure.by.as_ref().and_then(|by| turn.value(by, view)) {
         Some(Value::String(text)) => one_line(&text, GROUP_CHARS_MAX),

@@ -7,8 +7,8 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use baton_journey::journey::{Journey, Running, RunningPolicy};
-use baton_journey::step::{Step, StepKind};
+use baton_journey::journey::{Journey, RunningEnrolments, RunningPolicy};
+use baton_journey::step::{JourneyStep, StepKind};
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::reason::{Reason, ReasonCode};
@@ -172,7 +172,7 @@ fn migrate(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Arc<Journey>) -> bool
     true
 }
 
-fn choose_continuation(enrolment: &Enrolment, known: Option<&Step>, journey: &Journey) -> Continuation {
+fn choose_continuation(enrolment: &Enrolment, known: Option<&JourneyStep>, journey: &Journey) -> Continuation {
     let is_there = |step: &StepId| {
         let is_same_kind = |kind: &StepKind| known.is_none_or(|known| discriminant(&known.kind) == discriminant(kind));
         journey.find(step).is_some_and(|(_, step)| is_same_kind(&step.kind))
@@ -181,7 +181,7 @@ fn choose_continuation(enrolment: &Enrolment, known: Option<&Step>, journey: &Jo
     let held = enrolment.paused_departure.as_ref().and_then(|departure| departure.to.as_ref());
     let step = held.unwrap_or(&enrolment.position.step);
     let stays = if held.is_some() { journey.find(step).is_some() } else { is_there(step) };
-    let Running { policy, redirects, .. } = &journey.running;
+    let RunningEnrolments { policy, redirects, .. } = &journey.running;
     match (policy, redirects.get(step)) {
         (_, Some(to)) if to == step && stays => Continuation::SameStep,
         (RunningPolicy::Follow, _) if stays => Continuation::SameStep,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use baton_journey::experiment::{ENTERED, HELD_OUT};
 use baton_journey::journey::Journey;
-use baton_journey::step::split::{Split, Unit};
+use baton_journey::step::split::{SplitStep, SplitUnit};
 use baton_model::format::DataFormat;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::CorrelationKey;
@@ -52,7 +52,7 @@ pub(super) fn join_holdout(turn: &mut Turn<'_>, entry: ExperimentEntry<'_>, held
     let design = journey.design(None);
     if !reenter(turn, entry, design) {
         let version = turn.current.version;
-        let since = turn.environment.library.since(&journey.id, version);
+        let since = turn.environment.library.last_changed(&journey.id, version);
         let (arm, chance) =
             if held_out { (HELD_OUT, journey.holdout.share) } else { (ENTERED, 1.0 - journey.holdout.share) };
         let cohort = Cohort { is_returning, ..cohort(design, since, None) };
@@ -80,9 +80,15 @@ pub(super) fn join_split(
     }
     let library = turn.environment.library;
     let (kind, cohort) = if let Some(VariantAllocation { version, adapted, .. }) = counted {
-        let kind =
-            if matches!(split.unit, Unit::Enrolment) { ParticipantKind::Enrolment } else { ParticipantKind::Customer };
-        (kind, cohort(design, library.since(&journey.id, *version), adapted.as_ref().map(|(stratum, _)| stratum)))
+        let kind = if matches!(split.unit, SplitUnit::Enrolment) {
+            ParticipantKind::Enrolment
+        } else {
+            ParticipantKind::Customer
+        };
+        (
+            kind,
+            cohort(design, library.last_changed(&journey.id, *version), adapted.as_ref().map(|(stratum, _)| stratum)),
+        )
     } else {
         (ParticipantKind::Customer, original_cohort(turn, journey, split, variant)?)
     };
@@ -215,15 +221,15 @@ fn goal_inputs(turn: &Turn<'_>, entry: ExperimentEntry<'_>) -> Option<(Option<Co
 }
 
 /// A customer who has kept a variant is compared with those who got theirs under the same weights.
-fn original_cohort(turn: &Turn<'_>, journey: &Journey, split: &Split, variant: &Variant) -> Option<Cohort> {
+fn original_cohort(turn: &Turn<'_>, journey: &Journey, split: &SplitStep, variant: &Variant) -> Option<Cohort> {
     let design = journey.design(Some(split));
-    if matches!(split.unit, Unit::Enrolment) || !turn.current.journeys.get(&journey.id)?.is_testing(design) {
+    if matches!(split.unit, SplitUnit::Enrolment) || !turn.current.journeys.get(&journey.id)?.is_testing(design) {
         return None;
     }
     let assignments = turn.state.enrolments.experiments.assignments.iter().rev();
     let trial =
         assignments.filter(|it| it.journey == journey.id && it.variant == *variant).find_map(|it| it.trial.as_ref())?;
-    let since = turn.environment.library.since(&journey.id, trial.version);
+    let since = turn.environment.library.last_changed(&journey.id, trial.version);
     Some(Cohort { is_returning: true, ..cohort(design, since, trial.stratum.as_ref()) })
 }
 
@@ -237,7 +243,7 @@ fn cohort(design: u64, version: DefinitionsVersion, adapted: Option<&TrialStratu
     }
 }
 
-fn split_of<'j>(journey: &'j Journey, variant: &Variant) -> Option<&'j Split> {
+fn split_of<'j>(journey: &'j Journey, variant: &Variant) -> Option<&'j SplitStep> {
     journey.splits().find(|(step, _)| **step == variant.split).map(|(_, split)| split)
 }
 

@@ -88,7 +88,7 @@ fn next_internal_input(turn: &mut Turn<'_>) -> Option<Stimulus> {
     match turn.internal_inputs.pop_front() {
         Some(InternalInput::Segment { segment, entered }) => Some(Stimulus::Segment { segment, entered }),
         Some(InternalInput::Emitted(mut event, mut provenance)) => {
-            provenance.sensitive.0.extend(turn.current.index.conceal(&mut event).0);
+            provenance.sensitive.0.extend(turn.current.index.extract_sensitive(&mut event).0);
             turn.note_provenance(provenance);
             let event = ingest::ingest_emitted(turn, *event);
             segments::update(turn);

@@ -4,16 +4,17 @@
 //! schedule is *served*, so a change of time zone neither repeats nor skips an occurrence. The same applies to a date
 //! from the customer's data, which is recomputed when that data changes.
 //!
-//! Only the [candidates](baton_journey::schedule::Candidates) of a schedule, who may match its audience, have a timer.
-//! A customer gets one in the decision that makes them a candidate, and loses it when it is due and they no longer are.
+//! Only the [candidates](baton_journey::schedule::ScheduleCandidates) of a schedule, who may match its audience, have a
+//! timer. A customer gets one in the decision that makes them a candidate, and loses it when it is due and they no
+//! longer are.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
 use baton_journey::due_date::DueDate;
-use baton_journey::journey::{Journey, Trigger};
-use baton_journey::schedule::Calendar;
+use baton_journey::journey::{EntryTrigger, Journey};
+use baton_journey::schedule::ScheduleKind;
 use baton_model::format::DataFormat;
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_model::time::saturating_add;
@@ -86,7 +87,7 @@ pub(crate) fn adopt(turn: &mut Turn<'_>, before: Option<&Arc<Definitions>>) {
     for journey in current.journeys.values() {
         let stored_due = turn.state.enrolments.scheduled_entries.get(&journey.id).copied();
         match (&journey.entry.existing, &journey.entry.on) {
-            (Some(existing), Trigger::Segment { segment, .. }) if is_new(journey) => {
+            (Some(existing), EntryTrigger::Segment { segment, .. }) if is_new(journey) => {
                 let zone = turn.zone_for(journey);
                 let latest = existing.spread.map_or(turn.at, |spread| spread.after(turn.at, &zone));
                 let is_member = before.is_some() && turn.state.segments.members.contains_key(segment);
@@ -133,7 +134,7 @@ fn has_joined_by_edit(turn: &Turn<'_>, journey: &Journey) -> bool {
     let library = turn.environment.library;
     let was_meant = |id: &SegmentId| {
         let digest = |set: &Arc<Definitions>| set.segments.iter().find(|it| it.id == *id).map(|it| it.digest);
-        let at_publish = || library.version(library.since(&journey.id, turn.current.version)).and_then(digest);
+        let at_publish = || library.version(library.last_changed(&journey.id, turn.current.version)).and_then(digest);
         turn.state
             .segments
             .members
@@ -193,7 +194,8 @@ pub(crate) fn on_facts_change(turn: &mut Turn<'_>, changed_facts: &ChangedFacts,
         let stored_due = known.scheduled_entries.get(&journey.id).copied();
         let candidates = &schedule.candidates;
         let is_behind = changed_facts.all && !turn.adopted && !candidates.conditions.is_empty();
-        if journey.entry.own_date().and_then(DueDate::reads).is_some_and(|reads| changed_facts.has_changed(reads)) {
+        if journey.entry.customer_date().and_then(DueDate::reads).is_some_and(|reads| changed_facts.has_changed(reads))
+        {
             let scheduled = changed.get_or_insert_with(copy);
             scheduled.due.remove(&journey.id);
             scheduled.reschedule(turn, journey, stored_due, due);
@@ -283,7 +285,7 @@ pub(crate) fn take_due(turn: &mut Turn<'_>) -> Vec<Arc<Journey>> {
 /// Enters the journey if the customer is in its segment or audience. Otherwise no refusal is recorded.
 fn enter_if_eligible(turn: &mut Turn<'_>, journey: &Arc<Journey>) {
     let number = turn.state.head.next_input;
-    let event = if let Trigger::Segment { segment, .. } = &journey.entry.on {
+    let event = if let EntryTrigger::Segment { segment, .. } = &journey.entry.on {
         let came_since = turn.state.enrolments.runs.contains_journey(&journey.id);
         let is_eligible = !came_since && turn.state.segments.members.contains_key(segment);
         is_eligible.then(|| emit::segment_changed(segment, true, number))
@@ -307,17 +309,17 @@ fn served_until(turn: &Turn<'_>, journey: &Journey, instant: Timestamp) -> DateT
 /// Returns the schedule's first unserved occurrence after `after`.
 fn next_occurrence(turn: &mut Turn<'_>, journey: &Journey, served: DateTime, after: Timestamp) -> Option<Timestamp> {
     let zone = turn.zone_for(journey);
-    match &journey.entry.schedule.as_ref()?.calendar {
-        Calendar::Common(recurrence) => recurrence.next_unserved(served, after, &zone),
-        Calendar::Once(_) if turn.state.enrolments.runs.contains_journey(&journey.id) => None,
-        Calendar::Once(_) => {
+    match &journey.entry.schedule.as_ref()?.kind {
+        ScheduleKind::Recurring(recurrence) => recurrence.next_unfired(served, after, &zone),
+        ScheduleKind::Once(_) if turn.state.enrolments.runs.contains_journey(&journey.id) => None,
+        ScheduleKind::Once(_) => {
             let (first, last) = turn.current.broadcast_period(journey, &zone, turn.at)?;
             Some(random::spread(first, last, turn.id, &journey.id)).filter(|due| *due > after)
         }
-        Calendar::Own(date) => {
+        ScheduleKind::CustomerDate(date) => {
             let view = EvaluationView { journey: Some(journey), ..EvaluationView::default() };
             let value = turn.binding_value(&date.date, view)?;
-            date.next_unserved(&value, served, after, &zone)
+            date.next_unfired(&value, served, after, &zone)
         }
     }
 }

@@ -8,7 +8,7 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
-use baton_journey::rebuild::Rebuild;
+use baton_journey::rebuild::SegmentRebuild;
 use baton_journey::segment::Segment;
 use baton_model::decision::DecisionOutcome;
 use baton_model::text_id::SegmentId;
@@ -33,7 +33,7 @@ pub(crate) fn update(turn: &mut Turn<'_>) {
         }
         if turn.changed_facts.segments.contains(&segment.id) {
             // Segments that depend on this one come later in the order.
-            pending.extend(readers.of_segment.get(&segment.id).into_iter().flatten());
+            pending.extend(readers.by_segment.get(&segment.id).into_iter().flatten());
         }
     }
 }
@@ -116,7 +116,7 @@ fn evaluate(turn: &mut Turn<'_>, segment: &Segment) -> Option<bool> {
 /// Returns the rule to evaluate. While a segment is frozen for a rebuild, a score without a fitted model counts in
 /// favour of the customer's current membership.
 pub(crate) fn rule_in_effect<'s>(turn: &Turn<'_>, segment: &'s Segment) -> Cow<'s, Rule> {
-    if turn.current.rebuilds.get(&segment.id) != Some(&Rebuild::Frozen) {
+    if turn.current.rebuilds.get(&segment.id) != Some(&SegmentRebuild::Frozen) {
         return Cow::Borrowed(&segment.rule);
     }
     Cow::Owned(segment.rule.with_unfitted_scores_for(turn.state.segments.members.contains_key(&segment.id)))

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use baton_journey::journey::Journey;
-use baton_journey::step::Target;
+use baton_journey::step::StepTarget;
 use baton_model::decision::{CheckRecord, DecisionOutcome};
 use baton_model::ids::{EnrolmentId, Visit};
 use baton_model::plural::counted;
@@ -23,8 +23,8 @@ pub(crate) const STEPS_MAX: u32 = 256;
 /// Carries out a transition, or stores it if the enrolment is paused.
 pub(crate) fn depart(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, transition: Transition) {
     let to = match transition.target {
-        Target::Step(index) => journey.step(index).map(|step| step.id.clone()),
-        Target::End => None,
+        StepTarget::Step(index) => journey.step(index).map(|step| step.id.clone()),
+        StepTarget::End => None,
     };
     let departure = StepDeparture { to, edge: transition.edge, base: transition.base };
     let Some(enrolment) = turn.enrolment(id) else {
@@ -43,7 +43,7 @@ pub(crate) fn depart(turn: &mut Turn<'_>, id: EnrolmentId, journey: &Journey, tr
 #[derive(Debug, Clone)]
 pub(crate) struct Transition {
     /// The next step, or the end of the journey.
-    pub target: Target,
+    pub target: StepTarget,
     /// The label of the edge taken, for the decision record.
     pub edge: String,
     /// The instant from which the next step's deadlines count.
@@ -54,7 +54,7 @@ pub(crate) struct Transition {
 
 impl Transition {
     /// Creates a transition to `target` along the edge labelled `by`.
-    pub fn to(target: Target, by: impl Into<String>, base: Timestamp) -> Self {
+    pub fn to(target: StepTarget, by: impl Into<String>, base: Timestamp) -> Self {
         Self { target, edge: by.into(), base, checks: Vec::new() }
     }
 

@@ -90,7 +90,7 @@ fn may_affect(turn: &Turn<'_>, enrolment: &Enrolment, stimulus: &Stimulus, chang
         WaitState::Until { deadline } => {
             is_due()
                 || (*deadline > turn.due
-                    && changed_facts.affects_deadlines(turn.environment.library.dates(enrolment.version)))
+                    && changed_facts.affects_deadlines(turn.environment.library.date_reads(enrolment.version)))
         }
         WaitState::Sends { .. } | WaitState::Retry { .. } | WaitState::Approval { .. } => is_due(),
         WaitState::Conditions { .. } => true,

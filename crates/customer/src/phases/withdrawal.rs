@@ -3,7 +3,7 @@
 
 use baton_journey::definitions::Definitions;
 use baton_journey::journey::Journey;
-use baton_journey::step::{Step, StepKind};
+use baton_journey::step::{JourneyStep, StepKind};
 use baton_model::format::DataFormat;
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::ReasonCode;
@@ -58,7 +58,7 @@ pub(super) fn cancelling_version<'t>(turn: &Turn<'t>, journey: &JourneyId) -> Op
 /// count, because a merged customer may have received one under another id.
 fn has_had_effect(turn: &Turn<'_>, enrolment: &Enrolment) -> bool {
     let ledger = &turn.state.ledger;
-    let was_done = |step: &Step| {
+    let was_done = |step: &JourneyStep| {
         matches!(step.kind, StepKind::Emit(_) | StepKind::UpdateProfile(_)) && enrolment.visits.contains_key(&step.id)
     };
     ledger.sends().iter().any(|send| send.kind.journey == enrolment.journey && ledger.may_have_been_sent(&send))

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use baton_governance::EnrolmentData;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, EnrolmentId, Run};
 use baton_model::profile::Profile;
@@ -26,7 +26,7 @@ pub fn recover_enrolment_data(
     customer: &Customer,
     send: &OutboundMessage,
     mut recorded: RecordedHistory,
-    versions: Arc<Library>,
+    versions: Arc<DefinitionsLibrary>,
     cluster: ClusterId,
     settings: &DecisionSettings,
 ) -> Result<Option<EnrolmentData>, ReplayLimitError> {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use baton_journey::definitions::Definitions;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::history::InputNumber;
 use baton_model::ids::{ClusterId, SendId};
 
@@ -31,7 +31,7 @@ pub enum ReplayedPermit {
 pub fn replay_permit(
     recorded: RecordedHistory,
     send: SendId,
-    versions: Arc<Library>,
+    versions: Arc<DefinitionsLibrary>,
     cluster: ClusterId,
     settings: &DecisionSettings,
 ) -> Result<ReplayedPermit, ReplayLimitError> {

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use baton_journey::journey::Journey;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{DefinitionsVersion, EnrolmentId};
 use baton_model::text_id::{CorrelationKey, JourneyId, SegmentId};
 use baton_model::value::EncodedFields;
@@ -62,14 +62,18 @@ impl Participant {
     pub(crate) const ENTRIES_MAX: usize = 8;
 
     /// The current journey, if it still tests this design, and could be entered less than a window before `at`.
-    pub(crate) fn running_journey<'l>(&self, library: &'l Library, at: Timestamp) -> Option<&'l Arc<Journey>> {
+    pub(crate) fn running_journey<'l>(
+        &self,
+        library: &'l DefinitionsLibrary,
+        at: Timestamp,
+    ) -> Option<&'l Arc<Journey>> {
         let journey = library.current().journeys.get(&self.journey)?;
         let entered = at.checked_sub(self.until.duration_since(self.since)).ok()?;
         (journey.is_testing(self.cohort.design) && !journey.valid.has_ended(entered, &TimeZone::UTC)).then_some(journey)
     }
 
     /// Whether what happens at `at` belongs to the continuous observation.
-    pub(crate) fn continues(&self, library: &Library, at: Timestamp) -> bool {
+    pub(crate) fn continues(&self, library: &DefinitionsLibrary, at: Timestamp) -> bool {
         self.total.is_some()
             && (at <= self.until
                 || (self.kind != ParticipantKind::Enrolment && self.running_journey(library, at).is_some()))

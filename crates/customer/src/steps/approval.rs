@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use baton_journey::binding::Binding;
+use baton_journey::binding::ValueBinding;
 use baton_journey::journey::Journey;
-use baton_journey::step::approval::Approval;
-use baton_journey::step::{StepKind, Target};
+use baton_journey::step::approval::ApprovalStep;
+use baton_journey::step::{StepKind, StepTarget};
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::EnrolmentId;
 use baton_model::profile::{Profile, SendingPause};
@@ -28,7 +28,7 @@ const SHOWN_WEIGHT_MAX: usize = 8 * 1024;
 const PAUSE_REASON_PREFIX: &str = "handed over to ";
 
 /// Starts waiting for the response. Depending on the step, it also opens a conversation or pauses the customer.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, approval: &Approval) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, approval: &ApprovalStep) -> StepOutcome {
     let shown = match values_to_show(turn, step_visit, &approval.show, Fields::new()) {
         Ok(shown) => shown,
         Err(why) => return StepOutcome::Error(why),
@@ -44,14 +44,14 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, approval: &A
     if approval.pauses_customer {
         pause_customer(turn, step_visit.journey, approval, deadline);
     }
-    StepOutcome::Wait(WaitState::Approval { who: approval.who.clone(), shown, deadline }, deadline)
+    StepOutcome::Wait(WaitState::Approval { who: approval.assignee.clone(), shown, deadline }, deadline)
 }
 
 /// Evaluates the step's `show` values, and adds them to `initial`.
 pub(super) fn values_to_show(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    show: &BTreeMap<String, Binding>,
+    show: &BTreeMap<String, ValueBinding>,
     initial: Fields,
 ) -> Result<EncodedFields, String> {
     let mut shown = initial;
@@ -67,13 +67,13 @@ pub(super) fn values_to_show(
 }
 
 /// Pauses the customer, unless they are already paused.
-fn pause_customer(turn: &mut Turn<'_>, journey: &Journey, approval: &Approval, until: Option<Timestamp>) {
+fn pause_customer(turn: &mut Turn<'_>, journey: &Journey, approval: &ApprovalStep, until: Option<Timestamp>) {
     let Ok(by) = Owner::new(journey.id.as_str()) else { return };
     if turn.state.profile.pause.is_some() {
         return;
     }
     let since = turn.at;
-    let reason = format!("{PAUSE_REASON_PREFIX}{}", approval.who);
+    let reason = format!("{PAUSE_REASON_PREFIX}{}", approval.assignee);
     set_pause(turn, Some(SendingPause { by, reason, since, until }));
 }
 
@@ -110,7 +110,7 @@ fn set_pause(turn: &mut Turn<'_>, pause: Option<SendingPause>) {
 }
 
 /// Returns the outcome when no response has arrived by the deadline.
-pub(crate) fn timed_out(step_visit: StepVisit<'_>, approval: &Approval, deadline: Timestamp) -> StepOutcome {
+pub(crate) fn timed_out(step_visit: StepVisit<'_>, approval: &ApprovalStep, deadline: Timestamp) -> StepOutcome {
     match approval.on_timeout {
         Some(target) => StepOutcome::Advance(Transition { target, ..super::elapsed(step_visit, "timeout", deadline) }),
         None => StepOutcome::Complete(EnrolmentExit::natural("not_approved", false)),
@@ -118,10 +118,16 @@ pub(crate) fn timed_out(step_visit: StepVisit<'_>, approval: &Approval, deadline
 }
 
 /// Returns the outcome of an approval or rejection.
-pub(crate) fn on_response(at: Timestamp, approval: &Approval, approved: bool, by: &Owner, reason: &str) -> StepOutcome {
+pub(crate) fn on_response(
+    at: Timestamp,
+    approval: &ApprovalStep,
+    approved: bool,
+    by: &Owner,
+    reason: &str,
+) -> StepOutcome {
     let because = if reason.is_empty() { String::new() } else { format!(": {reason}") };
     let approval_check = check("approval", approved, format!("by {by}{because}"));
-    let go = |target: Target, edge: &str| {
+    let go = |target: StepTarget, edge: &str| {
         StepOutcome::Advance(Transition::to(target, edge, at).with_check(approval_check.clone()))
     };
     match (approved, approval.on_reject) {

@@ -1,6 +1,6 @@
 //! The `branch` step: takes the first case whose rule is true, without waiting.
 
-use baton_journey::step::branch::Branch;
+use baton_journey::step::branch::BranchStep;
 
 use super::{StepOutcome, StepVisit};
 use crate::phases::transitions::Transition;
@@ -8,7 +8,7 @@ use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
 /// Chooses the case.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, branch: &Branch) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, branch: &BranchStep) -> StepOutcome {
     let view = EvaluationView::for_enrolment(step_visit.journey, step_visit.id);
     for (index, case) in branch.cases.iter().enumerate() {
         if turn.evaluate(&case.when, view).value {

@@ -7,7 +7,7 @@ use std::fmt::Write;
 use baton_governance::SendIntent;
 use baton_journey::journey::Journey;
 use baton_journey::step::StepKind;
-use baton_journey::step::call::{Call, UrlPart};
+use baton_journey::step::call::{CallStep, UrlPart};
 use baton_model::ids::{EnrolmentId, SendId};
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::value::{EncodedFields, Fields, Value};
@@ -23,7 +23,7 @@ use crate::{HttpCall, WaitState};
 const STATUS: &str = "status";
 
 /// Queues the call, and waits for the response or the timeout.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, call: &Call) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, call: &CallStep) -> StepOutcome {
     let view = EvaluationView::for_enrolment(step_visit.journey, step_visit.id);
     for name in call.url.iter().filter_map(|part| if let UrlPart::Param(name) = part { Some(name) } else { None }) {
         if param(turn, call, name, view).is_none() {
@@ -46,7 +46,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, call: &Call)
 }
 
 /// Builds the HTTP request, just before an attempt.
-pub(crate) fn request(turn: &mut Turn<'_>, call: &Call, journey: &Journey, enrolment: EnrolmentId) -> HttpCall {
+pub(crate) fn request(turn: &mut Turn<'_>, call: &CallStep, journey: &Journey, enrolment: EnrolmentId) -> HttpCall {
     let view = EvaluationView::for_enrolment(journey, enrolment);
     let mut url = String::new();
     for part in &call.url {
@@ -69,7 +69,7 @@ pub(crate) fn request(turn: &mut Turn<'_>, call: &Call, journey: &Journey, enrol
 }
 
 /// Evaluates a URL parameter. Returns `None` for an empty value, `.` or `..`, which would change the path.
-fn param(turn: &mut Turn<'_>, call: &Call, name: &str, view: EvaluationView<'_>) -> Option<String> {
+fn param(turn: &mut Turn<'_>, call: &CallStep, name: &str, view: EvaluationView<'_>) -> Option<String> {
     let value = turn.binding_value(call.params.get(name)?, view).map(into_string)?;
     (!["", ".", ".."].contains(&value.as_str())).then_some(value)
 }
@@ -122,7 +122,7 @@ pub(crate) fn on_response(turn: &mut Turn<'_>, send: SendId, response: &EncodedF
 pub(crate) fn timed_out(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    call: &Call,
+    call: &CallStep,
     deadline: Timestamp,
 ) -> StepOutcome {
     let reason = Reason::new(ReasonCode::Completed, "the call timed out");
@@ -131,6 +131,6 @@ pub(crate) fn timed_out(
 }
 
 /// Takes the timeout edge for a call that has ended without a response.
-pub(super) fn on_failure(turn: &Turn<'_>, call: &Call, reason: &Reason) -> StepOutcome {
+pub(super) fn on_failure(turn: &Turn<'_>, call: &CallStep, reason: &Reason) -> StepOutcome {
     StepOutcome::Advance(Transition::to(call.on_timeout, format!("not answered: {}", reason.code.as_str()), turn.at))
 }

@@ -2,7 +2,7 @@
 //! depends on changes.
 
 use baton_journey::due_date::DueDate;
-use baton_journey::step::delay::{Deadline, Delay, Past};
+use baton_journey::step::delay::{DelayDeadline, DelayStep, OnPastDeadline};
 use baton_model::value::Value;
 use jiff::Timestamp;
 
@@ -20,7 +20,7 @@ use crate::turn::evaluate::EvaluationView;
 const SHOWN_BYTES_MAX: usize = 60;
 
 /// Waits for the deadline, unless it has already passed.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &Delay) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &DelayStep) -> StepOutcome {
     match deadline(turn, step_visit, delay, step_visit.position.base) {
         Some(deadline) if is_past(deadline, step_visit.position.base, turn.due) => {
             on_past_deadline(step_visit, delay, deadline)
@@ -35,13 +35,13 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &Dela
 pub(crate) fn reschedule(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    delay: &Delay,
+    delay: &DelayStep,
     changed_facts: &ChangedFacts,
 ) -> Option<StepOutcome> {
     let (concerned, from) = match &delay.deadline {
-        Deadline::LocalTime { .. } => (changed_facts.affects_local_times(), step_visit.position.base),
-        Deadline::At(date) => (may_have_moved(changed_facts, date), turn.due),
-        Deadline::For(_) | Deadline::SinceEntry(_) | Deadline::Random { .. } => return None,
+        DelayDeadline::LocalTime { .. } => (changed_facts.affects_local_times(), step_visit.position.base),
+        DelayDeadline::At(date) => (may_have_moved(changed_facts, date), turn.due),
+        DelayDeadline::For(_) | DelayDeadline::SinceEntry(_) | DelayDeadline::Random { .. } => return None,
     };
     if !concerned {
         return None;
@@ -67,18 +67,20 @@ fn may_have_moved(changed_facts: &ChangedFacts, date: &DueDate) -> bool {
 }
 
 /// Returns the outcome for a deadline that has already passed. The next step counts from `base`.
-fn on_past_deadline(step_visit: StepVisit<'_>, delay: &Delay, base: Timestamp) -> StepOutcome {
+fn on_past_deadline(step_visit: StepVisit<'_>, delay: &DelayStep, base: Timestamp) -> StepOutcome {
     match delay.past {
-        Past::Continue => StepOutcome::Advance(elapsed(step_visit, "past", base)),
-        Past::Goto(target) => StepOutcome::Advance(Transition { target, ..elapsed(step_visit, "past", base) }),
-        Past::Exit => StepOutcome::Complete(EnrolmentExit::natural("past", false)),
+        OnPastDeadline::Continue => StepOutcome::Advance(elapsed(step_visit, "past", base)),
+        OnPastDeadline::Goto(target) => {
+            StepOutcome::Advance(Transition { target, ..elapsed(step_visit, "past", base) })
+        }
+        OnPastDeadline::Exit => StepOutcome::Complete(EnrolmentExit::natural("past", false)),
     }
 }
 
 /// Returns an error that describes the value found instead of a date.
-fn invalid_date_error(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &Delay) -> StepOutcome {
+fn invalid_date_error(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &DelayStep) -> StepOutcome {
     let value = match &delay.deadline {
-        Deadline::At(date) => {
+        DelayDeadline::At(date) => {
             turn.binding_value(&date.date, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))
         }
         _ => None,
@@ -93,19 +95,19 @@ fn invalid_date_error(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &De
 
 /// Computes the deadline, or `None` if the date is invalid. For a yearly date or a daily time, it is the first
 /// occurrence at or after `from`.
-fn deadline(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &Delay, from: Timestamp) -> Option<Timestamp> {
+fn deadline(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, delay: &DelayStep, from: Timestamp) -> Option<Timestamp> {
     let base = step_visit.position.base;
     let zone = turn.zone_for(step_visit.journey);
     match &delay.deadline {
-        Deadline::For(span) => Some(span.after(base, &zone)),
-        Deadline::SinceEntry(span) => Some(span.after(turn.enrolment(step_visit.id)?.entered_at, &zone)),
-        Deadline::LocalTime { time, days } => Some(next_local_time(from, *time, *days, &zone)),
-        Deadline::Random { min, max } => {
+        DelayDeadline::For(span) => Some(span.after(base, &zone)),
+        DelayDeadline::SinceEntry(span) => Some(span.after(turn.enrolment(step_visit.id)?.entered_at, &zone)),
+        DelayDeadline::LocalTime { time, days } => Some(next_local_time(from, *time, *days, &zone)),
+        DelayDeadline::Random { min, max } => {
             let earliest = min.after(base, &zone);
             let latest = max.after(base, &zone);
             Some(between(earliest, latest, step_visit.id, &step_visit.step.id, step_visit.position.visit))
         }
-        Deadline::At(date) => {
+        DelayDeadline::At(date) => {
             let value =
                 turn.binding_value(&date.date, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))?;
             date.instant(&value, from, &zone)

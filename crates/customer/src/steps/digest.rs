@@ -2,7 +2,7 @@
 //! it, and exit as `merged`.
 
 use baton_governance::Provenance;
-use baton_journey::step::digest::{DIGEST, Digest, Order, Window};
+use baton_journey::step::digest::{DIGEST_FIELD, DigestOrder, DigestStep, DigestWindow};
 use baton_model::ids::EnrolmentId;
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
@@ -19,7 +19,7 @@ const COUNT: &str = "count";
 const ITEMS: &str = "items";
 
 /// Adds to the open digest of the key, or opens one.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Digest) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &DigestStep) -> StepOutcome {
     let key = match &digest.key {
         None => Some(String::new()),
         Some(key) => evaluate_to_string(turn, step_visit, key),
@@ -30,7 +30,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     let item = item(turn, step_visit.id);
     if let Some((collector, opened)) = find_open_digest(turn, step_visit, &key) {
         add_item(turn, collector, item, digest);
-        if let Window::Sliding { .. } = digest.window {
+        if let DigestWindow::Sliding { .. } = digest.window {
             let deadline = deadline(turn, step_visit, digest, opened, turn.due);
             super::wait(turn, collector, WaitState::Until { deadline }, Some(deadline));
         }
@@ -43,7 +43,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
     let base = step_visit.position.base;
     let deadline = deadline(turn, step_visit, digest, base, base);
     let gathered = Fields::from_iter([(KEY.to_owned(), Value::from(key.as_str()))]);
-    context::try_store(turn, step_visit.id, Fields::from_iter([(DIGEST.to_owned(), Value::Map(gathered))]));
+    context::try_store(turn, step_visit.id, Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(gathered))]));
     add_item(turn, step_visit.id, item, digest);
     if is_past(deadline, base, turn.due) {
         return StepOutcome::Advance(super::elapsed(step_visit, "elapsed", deadline));
@@ -52,8 +52,8 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, digest: &Dig
 }
 
 /// Waits for the same time of day in the customer's new zone.
-pub(crate) fn on_zone_change(turn: &Turn<'_>, step_visit: StepVisit<'_>, digest: &Digest) -> Option<StepOutcome> {
-    let Window::LocalTime { .. } = digest.window else {
+pub(crate) fn on_zone_change(turn: &Turn<'_>, step_visit: StepVisit<'_>, digest: &DigestStep) -> Option<StepOutcome> {
+    let DigestWindow::LocalTime { .. } = digest.window else {
         return None;
     };
     let base = step_visit.position.base;
@@ -63,7 +63,8 @@ pub(crate) fn on_zone_change(turn: &Turn<'_>, step_visit: StepVisit<'_>, digest:
 
 /// Returns the enrolment that collects items for this key and recipient, and when it began.
 fn find_open_digest(turn: &Turn<'_>, step_visit: StepVisit<'_>, key: &str) -> Option<(EnrolmentId, Timestamp)> {
-    let gathers = |context: &EncodedFields| context.at([DIGEST, KEY]).is_some_and(|known| known.as_str() == Some(key));
+    let gathers =
+        |context: &EncodedFields| context.at([DIGEST_FIELD, KEY]).is_some_and(|known| known.as_str() == Some(key));
     let own = turn.provenance(step_visit.id);
     let has_same_recipient = |other: Provenance| {
         let profile = &turn.state.profile;
@@ -89,32 +90,32 @@ fn find_open_digest(turn: &Turn<'_>, step_visit: StepVisit<'_>, key: &str) -> Op
 fn deadline(
     turn: &Turn<'_>,
     step_visit: StepVisit<'_>,
-    digest: &Digest,
+    digest: &DigestStep,
     opened: Timestamp,
     last: Timestamp,
 ) -> Timestamp {
     let zone = turn.zone_for(step_visit.journey);
     match &digest.window {
-        Window::Fixed(duration) => duration.after(opened, &zone),
-        Window::Sliding { silence, longest } => {
+        DigestWindow::Fixed(duration) => duration.after(opened, &zone),
+        DigestWindow::Sliding { silence, longest } => {
             let latest = longest.as_ref().map(|longest| longest.after(opened, &zone));
             silence.after(last, &zone).min(latest.unwrap_or(Timestamp::MAX))
         }
-        Window::LocalTime { time, days } => next_local_time(opened, *time, *days, &zone),
+        DigestWindow::LocalTime { time, days } => next_local_time(opened, *time, *days, &zone),
     }
 }
 
 /// Returns an enrolment's item: its context, without any earlier digest.
 fn item(turn: &Turn<'_>, id: EnrolmentId) -> Value {
     let mut fields = turn.enrolment(id).map(|enrolment| enrolment.context().to_fields()).unwrap_or_default();
-    fields.remove(DIGEST);
+    fields.remove(DIGEST_FIELD);
     Value::Map(fields)
 }
 
 /// Counts an item, and keeps it if there is room.
-fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &Digest) {
+fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &DigestStep) {
     let Some(enrolment) = turn.enrolment(collector) else { return };
-    let Some(Value::Map(mut gathered)) = enrolment.context().get(DIGEST) else { return };
+    let Some(Value::Map(mut gathered)) = enrolment.context().get(DIGEST_FIELD) else { return };
     let count = if let Some(Value::Int(count)) = gathered.get(COUNT) { *count } else { 0 };
     gathered.insert(COUNT.to_owned(), Value::from(count + 1));
     let mut items = match gathered.remove(ITEMS) {
@@ -124,9 +125,9 @@ fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &D
     let without = with_items(&gathered, items.clone());
     let max = usize::try_from(digest.max_items).unwrap_or(usize::MAX);
     match digest.order {
-        Order::Oldest if items.len() < max => items.push(item),
-        Order::Oldest => {}
-        Order::Newest => {
+        DigestOrder::Oldest if items.len() < max => items.push(item),
+        DigestOrder::Oldest => {}
+        DigestOrder::Newest => {
             items.insert(0, item);
             items.truncate(max);
         }
@@ -140,5 +141,5 @@ fn add_item(turn: &mut Turn<'_>, collector: EnrolmentId, item: Value, digest: &D
 fn with_items(gathered: &Fields, items: Vec<Value>) -> Fields {
     let mut gathered = gathered.clone();
     gathered.insert(ITEMS.to_owned(), Value::List(items));
-    Fields::from_iter([(DIGEST.to_owned(), Value::Map(gathered))])
+    Fields::from_iter([(DIGEST_FIELD.to_owned(), Value::Map(gathered))])
 }

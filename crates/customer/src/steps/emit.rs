@@ -2,8 +2,8 @@
 //! current input, in the same decision.
 
 use baton_governance::Provenance;
-use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY};
-use baton_journey::step::emit::Emit;
+use baton_journey::journey::{JOURNEY_PROPERTY, JOURNEY_STARTED};
+use baton_journey::step::emit::EmitStep;
 use baton_model::event::{Event, EventKind};
 use baton_model::history::InputNumber;
 use baton_model::profile::StatedFact;
@@ -24,7 +24,7 @@ pub(crate) const SEGMENT_LEFT: &str = "Segment Left";
 pub(crate) const JOURNEY_SCHEDULED: &str = "Journey Scheduled";
 
 /// Queues the event.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &Emit) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &EmitStep) -> StepOutcome {
     match event(turn, step_visit, emit) {
         Ok(event) => {
             if let Ok(Some(StatedFact { value, source, .. })) = profile::statement(&event, turn.due)
@@ -45,7 +45,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &Emit)
 
 /// Returns the addresses and trust that the event inherits from this enrolment, and passes on to the journeys that it
 /// starts.
-fn provenance(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &Emit) -> Provenance {
+fn provenance(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &EmitStep) -> Provenance {
     let mut provenance = turn.provenance(step_visit.id);
     provenance.acted_at = turn.enrolment(step_visit.id).map(Enrolment::acted_at).filter(|at| *at < turn.due);
     provenance.unsigned.clear();
@@ -61,7 +61,7 @@ fn provenance(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &Emit) -> Pr
     provenance
 }
 
-fn event(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &Emit) -> Result<Event, String> {
+fn event(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, emit: &EmitStep) -> Result<Event, String> {
     let mut properties = Fields::new();
     for (name, binding) in &emit.properties {
         let value = turn.binding_value(binding, EvaluationView::for_enrolment(step_visit.journey, step_visit.id));
@@ -93,7 +93,7 @@ pub(crate) fn segment_changed(segment: &SegmentId, entered: bool, number: InputN
 /// Creates the entry event for a schedule: `Journey Scheduled`, with the property `journey`.
 pub(crate) fn scheduled(journey: &JourneyId, number: InputNumber) -> Event {
     let id = format!("schedule/{}", number.0);
-    let properties = EncodedFields::from_iter([(STARTED_JOURNEY.to_owned(), Value::from(journey.as_str()))]);
+    let properties = EncodedFields::from_iter([(JOURNEY_PROPERTY.to_owned(), Value::from(journey.as_str()))]);
     let message_id = MessageId::new(&id).expect("it is short and not empty");
     track(message_id, EventName::new(JOURNEY_SCHEDULED).expect("it is short and not empty"), properties)
 }

@@ -3,7 +3,7 @@
 
 use baton_governance::{SendIntent, VisitStatus, visit_status};
 use baton_journey::step::StepKind;
-use baton_journey::step::message::{Advance, Message, OnRefusal};
+use baton_journey::step::message::{MessageAdvance, MessageStep, OnNotSent};
 use baton_model::ids::EnrolmentId;
 use baton_model::reason::{Reason, ReasonCode};
 use jiff::Timestamp;
@@ -16,7 +16,7 @@ use crate::turn::record::check;
 use crate::{Enrolment, WaitState};
 
 /// Queues the request. Governance decides the messages of all runnable enrolments together.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, _message: &Message) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, _message: &MessageStep) -> StepOutcome {
     let Some(enrolment) = turn.enrolment(step_visit.id) else {
         return StepOutcome::Error("the enrolment has ended".to_owned());
     };
@@ -82,7 +82,7 @@ fn advance(turn: &mut Turn<'_>, id: EnrolmentId) -> Option<()> {
 }
 
 /// Returns the step's outcome for the state of its sends, or `None` if the wait is unchanged.
-fn outcome(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, message: &Message) -> Option<StepOutcome> {
+fn outcome(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, message: &MessageStep) -> Option<StepOutcome> {
     let step = &step_visit.step.id;
     let visit = step_visit.position.visit;
     match visit_status(&turn.state.ledger, step_visit.id, step, visit) {
@@ -94,7 +94,8 @@ fn outcome(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, message: &Message) ->
                         .visit_sends(step_visit.id, step, visit)
                         .all(|send| send.is_final() || ledger.is_overdue(send.id))
             };
-            (message.advance == Advance::OnDecision || is_overdue()).then(|| next_step(turn, step_visit, "decided"))
+            (message.advance == MessageAdvance::OnDecision || is_overdue())
+                .then(|| next_step(turn, step_visit, "decided"))
         }
         VisitStatus::Accepted { at } => on_accepted(turn, step_visit, message, at),
         VisitStatus::Failed { reason } => Some(on_refused(turn, step_visit, message.on_failed, reason)),
@@ -106,8 +107,13 @@ fn outcome(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, message: &Message) ->
     }
 }
 
-fn on_accepted(turn: &Turn<'_>, step_visit: StepVisit<'_>, message: &Message, at: Timestamp) -> Option<StepOutcome> {
-    let Advance::OnDelivered { timeout } = &message.advance else {
+fn on_accepted(
+    turn: &Turn<'_>,
+    step_visit: StepVisit<'_>,
+    message: &MessageStep,
+    at: Timestamp,
+) -> Option<StepOutcome> {
+    let MessageAdvance::OnDelivered { timeout } = &message.advance else {
         return Some(next_step(turn, step_visit, "accepted"));
     };
     let step = &step_visit.step.id;
@@ -133,17 +139,17 @@ fn next_step(turn: &Turn<'_>, step_visit: StepVisit<'_>, by: &str) -> StepOutcom
 }
 
 /// Returns the outcome for a message that will never be sent.
-fn on_refused(turn: &Turn<'_>, step_visit: StepVisit<'_>, handling: OnRefusal, reason: Reason) -> StepOutcome {
+fn on_refused(turn: &Turn<'_>, step_visit: StepVisit<'_>, handling: OnNotSent, reason: Reason) -> StepOutcome {
     let by = format!("not sent: {}", reason.name());
     match handling {
-        OnRefusal::Goto(target) => StepOutcome::Advance(Transition::to(target, by, turn.at)),
-        OnRefusal::Exit => StepOutcome::Exit(EnrolmentExit {
+        OnNotSent::Goto(target) => StepOutcome::Advance(Transition::to(target, by, turn.at)),
+        OnNotSent::Exit => StepOutcome::Exit(EnrolmentExit {
             name: reason.code.as_str().to_owned(),
             checks: vec![check("message", false, reason.to_string())],
             reason,
             goal: false,
         }),
-        OnRefusal::Defer | OnRefusal::Drop | OnRefusal::Alternate => {
+        OnNotSent::Defer | OnNotSent::Drop | OnNotSent::Alternate => {
             StepOutcome::Advance(Transition::to(step_visit.step.next, by, turn.at))
         }
     }
@@ -151,13 +157,13 @@ fn on_refused(turn: &Turn<'_>, step_visit: StepVisit<'_>, handling: OnRefusal, r
 
 /// Returns the step's setting for this refusal. After other refusals, such as a false guard or missing consent, the
 /// enrolment continues with `next`.
-fn handling(message: &Message, code: ReasonCode) -> OnRefusal {
+fn handling(message: &MessageStep, code: ReasonCode) -> OnNotSent {
     match code {
         ReasonCode::FrequencyCap | ReasonCode::MinGap | ReasonCode::QuietHours | ReasonCode::Outranked => {
             message.on_capped
         }
         ReasonCode::SuppressWhile => message.on_suppressed,
         ReasonCode::Unreachable | ReasonCode::ChannelRole => message.on_unreachable,
-        _ => OnRefusal::Drop,
+        _ => OnNotSent::Drop,
     }
 }

@@ -4,7 +4,7 @@
 //! reverses no later opt-out.
 
 use baton_governance::{EventTrust, Provenance};
-use baton_journey::step::statement::{LISTS, ListChange, Statement};
+use baton_journey::step::add_or_remove::{LISTS_TRAIT, ListStep, PreferenceStep};
 use baton_model::permission::{Preference, StatementBasis};
 use baton_model::profile::{Consent, Profile, StatedFact, Subscription};
 use baton_model::text_id::{PurposeId, TopicId};
@@ -18,25 +18,32 @@ use crate::turn::record::check;
 use crate::{Enrolment, profile};
 
 /// Grants or denies a consent.
-pub(super) fn consent(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, step: &Statement<PurposeId>) -> StepOutcome {
-    let (value, by) = if step.yes { (Consent::Granted, "granted") } else { (Consent::Denied, "denied") };
-    set_preference(turn, step_visit, by, &Preference::Consent(step.about.clone(), value), &step.source)
+pub(super) fn consent(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, step: &PreferenceStep<PurposeId>) -> StepOutcome {
+    let (value, by) = if step.is_granted { (Consent::Granted, "granted") } else { (Consent::Denied, "denied") };
+    set_preference(turn, step_visit, by, &Preference::Consent(step.subject.clone(), value), &step.source)
 }
 
 /// Subscribes or unsubscribes the customer.
-pub(super) fn subscription(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, step: &Statement<TopicId>) -> StepOutcome {
-    let (value, by) =
-        if step.yes { (Subscription::Subscribed, "subscribed") } else { (Subscription::Unsubscribed, "unsubscribed") };
-    set_preference(turn, step_visit, by, &Preference::Subscription(step.about.clone(), value), &step.source)
+pub(super) fn subscription(
+    turn: &mut Turn<'_>,
+    step_visit: StepVisit<'_>,
+    step: &PreferenceStep<TopicId>,
+) -> StepOutcome {
+    let (value, by) = if step.is_granted {
+        (Subscription::Subscribed, "subscribed")
+    } else {
+        (Subscription::Unsubscribed, "unsubscribed")
+    };
+    set_preference(turn, step_visit, by, &Preference::Subscription(step.subject.clone(), value), &step.source)
 }
 
 /// Adds a list to the trait `lists`, or removes it. It is idempotent.
-pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &ListChange) -> StepOutcome {
+pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &ListStep) -> StepOutcome {
     let name = Value::from(change.list.as_str());
-    let mut lists = match turn.state.profile.traits.get(LISTS) {
+    let mut lists = match turn.state.profile.traits.get(LISTS_TRAIT) {
         None => Vec::new(),
         Some(Value::List(lists)) => lists.clone(),
-        Some(_) => return StepOutcome::Error(format!("trait `{LISTS}` is not a list")),
+        Some(_) => return StepOutcome::Error(format!("trait `{LISTS_TRAIT}` is not a list")),
     };
     let result = if lists.contains(&name) == change.add {
         Ok(())
@@ -44,8 +51,8 @@ pub(super) fn list(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, change: &List
         lists.retain(|known| *known != name);
         lists.extend(change.add.then_some(name));
         let mut profile = Profile::clone(&turn.state.profile);
-        profile.traits.insert(LISTS.to_owned(), Value::List(lists));
-        profile.touch_traits([&LISTS.to_owned()], turn.due);
+        profile.traits.insert(LISTS_TRAIT.to_owned(), Value::List(lists));
+        profile.touch_traits([&LISTS_TRAIT.to_owned()], turn.due);
         store_profile(turn, profile)
     };
     match result {

@@ -1,7 +1,7 @@
 //! The `recommend` step. The enrolment waits for an external model to choose a candidate, and stores that choice or the
 //! fallback in its context.
 
-use baton_journey::step::recommend::Recommend;
+use baton_journey::step::recommend::RecommendStep;
 use baton_model::value::{EncodedFields, Fields, Value};
 use jiff::Timestamp;
 
@@ -20,7 +20,7 @@ const CHOICE: &str = "choice";
 const CONFIDENCE: &str = "confidence";
 
 /// Starts waiting for the model's choice.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, recommend: &Recommend) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, recommend: &RecommendStep) -> StepOutcome {
     let candidates = recommend.candidates.iter().map(|candidate| Value::from(candidate.as_str())).collect();
     let first = Fields::from_iter([(CANDIDATES.to_owned(), Value::List(candidates))]);
     let shown = match approval::values_to_show(turn, step_visit, &recommend.show, first) {
@@ -41,7 +41,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, recommend: &
 pub(crate) fn timed_out(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    recommend: &Recommend,
+    recommend: &RecommendStep,
     deadline: Timestamp,
 ) -> StepOutcome {
     store_choice(turn, step_visit, recommend, &recommend.fallback);
@@ -52,7 +52,7 @@ pub(crate) fn timed_out(
 pub(crate) fn on_response(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    recommend: &Recommend,
+    recommend: &RecommendStep,
     response: &ApprovalResponse,
 ) -> StepOutcome {
     let WaitState::Approval { who, shown, deadline } = &step_visit.position.waiting else {
@@ -89,7 +89,7 @@ pub(crate) fn on_response(
 fn on_review(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    recommend: &Recommend,
+    recommend: &RecommendStep,
     response: &ApprovalResponse,
     shown: &EncodedFields,
 ) -> StepOutcome {
@@ -107,6 +107,6 @@ fn on_review(
     StepOutcome::Advance(Transition::to(step_visit.step.next, edge, turn.at).with_check(approval_check))
 }
 
-fn store_choice(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, recommend: &Recommend, value: &str) {
+fn store_choice(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, recommend: &RecommendStep, value: &str) {
     context::store(turn, step_visit.id, Fields::from_iter([(recommend.output.clone(), Value::from(value))]));
 }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use baton_journey::journey::Journey;
-use baton_journey::library::Library;
-use baton_journey::step::split::{Assignment, Split, Unit};
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::step::split::{SplitStep, SplitUnit, VariantAssignment};
 use baton_learning::Fit;
 use baton_model::decision::CheckRecord;
 use baton_model::ids::DefinitionsVersion;
@@ -20,7 +20,7 @@ use crate::turn::record::check;
 use crate::{Enrolments, ExposureKey, TrialStratum};
 
 /// Gives the unit its variant.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &Split) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &SplitStep) -> StepOutcome {
     let Some(unit) = unit(turn, step_visit, split) else {
         return StepOutcome::Error("`unit` must evaluate to a string or a number".to_owned());
     };
@@ -70,7 +70,7 @@ struct VersionedSplit<'d> {
     version: DefinitionsVersion,
     journey: &'d Journey,
     step: &'d StepId,
-    split: &'d Split,
+    split: &'d SplitStep,
 }
 
 /// Chooses a variant under the enrolment's `own` version of the split. The newest version is used instead if it has a
@@ -87,7 +87,7 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> V
     let counted = (has_control && step == own.step).then_some(VariantAllocation { version, journey, adapted: None });
     let fit = latest.split.fit(&turn.current);
     let stops = latest.split.stops(fit);
-    let choice = |Assignment { variant, exposed }, counted, weights| VariantChoice {
+    let choice = |VariantAssignment { variant, exposed }, counted, weights| VariantChoice {
         variant: &split.variants[variant].id,
         is_exposed: exposed,
         is_rolled_out: split.winner.is_some(),
@@ -101,9 +101,9 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> V
 
     if !follows {
         // This unit gets other weights than the rest, so it is not counted. It only avoids the stopped variants.
-        let weights = split.without(split.variants.iter().map(|variant| variant.weight).collect(), &stops);
+        let weights = split.redistribute_stopped(split.variants.iter().map(|variant| variant.weight).collect(), &stops);
         return choice(
-            split.assign_around(&weights, &stops, unit),
+            split.assign_avoiding_stopped(&weights, &stops, unit),
             None,
             Some(weights_check(split, &weights, fit, None)),
         );
@@ -111,10 +111,10 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> V
     let mut groups = split.learn().into_iter().flat_map(|learn| &learn.by);
     let group = groups.find(|segment| turn.state.segments.members.contains_key(*segment));
     let weights = split.weights(fit, group);
-    let assigned = split.assign_around(&weights, &stops, unit);
+    let assigned = split.assign_avoiding_stopped(&weights, &stops, unit);
     let (number, fitted) = fit.map_or((0, 0), |fit| (fit.number, fit.based_on + 1));
     let stratum = TrialStratum {
-        version: turn.environment.library.since(&journey.id, version).max(DefinitionsVersion(fitted)),
+        version: turn.environment.library.last_changed(&journey.id, version).max(DefinitionsVersion(fitted)),
         weighting: Arc::new(Weighting::Fit { number, group: group.cloned() }),
         until: None,
     };
@@ -123,7 +123,7 @@ fn choose<'d, 't: 'd>(turn: &Turn<'t>, own: VersionedSplit<'d>, unit: &str) -> V
     choice(assigned, counted, Some(weights_check(split, &weights, fit, group)))
 }
 
-fn weights_check(split: &Split, weights: &[f64], fit: Option<&Fit>, group: Option<&SegmentId>) -> CheckRecord {
+fn weights_check(split: &SplitStep, weights: &[f64], fit: Option<&Fit>, group: Option<&SegmentId>) -> CheckRecord {
     let each =
         split.variants.iter().zip(weights).map(|(variant, weight)| format!("{} {:.1}%", variant.id, 100.0 * weight));
     let source = fit.map_or_else(|| "the document".to_owned(), |fit| format!("fit {}", fit.number));
@@ -132,13 +132,13 @@ fn weights_check(split: &Split, weights: &[f64], fit: Option<&Fit>, group: Optio
 }
 
 /// Returns the newest version of the experiment after `own`. Later versions without the experiment are skipped.
-fn newest_split<'d>(library: &'d Library, own: &VersionedSplit<'d>) -> Option<VersionedSplit<'d>> {
+fn newest_split<'d>(library: &'d DefinitionsLibrary, own: &VersionedSplit<'d>) -> Option<VersionedSplit<'d>> {
     let of_experiment = |(version, journey): (_, &'d Arc<Journey>)| {
-        let splits = journey.splits().filter(|(_, split)| split.is_with(own.split));
+        let splits = journey.splits().filter(|(_, split)| split.is_same_experiment(own.split));
         let (step, split) = splits.min_by_key(|(step, _)| *step != own.step)?;
         Some(VersionedSplit { version, journey, step, split })
     };
-    library.forms(&own.journey.id, own.version, library.current().version).find_map(of_experiment)
+    library.revisions(&own.journey.id, own.version, library.current().version).find_map(of_experiment)
 }
 
 fn store_exposure(turn: &mut Turn<'_>, exposure: ExposureKey, variant: &str) {
@@ -147,10 +147,10 @@ fn store_exposure(turn: &mut Turn<'_>, exposure: ExposureKey, variant: &str) {
     }
 }
 
-fn unit(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &Split) -> Option<String> {
+fn unit(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, split: &SplitStep) -> Option<String> {
     match &split.unit {
-        Unit::Customer => Some(turn.id.as_str().to_owned()),
-        Unit::Enrolment => Some(step_visit.id.to_string()),
-        Unit::Expression(expression) => evaluate_to_string(turn, step_visit, expression),
+        SplitUnit::Customer => Some(turn.id.as_str().to_owned()),
+        SplitUnit::Enrolment => Some(step_visit.id.to_string()),
+        SplitUnit::Expression(expression) => evaluate_to_string(turn, step_visit, expression),
     }
 }

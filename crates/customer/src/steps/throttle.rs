@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use baton_journey::step::throttle::{Over, Throttle};
+use baton_journey::step::throttle::{OverLimit, ThrottleStep};
 use jiff::Timestamp;
 
 use super::{StepOutcome, StepVisit, evaluate_to_string};
@@ -15,7 +15,7 @@ use crate::{Enrolments, WaitState};
 
 /// Passes if the limit allows it. A waiting enrolment runs this again, because another may have used the freed
 /// capacity.
-pub(crate) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, throttle: &Throttle) -> StepOutcome {
+pub(crate) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, throttle: &ThrottleStep) -> StepOutcome {
     let key = match &throttle.key {
         None => Some(format!("{}/{}", step_visit.journey.id, step_visit.step.id)),
         Some(key) => evaluate_to_string(turn, step_visit, key),
@@ -34,9 +34,11 @@ pub(crate) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, throttle: &T
     };
     let throttle_check = check("throttle", false, format!("{limit} of {limit} in {}: {key}", throttle.window));
     match throttle.over {
-        Over::Skip(target) => StepOutcome::Advance(Transition::to(target, "skipped", base).with_check(throttle_check)),
-        Over::Defer => StepOutcome::Wait(WaitState::Until { deadline: full.free_at }, Some(full.free_at)),
-        Over::Exit => StepOutcome::Complete(EnrolmentExit {
+        OverLimit::Skip(target) => {
+            StepOutcome::Advance(Transition::to(target, "skipped", base).with_check(throttle_check))
+        }
+        OverLimit::Defer => StepOutcome::Wait(WaitState::Until { deadline: full.free_at }, Some(full.free_at)),
+        OverLimit::Exit => StepOutcome::Complete(EnrolmentExit {
             checks: vec![throttle_check],
             ..EnrolmentExit::natural("throttled", false)
         }),

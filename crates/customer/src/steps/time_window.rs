@@ -1,6 +1,6 @@
 //! The `time_window` step: passes while the window is open, and otherwise waits for its next opening.
 
-use baton_journey::step::time_window::TimeWindow;
+use baton_journey::step::time_window::TimeWindowStep;
 use jiff::Timestamp;
 
 use super::{StepOutcome, StepVisit};
@@ -10,11 +10,16 @@ use crate::phases::transitions::Transition;
 use crate::turn::Turn;
 
 /// Passes or waits. It tests the actual time, not the time at which the previous step was due.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, window: &TimeWindow) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, window: &TimeWindowStep) -> StepOutcome {
     pass_or_wait(turn, step_visit, window, turn.at)
 }
 
-fn pass_or_wait(turn: &Turn<'_>, step_visit: StepVisit<'_>, window: &TimeWindow, instant: Timestamp) -> StepOutcome {
+fn pass_or_wait(
+    turn: &Turn<'_>,
+    step_visit: StepVisit<'_>,
+    window: &TimeWindowStep,
+    instant: Timestamp,
+) -> StepOutcome {
     let zone = window.timezone.clone().unwrap_or_else(|| turn.zone_for(step_visit.journey));
     match opening(window, instant, &zone) {
         WindowOpening::Now => {
@@ -28,7 +33,7 @@ fn pass_or_wait(turn: &Turn<'_>, step_visit: StepVisit<'_>, window: &TimeWindow,
 pub(crate) fn on_zone_change(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    window: &TimeWindow,
+    window: &TimeWindowStep,
 ) -> Option<StepOutcome> {
     // An enrolment that arrived late must not be checked as of an earlier time.
     let instant = turn.due.max(step_visit.position.entered_at);

@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use baton_governance::{EventTrust, Provenance};
-use baton_journey::binding::Binding;
-use baton_journey::step::update_profile::UpdateProfile;
+use baton_journey::binding::ValueBinding;
+use baton_journey::step::update_profile::UpdateProfileStep;
 use baton_model::profile::Profile;
 use baton_model::send::Category;
 use baton_model::value::Value;
@@ -23,7 +23,7 @@ use crate::unsigned;
 const LIST_ITEMS_MAX: usize = 1_000;
 
 /// Changes the traits, all or none.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, update: &UpdateProfile) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, update: &UpdateProfileStep) -> StepOutcome {
     let updated = StepOutcome::Advance(Transition::to(step_visit.step.next, "updated", step_visit.position.base));
     if turn.provenance(step_visit.id).is_guest() {
         return updated;
@@ -66,7 +66,7 @@ pub(super) fn store_profile(turn: &mut Turn<'_>, mut profile: Profile) -> Result
 fn apply_changes(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    update: &UpdateProfile,
+    update: &UpdateProfileStep,
     profile: &mut Profile,
 ) -> Result<(), String> {
     for name in &update.unset {
@@ -106,7 +106,7 @@ fn apply_changes(
 fn check_unsigned(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    update: &UpdateProfile,
+    update: &UpdateProfileStep,
     profile: &mut Profile,
 ) -> Result<(), String> {
     let before = Arc::clone(&turn.state.profile);
@@ -129,7 +129,7 @@ fn check_unsigned(
     Err(format!("a value from an unsigned browser event cannot change an address: {}", names.join(", ")))
 }
 
-fn value(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, name: &str, binding: &Binding) -> Result<Value, String> {
+fn value(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, name: &str, binding: &ValueBinding) -> Result<Value, String> {
     let value = turn.binding_value(binding, EvaluationView::for_enrolment(step_visit.journey, step_visit.id));
     let value = value.ok_or_else(|| format!("the expression for trait `{name}` has no value"))?;
     if value.is_deeper_than(Value::NESTING_MAX) {

@@ -9,7 +9,7 @@ mod conditions;
 use std::collections::BTreeMap;
 
 use baton_governance::EventTrust;
-use baton_journey::step::wait_for::{Condition, OnRepeat, WaitBranch, WaitFor};
+use baton_journey::step::wait_for::{OnRepeat, WaitBranch, WaitCondition, WaitForStep};
 use baton_model::event::MESSAGE_RECEIVED;
 use baton_model::history::StoredEvent;
 use baton_model::send::MessageStatus;
@@ -28,7 +28,7 @@ use crate::{Enrolment, TimerKey, WaitState};
 use conditions::WaitEvaluation;
 
 /// Starts waiting, unless a condition is already met or the timeout has passed.
-pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitFor) -> StepOutcome {
+pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitForStep) -> StepOutcome {
     let mut evaluation = WaitEvaluation::default();
     for (index, branch) in wait.branches.iter().enumerate() {
         if conditions::is_met_on_arrival(turn, step_visit, index, branch, &mut evaluation) {
@@ -50,7 +50,7 @@ pub(super) fn enter(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitF
 pub(crate) fn react(
     turn: &mut Turn<'_>,
     step_visit: StepVisit<'_>,
-    wait: &WaitFor,
+    wait: &WaitForStep,
     stimulus: &Stimulus,
     changed_facts: &ChangedFacts,
 ) -> Option<StepOutcome> {
@@ -66,7 +66,7 @@ pub(crate) fn react(
             .event()
             .filter(|event| in_time(event, *deadline, turn.due) && !turn.is_from_other_person(event, step_visit.id));
         let input = conditions::BranchInput { stimulus, event, touched: changed_facts, due };
-        let counts = !late || matches!(branch.condition, Condition::Event(_));
+        let counts = !late || matches!(branch.condition, WaitCondition::Event(_));
         if !counts || !conditions::is_satisfied(turn, step_visit, index, branch, input, &mut evaluation) {
             continue;
         }
@@ -105,7 +105,7 @@ impl WaitDeadline {
     }
 }
 
-fn deadline(turn: &Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitFor, base: Timestamp) -> Option<WaitDeadline> {
+fn deadline(turn: &Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitForStep, base: Timestamp) -> Option<WaitDeadline> {
     let zone = turn.zone_for(step_visit.journey);
     let deadline = wait.timeout.as_ref()?.after(base, &zone);
     let grace_until = wait.grace.as_ref().map(|grace| grace.after(deadline, &zone).max(deadline));
@@ -127,12 +127,17 @@ fn in_time(event: &StoredEvent, deadline: Option<Timestamp>, due: Timestamp) -> 
     deadline.is_none_or(|deadline| due <= deadline || event.occurred_at <= deadline)
 }
 
-fn timed_out(step_visit: StepVisit<'_>, wait: &WaitFor, deadline: Timestamp) -> Transition {
+fn timed_out(step_visit: StepVisit<'_>, wait: &WaitForStep, deadline: Timestamp) -> Transition {
     Transition::to(wait.on_timeout, "timeout", deadline.max(step_visit.position.base))
 }
 
 /// Restarts the timeout from now.
-fn reset(turn: &mut Turn<'_>, step_visit: StepVisit<'_>, wait: &WaitFor, evaluation: WaitEvaluation) -> StepOutcome {
+fn reset(
+    turn: &mut Turn<'_>,
+    step_visit: StepVisit<'_>,
+    wait: &WaitForStep,
+    evaluation: WaitEvaluation,
+) -> StepOutcome {
     let at = turn.at;
     if let Some(enrolment) = turn.enrolment_mut(step_visit.id) {
         enrolment.position.base = at;
@@ -169,7 +174,7 @@ fn replied_at(
     branch: &WaitBranch,
     event: Option<&StoredEvent>,
 ) -> Option<Timestamp> {
-    if let Condition::Message { statuses, .. } = &branch.condition {
+    if let WaitCondition::Message { statuses, .. } = &branch.condition {
         let sends = turn.state.ledger.sends().for_enrolment(step_visit.id).filter(|send| send.kind.is_to_customer());
         return sends
             .filter_map(|send| send.reached_at(MessageStatus::Replied))

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use baton_governance::{EventTrust, Provenance};
-use baton_journey::binding::Binding;
+use baton_journey::binding::ValueBinding;
 use baton_journey::journey::Journey;
 use baton_model::decision::CheckRecord;
 use baton_model::explain::RuleExplanation;
@@ -15,7 +15,7 @@ use baton_model::ids::EnrolmentId;
 use baton_model::profile::Profile;
 use baton_model::text_id::{CustomerId, JourneyId, MeasureId, PolicyId, SegmentId};
 use baton_model::value::{EncodedFields, Value};
-use baton_rules::{Document, Expression, Facts, Outcome, Rule, Scope, Score};
+use baton_rules::{CustomerFacts, Expression, Rule, RuleOutcome, RuleOwner, RuleScope, ScoreModel};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -64,20 +64,20 @@ impl<'v> EvaluationView<'v> {
         Self { event: Some(event), ..self }
     }
 
-    fn document(self) -> Document<'v> {
+    fn document(self) -> RuleOwner<'v> {
         match (self.journey, self.measure, self.policy) {
-            (Some(journey), ..) => Document::journey(journey.id.as_str(), journey.category),
-            (_, Some(measure), _) => Document::new("measure", measure.as_str()),
-            (.., Some(policy)) => Document::new("policy", policy.as_str()),
-            _ if self.is_revenue => Document::new("revenue", "default"),
-            _ => Document::new("segment", self.segment.map_or("", SegmentId::as_str)),
+            (Some(journey), ..) => RuleOwner::journey(journey.id.as_str(), journey.category),
+            (_, Some(measure), _) => RuleOwner::new("measure", measure.as_str()),
+            (.., Some(policy)) => RuleOwner::new("policy", policy.as_str()),
+            _ if self.is_revenue => RuleOwner::new("revenue", "default"),
+            _ => RuleOwner::new("segment", self.segment.map_or("", SegmentId::as_str)),
         }
     }
 }
 
 impl Turn<'_> {
     /// Evaluates a rule. One that is too expensive is false, and [`Turn::budget`] counts a failure.
-    pub fn evaluate(&mut self, rule: &Rule, view: EvaluationView<'_>) -> Outcome {
+    pub fn evaluate(&mut self, rule: &Rule, view: EvaluationView<'_>) -> RuleOutcome {
         let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
         let guest = self.guest(view);
@@ -110,7 +110,7 @@ impl Turn<'_> {
     pub fn value(&mut self, expression: &Expression, view: EvaluationView<'_>) -> Option<Value> {
         let mut budget = std::mem::take(&mut self.budget);
         let zone = zone(&self.state, view.journey, &self.environment.settings.fallback_zone);
-        let facts = Facts { profile: view.profile.unwrap_or(&self.state.profile), ..self.facts(zone) };
+        let facts = CustomerFacts { profile: view.profile.unwrap_or(&self.state.profile), ..self.facts(zone) };
         let scope = self.scope(view, self.at);
         let guest = self.guest(view);
         let no_history = EventHistory::default();
@@ -119,7 +119,7 @@ impl Turn<'_> {
         let value = budget.value(
             view.document(),
             expression,
-            &hide_customer(Facts { history, ..facts }, guest.as_deref()),
+            &hide_customer(CustomerFacts { history, ..facts }, guest.as_deref()),
             &scope,
         );
         self.budget = budget;
@@ -128,10 +128,10 @@ impl Turn<'_> {
 
     /// Evaluates a literal or an expression. A result that is nested too deeply gives `None`, because repeated nesting
     /// would make it undecodable.
-    pub fn binding_value(&mut self, binding: &Binding, view: EvaluationView<'_>) -> Option<Value> {
+    pub fn binding_value(&mut self, binding: &ValueBinding, view: EvaluationView<'_>) -> Option<Value> {
         match binding {
-            Binding::Literal(value) => Some(value.clone()),
-            Binding::Expression(expression) => {
+            ValueBinding::Literal(value) => Some(value.clone()),
+            ValueBinding::Expression(expression) => {
                 self.value(expression, view).filter(|value| !value.is_deeper_than(Value::NESTING_MAX))
             }
         }
@@ -139,9 +139,9 @@ impl Turn<'_> {
 
     /// Returns the bit set of a score's signals that were true at an earlier instant. It reads the events, because the
     /// incremental state of rules does not reach back that far.
-    pub fn score_signals(&self, score: &Score, at: Timestamp) -> Option<u64> {
+    pub fn score_signals(&self, score: &ScoreModel, at: Timestamp) -> Option<u64> {
         let zone = zone(&self.state, None, &self.environment.settings.fallback_zone);
-        score.pattern(&Facts { history: self.log.events(), ..self.facts(zone) }, at)
+        score.pattern(&CustomerFacts { history: self.log.events(), ..self.facts(zone) }, at)
     }
 
     /// Adds the events of this decision to the state of rules.
@@ -165,8 +165,8 @@ impl Turn<'_> {
         Some(Box::new((id, Profile { traits, ..Profile::default() })))
     }
 
-    fn facts<'f>(&'f self, zone: &'f TimeZone) -> Facts<'f> {
-        Facts {
+    fn facts<'f>(&'f self, zone: &'f TimeZone) -> CustomerFacts<'f> {
+        CustomerFacts {
             customer: self.id,
             profile: &self.state.profile,
             history: &*self.log,
@@ -185,9 +185,9 @@ impl Turn<'_> {
         if rule.is_awaited() { self.due } else { self.at }
     }
 
-    fn scope<'f>(&'f self, view: EvaluationView<'f>, at: Timestamp) -> Scope<'f> {
+    fn scope<'f>(&'f self, view: EvaluationView<'f>, at: Timestamp) -> RuleScope<'f> {
         let enrolment = view.enrolment.and_then(|id| self.state.enrolments.live.get(&id));
-        Scope { event: view.event, context: enrolment.map(Enrolment::context).or(view.context), vars: None, at }
+        RuleScope { event: view.event, context: enrolment.map(Enrolment::context).or(view.context), vars: None, at }
     }
 }
 
@@ -198,10 +198,10 @@ fn zone<'z>(state: &'z CustomerState, journey: Option<&'z Journey>, cluster: &'z
 }
 
 /// The facts as a guest's enrolment sees them.
-fn hide_customer<'f>(facts: Facts<'f>, guest: Option<&'f (CustomerId, Profile)>) -> Facts<'f> {
+fn hide_customer<'f>(facts: CustomerFacts<'f>, guest: Option<&'f (CustomerId, Profile)>) -> CustomerFacts<'f> {
     static NO_SEGMENTS: BTreeMap<SegmentId, Timestamp> = BTreeMap::new();
     static NO_JOURNEYS: BTreeSet<JourneyId> = BTreeSet::new();
-    guest.map_or(facts, |(customer, profile)| Facts {
+    guest.map_or(facts, |(customer, profile)| CustomerFacts {
         customer,
         profile,
         segments: &NO_SEGMENTS,

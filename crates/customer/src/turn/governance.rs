@@ -117,7 +117,7 @@ impl Turn<'_> {
         let kind = self.state.ledger.pending().find(|send| send.id == id).map(|send| &send.kind);
         let template =
             kind.and_then(|kind| self.environment.library.version(kind.version)?.templates.get(&kind.template));
-        template.is_some_and(|template| !template.texts.email.attachments.is_empty())
+        template.is_some_and(|template| !template.content.email.attachments.is_empty())
     }
 
     fn reserve_inbox_slot(&mut self, id: SendId) -> Option<()> {

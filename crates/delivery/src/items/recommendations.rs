@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use baton_journey::catalog::Catalog;
 use baton_journey::definitions::Definitions;
-use baton_journey::recommender::Recommender;
+use baton_journey::recommender::RecommenderDefinition;
 use baton_learning::Table;
 use baton_model::text_id::{CatalogId, ItemId, RecommenderId};
 use baton_model::value::{Fields, Value};
 use baton_ports::items::ItemsError;
-use baton_rules::Budget;
+use baton_rules::EvaluationBudget;
 use futures::future::join_all;
 use tokio::time::Instant;
 
@@ -46,7 +46,7 @@ pub struct Recommended {
 impl Basis {
     /// From the value of a template's variable.
     pub(super) fn of(name: &str, value: &Value) -> Result<Self, ItemsError> {
-        let own = value.at([Recommender::OWN]);
+        let own = value.at([RecommenderDefinition::OWN_ITEMS_FIELD]);
         let given = own.unwrap_or(value);
         let given = if let Value::List(list) = given { list.as_slice() } else { std::slice::from_ref(given) };
         let unfit = || {
@@ -141,10 +141,10 @@ impl CatalogItems {
     }
 }
 
-fn passes(recommender: &Recommender, item: &Fields) -> bool {
+fn passes(recommender: &RecommenderDefinition, item: &Fields) -> bool {
     let item = Value::Map(item.clone());
     let accepts = |filter: &baton_rules::Formula| {
-        filter.evaluate(&[&item], &mut Budget::default()).is_ok_and(|value| *value == Value::Bool(true))
+        filter.evaluate(&[&item], &mut EvaluationBudget::default()).is_ok_and(|value| *value == Value::Bool(true))
     };
     recommender.filter.as_ref().is_none_or(accepts)
 }

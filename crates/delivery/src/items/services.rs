@@ -6,8 +6,8 @@ use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use baton_journey::catalog::Service;
-use baton_journey::step::call::CALL;
+use baton_journey::catalog::CatalogEndpoint;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::text_id::{ChannelId, ItemId};
 use baton_model::value::{Fields, Value, weight};
 use baton_ports::channel::{ProviderOutcome, RenderedMessage, ServiceRequest};
@@ -66,12 +66,14 @@ impl Services {
     }
 
     /// What the service says of an item, or has said.
-    pub(super) async fn ask(&self, service: &Service, id: &ItemId) -> Answer {
+    pub(super) async fn ask(&self, service: &CatalogEndpoint, id: &ItemId) -> Answer {
         // They would lead to another place than the one that is written.
         if matches!(id.as_str(), "." | "..") {
             return Ok(None);
         }
-        let url = service.url.replace(Service::ID, &utf8_percent_encode(id.as_str(), ESCAPED).to_string());
+        let url = service
+            .url
+            .replace(CatalogEndpoint::ID_PLACEHOLDER, &utf8_percent_encode(id.as_str(), ESCAPED).to_string());
         let question = (service.providers.clone(), url);
         let now = self.clock.machine_now();
         let is_old =
@@ -87,11 +89,11 @@ impl Services {
         cached.answer.clone()
     }
 
-    async fn get(&self, service: &Service, url: String) -> Answer {
+    async fn get(&self, service: &CatalogEndpoint, url: String) -> Answer {
         let headers = [("accept".to_owned(), "application/json".to_owned())].into();
         let request =
             RenderedMessage::Request(ServiceRequest { method: "GET".to_owned(), url, headers, body: Fields::new() });
-        let channel: ChannelId = CALL.parse().expect("it is an id");
+        let channel: ChannelId = CALL_CHANNEL.parse().expect("it is an id");
         let asked = self.courier.attempt(&channel, &service.providers, standalone_delivery(request, &*self.clock));
         let late = |_| format!("no response within {:?}", service.timeout);
         match tokio::time::timeout(service.timeout, asked).await.map_err(late)?.outcome {

@@ -81,7 +81,7 @@ impl Trial {
             let advice = if known.is_empty() {
                 "pass a configuration file that defines it with `--config`".to_owned()
             } else {
-                let known = baton_journey::nearest::one_of(&known);
+                let known = baton_journey::suggestions::one_of(&known);
                 format!("pass the configuration file with `--config`, and choose from its providers ({known})")
             };
             return Err(ProviderError::Absent { name: self.provider, advice });

@@ -8,7 +8,7 @@ use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::send::{AttemptDeferral, OutboundMessage, SendState};
 use baton_model::value::{EncodedFields, Fields};
-use baton_rules::{DecisionBudget, Document, Rule, Scope};
+use baton_rules::{DecisionBudget, Rule, RuleOwner, RuleScope};
 use jiff::Timestamp;
 
 use super::attempt::AttemptId;
@@ -159,8 +159,8 @@ fn evaluate_guard(
     budget: &mut DecisionBudget,
     checks: &mut Vec<CheckRecord>,
 ) -> bool {
-    let scope = Scope { event: None, context: values.context, vars: values.vars, at: candidate.context.at };
-    let document = Document::journey(candidate.send.kind.journey.as_str(), candidate.send.kind.category);
+    let scope = RuleScope { event: None, context: values.context, vars: values.vars, at: candidate.context.at };
+    let document = RuleOwner::journey(candidate.send.kind.journey.as_str(), candidate.send.kind.category);
     let explain = budget.explain(document, guard, &candidate.context.facts(candidate.ledger), &scope);
     let passed = explain.value;
     checks.push(CheckRecord { name: "guard".into(), passed, detail: String::new(), explain: Some(explain) });

@@ -2,7 +2,7 @@
 //! reads a score whose model has not been trained.
 
 use baton_model::reason::{Reason, ReasonCode};
-use baton_rules::{Budget, Scope};
+use baton_rules::{EvaluationBudget, RuleScope};
 
 use super::{PipelineStage, SendCandidate, StageRefusal};
 use crate::message::RefusalAction;
@@ -18,11 +18,11 @@ pub(super) fn refusal(candidate: &SendCandidate<'_>) -> Option<StageRefusal> {
         context.policies.values().flat_map(|policy| policy.awaited.iter().map(move |segment| (policy, segment)));
     awaited.filter(|(policy, segment)| can_affect(policy, segment.is_audience, candidate)).find_map(
         |(policy, segment)| {
-            let mut budget = Budget::default();
+            let mut budget = EvaluationBudget::default();
             let [certain, possible] = segment
                 .bounds
                 .each_ref()
-                .map(|rule| rule.evaluate(&context.facts(ledger), &Scope::at(context.at), &mut budget));
+                .map(|rule| rule.evaluate(&context.facts(ledger), &RuleScope::at(context.at), &mut budget));
             (certain.value != possible.value || budget.is_exhausted()).then(|| {
                 let detail = format!("policy `{}` waits for the members of segment `{}`", policy.id, segment.id);
                 let wake = certain.next_flip.into_iter().chain(possible.next_flip).min();

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use baton_model::decision::CheckRecord;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::PolicyId;
-use baton_rules::{DecisionBudget, Document, Scope};
+use baton_rules::{DecisionBudget, RuleOwner, RuleScope};
 
 use super::{SendCandidate, StageRefusal, passed, policy_check_name, rule_check};
 use crate::context::PolicyContext;
@@ -59,7 +59,8 @@ fn check_rule(
     let context = candidate.context;
     let name = policy.kind.name();
     let failures = budget.failures();
-    let explain = budget.explain(document(id), &policy.when, &context.facts(candidate.ledger), &Scope::at(context.at));
+    let explain =
+        budget.explain(document(id), &policy.when, &context.facts(candidate.ledger), &RuleScope::at(context.at));
     // Fail closed: a rule that exceeds its evaluation budget blocks the message.
     let is_suppressed = explain.value || budget.failures() > failures;
     let next_flip = explain.next_flip;
@@ -111,7 +112,7 @@ fn update_cooldown(
     budget: &mut DecisionBudget,
 ) {
     let failures = budget.failures();
-    let outcome = budget.evaluate(document(id), &policy.when, &context.facts(ledger), &Scope::at(context.at));
+    let outcome = budget.evaluate(document(id), &policy.when, &context.facts(ledger), &RuleScope::at(context.at));
     let before = ledger.cooldowns().get(id).copied();
     let has_cooled_down = |since| policy.resume.is_none_or(|resume| resume.after(since, context.zone) <= context.at);
     let updated = match (outcome.value || budget.failures() > failures, before) {
@@ -128,6 +129,6 @@ fn update_cooldown(
 }
 
 /// Identifies the policy to the evaluation budget.
-fn document(id: &PolicyId) -> Document<'_> {
-    Document::new("policy", id.as_str())
+fn document(id: &PolicyId) -> RuleOwner<'_> {
+    RuleOwner::new("policy", id.as_str())
 }

@@ -5,7 +5,7 @@ use baton_model::format::DataFormat;
 use baton_model::send::Category;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{ChannelId, JourneyId, PolicyId, SegmentId, TopicId};
-use baton_rules::{Names, Referent, Rule, RuleError, RulePlace};
+use baton_rules::{ReferenceTarget, Rule, RuleError, RuleNames, RuleSite};
 use serde::Deserialize;
 
 use super::channel_role::ChannelRole;
@@ -94,7 +94,7 @@ pub enum CheckDocument {
 impl PolicyDocument {
     /// Validates and compiles the policy. `names` has the other documents that it may refer to. Returns all errors,
     /// with paths relative to the policy.
-    pub fn compile(&self, names: &Names<'_>) -> Result<Policy, Vec<RuleError>> {
+    pub fn compile(&self, names: &RuleNames<'_>) -> Result<Policy, Vec<RuleError>> {
         let mut report = PolicyDiagnostics::default();
         if self.checks.is_empty() {
             report.error("checks", "must contain at least one check, such as `- quiet_hours: {from: ..., to: ...}`");
@@ -114,7 +114,7 @@ impl PolicyDocument {
         }
         let segment = self.customers.as_ref().map(|customers| customers.segment.clone());
         if let Some(segment) = &segment {
-            report.add_reference("for", Referent::Format(DataFormat::LEARNING));
+            report.add_reference("for", ReferenceTarget::Format(DataFormat::LEARNING));
             report.require_document("for.segment", DocumentKind::Segment, segment, names.segments.contains(segment));
         }
         let trial = self.trial.as_ref().map(|trial| trial.compile((&self.id, &self.checks), names, &mut report).into());
@@ -137,7 +137,7 @@ impl PolicyDocument {
 }
 
 impl CheckDocument {
-    fn compile(&self, names: &Names<'_>, report: &mut PolicyDiagnostics) -> Option<PolicyCheck> {
+    fn compile(&self, names: &RuleNames<'_>, report: &mut PolicyDiagnostics) -> Option<PolicyCheck> {
         match self {
             Self::SuppressWhile(document) => {
                 compile_suppression((SuppressionCheckKind::SuppressWhile, "when"), document, names, report)
@@ -146,7 +146,7 @@ impl CheckDocument {
                 check_scope("min_gap", &document.scope, names.taxonomy, report);
                 check_count("min_gap", &document.count, report);
                 if document.together.is_some() {
-                    report.add_reference("min_gap.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
+                    report.add_reference("min_gap.together", ReferenceTarget::Format(DataFormat::CHANNELS_TOGETHER));
                 }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
@@ -155,7 +155,7 @@ impl CheckDocument {
                 check_channels("spacing", channels, names.taxonomy, report);
                 check_count("spacing", &document.count, report);
                 if document.together.is_some() {
-                    report.add_reference("spacing.together", Referent::Format(DataFormat::CHANNELS_TOGETHER));
+                    report.add_reference("spacing.together", ReferenceTarget::Format(DataFormat::CHANNELS_TOGETHER));
                 }
                 Some(PolicyCheck::Spacing(document.clone().into()))
             }
@@ -212,7 +212,7 @@ impl CheckDocument {
 fn compile_suppression(
     (kind, rule_field): (SuppressionCheckKind, &str),
     document: &SuppressWhileDocument,
-    names: &Names<'_>,
+    names: &RuleNames<'_>,
     report: &mut PolicyDiagnostics,
 ) -> Option<PolicyCheck> {
     let name = kind.name();
@@ -220,14 +220,14 @@ fn compile_suppression(
     if document.resume.is_some_and(|span| !span.is_positive()) {
         report.error("suppress_while.resume", "must be a positive duration such as `24h`, or be omitted");
     }
-    let when = Rule::compile(&document.when, RulePlace::SUPPRESS, names);
+    let when = Rule::compile(&document.when, RuleSite::SUPPRESS, names);
     let when = report.record_result(&format!("{name}.{rule_field}"), when)?;
     let SuppressWhileDocument { exempt, action, resume, .. } = document;
     let compiled = SuppressWhile { kind, when, exempt: exempt.clone(), action: *action, resume: *resume };
     Some(PolicyCheck::SuppressWhile(Box::new(compiled)))
 }
 
-fn check_quiet_hours(document: &QuietHours, names: &Names<'_>, report: &mut PolicyDiagnostics) {
+fn check_quiet_hours(document: &QuietHours, names: &RuleNames<'_>, report: &mut PolicyDiagnostics) {
     check_channels("quiet_hours.channels", &document.channels, names.taxonomy, report);
     check_exempt("quiet_hours.exempt", &document.exempt, names, report);
     if document.days.is_empty() {
@@ -256,13 +256,13 @@ fn check_scope(path: &str, scope: &Scope, taxonomy: &Taxonomy, report: &mut Poli
     }
 }
 
-fn check_exempt(path: &str, exempt: &Exempt, names: &Names<'_>, report: &mut PolicyDiagnostics) {
+fn check_exempt(path: &str, exempt: &Exempt, names: &RuleNames<'_>, report: &mut PolicyDiagnostics) {
     check_channels(&format!("{path}.channels"), &exempt.channels, names.taxonomy, report);
     check_topics(&format!("{path}.topics"), &exempt.topics, names.taxonomy, report);
     check_journeys(&format!("{path}.journeys"), &exempt.journeys, names, report);
 }
 
-fn check_journeys(path: &str, journeys: &[JourneyId], names: &Names<'_>, report: &mut PolicyDiagnostics) {
+fn check_journeys(path: &str, journeys: &[JourneyId], names: &RuleNames<'_>, report: &mut PolicyDiagnostics) {
     for journey in journeys {
         report.require_document(path, DocumentKind::Journey, journey, names.journeys.contains_key(journey));
     }

@@ -4,14 +4,14 @@ use std::fmt::Display;
 
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::document_kind::DocumentKind;
-use baton_rules::{Reference, Referent, Referrer, RuleError};
+use baton_rules::{HasReferences, ReferenceTarget, RuleError, RuleReference};
 
 /// A policy's errors, and its references to the documents, events and data formats that it depends on. Each has the
 /// path of its field.
 #[derive(Default)]
 pub(super) struct PolicyDiagnostics {
     pub errors: Vec<RuleError>,
-    pub references: Vec<Reference>,
+    pub references: Vec<RuleReference>,
 }
 
 impl PolicyDiagnostics {
@@ -19,13 +19,13 @@ impl PolicyDiagnostics {
         self.errors.push(RuleError { code: DiagnosticCode::InvalidValue, path: path.into(), message: message.into() });
     }
 
-    pub fn add_reference(&mut self, path: &str, referent: Referent) {
-        self.references.push(Reference { path: path.to_owned(), referent });
+    pub fn add_reference(&mut self, path: &str, referent: ReferenceTarget) {
+        self.references.push(RuleReference { path: path.to_owned(), referent });
     }
 
     /// Records a reference to a document, and an error unless it `exists`.
     pub fn require_document(&mut self, path: &str, kind: DocumentKind, id: &impl Display, exists: bool) {
-        self.add_reference(path, Referent::Document(kind, id.to_string()));
+        self.add_reference(path, ReferenceTarget::Document(kind, id.to_string()));
         if !exists {
             let kind = kind.name().to_lowercase();
             let message = format!("unknown {kind} `{id}`: publish it in the same set, or correct the name");
@@ -34,7 +34,7 @@ impl PolicyDiagnostics {
     }
 
     /// Records the errors or references of the rule or expression at `path`, and returns it if it compiled.
-    pub fn record_result<T: Referrer>(&mut self, path: &str, result: Result<T, Vec<RuleError>>) -> Option<T> {
+    pub fn record_result<T: HasReferences>(&mut self, path: &str, result: Result<T, Vec<RuleError>>) -> Option<T> {
         let mut inner = Self::default();
         let compiled = result.map_err(|errors| inner.errors = errors).ok();
         inner.references.extend(compiled.iter().flat_map(T::references));
@@ -45,6 +45,6 @@ impl PolicyDiagnostics {
     /// Adds the errors and references of a nested field, and rewrites their paths with `map_path`.
     pub fn merge(&mut self, inner: Self, map_path: impl Fn(&str) -> String) {
         self.errors.extend(inner.errors.into_iter().map(|error| RuleError { path: map_path(&error.path), ..error }));
-        self.references.extend(inner.references.into_iter().map(|it| Reference { path: map_path(&it.path), ..it }));
+        self.references.extend(inner.references.into_iter().map(|it| RuleReference { path: map_path(&it.path), ..it }));
     }
 }

@@ -4,7 +4,7 @@ use baton_model::bucket::HashVersion;
 use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CustomerId, EventName, PolicyId};
-use baton_rules::{Expression, Names, Referent, Rule, RuleDocument, RulePlace};
+use baton_rules::{Expression, ReferenceTarget, Rule, RuleDocument, RuleNames, RuleSite};
 use serde::Deserialize;
 
 use super::document::CheckDocument;
@@ -84,7 +84,7 @@ impl TrialDocument {
     pub(super) fn compile(
         &self,
         (policy, checks): (&PolicyId, &[CheckDocument]),
-        names: &Names<'_>,
+        names: &RuleNames<'_>,
         report: &mut PolicyDiagnostics,
     ) -> PolicyTrial {
         use CheckDocument::{FrequencyCap, MinGap, Spacing, SuppressWhile};
@@ -108,10 +108,10 @@ impl TrialDocument {
                 report.error(format!("checks[{index}]"), message);
             }
         }
-        report.add_reference("trial", Referent::Format(DataFormat::LEARNING));
-        report.add_reference("trial.goal.event", Referent::Event(goal.event.to_string()));
-        let filter = goal.filter.as_ref().map(|rule| Rule::compile(rule, RulePlace::ENTRY, names));
-        let value = goal.value.as_ref().map(|source| Expression::compile(source, RulePlace::ENTRY));
+        report.add_reference("trial", ReferenceTarget::Format(DataFormat::LEARNING));
+        report.add_reference("trial.goal.event", ReferenceTarget::Event(goal.event.to_string()));
+        let filter = goal.filter.as_ref().map(|rule| Rule::compile(rule, RuleSite::ENTRY, names));
+        let value = goal.value.as_ref().map(|source| Expression::compile(source, RuleSite::ENTRY));
         PolicyTrial {
             share: *share,
             seed: seed.clone().unwrap_or_else(|| format!("trial {policy}")),

@@ -18,7 +18,7 @@ use baton_model::text_id::{
     ChannelId, CustomerId, EventName, JourneyId, MessageId, Owner, PurposeId, SegmentId, StepId, TicketId, TopicId,
 };
 use baton_model::value::{EncodedFields, Value};
-use baton_rules::{DecisionBudget, Names, RuleError};
+use baton_rules::{DecisionBudget, RuleError, RuleNames};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
@@ -174,9 +174,9 @@ impl Fixture {
         }
     }
 
-    fn names<'n>(&'n self, journeys: &'n BTreeMap<JourneyId, BTreeSet<StepId>>) -> Names<'n> {
+    fn names<'n>(&'n self, journeys: &'n BTreeMap<JourneyId, BTreeSet<StepId>>) -> RuleNames<'n> {
         const NONE: &BTreeSet<SegmentId> = &BTreeSet::new();
-        Names { segments: NONE, journeys, taxonomy: &self.taxonomy, scores: None }
+        RuleNames { segments: NONE, journeys, taxonomy: &self.taxonomy, scores: None }
     }
 
     /// Publishes a policy written in JSON.

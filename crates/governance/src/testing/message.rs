@@ -3,7 +3,7 @@
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, PolicyId, PurposeId, TemplateId, TopicId};
-use baton_rules::{Names, Rule, RuleDocument, RulePlace};
+use baton_rules::{Rule, RuleDocument, RuleNames, RuleSite};
 use jiff::tz::TimeZone;
 
 use crate::message::{ChannelStrategy, Devices, MessageSpec, RefusalAction};
@@ -58,7 +58,7 @@ impl Default for TestMessage {
 
 impl TestMessage {
     /// Applies `name=value` options. `names` has the documents that a `guard` rule may refer to.
-    pub fn with_options(self, words: &[&str], names: &Names<'_>) -> Self {
+    pub fn with_options(self, words: &[&str], names: &RuleNames<'_>) -> Self {
         let mut message = self;
         for word in words {
             let (name, value) = word.split_once('=').unwrap_or_else(|| panic!("`{word}` is no name=value"));
@@ -67,7 +67,7 @@ impl TestMessage {
         message
     }
 
-    fn set(&mut self, name: &str, value: &str, names: &Names<'_>) {
+    fn set(&mut self, name: &str, value: &str, names: &RuleNames<'_>) {
         match name {
             "channels" => self.channels = value.split(',').map(|id| ChannelId::new(id).unwrap()).collect(),
             "strategy" => {
@@ -86,7 +86,7 @@ impl TestMessage {
             "policies" => self.policies = value.split(',').map(|id| PolicyId::new(id).unwrap()).collect(),
             "guard" => {
                 let document = RuleDocument::Expr(value.to_owned());
-                self.guard = Some(Rule::compile(&document, RulePlace::STEP, names).unwrap());
+                self.guard = Some(Rule::compile(&document, RuleSite::STEP, names).unwrap());
             }
             "zone" => self.fallback_zone = baton_model::time::zone(value),
             "max_defer" => self.max_defer = value.parse().unwrap(),

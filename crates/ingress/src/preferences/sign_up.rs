@@ -6,7 +6,7 @@ use std::sync::{Mutex, PoisonError};
 
 use baton_api::customers::addresses::Holders;
 use baton_api::own_calls::OwnCallError;
-use baton_journey::journey::{JOURNEY_STARTED, STARTED_JOURNEY};
+use baton_journey::journey::{JOURNEY_PROPERTY, JOURNEY_STARTED};
 use baton_journey::step::StepKind;
 use baton_model::address::{AddressKind, LookupAddress};
 use baton_model::confirmation::SIGN_UP_PREFIX;
@@ -79,7 +79,7 @@ impl CustomerPreferences {
             return Err(unavailable(format!("more than {PER_MINUTE_MAX} sign-ups in a minute")));
         }
 
-        let event = event(&id, JOURNEY_STARTED, &[(STARTED_JOURNEY, journey.as_str()), ("email", &address.text)]);
+        let event = event(&id, JOURNEY_STARTED, &[(JOURNEY_PROPERTY, journey.as_str()), ("email", &address.text)]);
         match persist(&self.calls, &[&IngestEvent { customer, event }]).await.pop() {
             Some(EventOutcome::Accepted(_)) => Ok(()),
             Some(EventOutcome::Duplicate) => {

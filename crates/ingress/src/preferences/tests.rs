@@ -3,7 +3,7 @@
 use baton_control::settings::days;
 use baton_journey::parse::parse_all;
 use baton_journey::publish;
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::ids::DefinitionsVersion;
 use jiff::Timestamp;
 
@@ -18,7 +18,7 @@ const TOPICS: &str = "
 ";
 
 fn definitions() -> Definitions {
-    publish(&parse_all(&[Source::new("topics.yaml", TOPICS)]).unwrap(), DefinitionsVersion(1), days(400)).unwrap()
+    publish(&parse_all(&[SourceText::new("topics.yaml", TOPICS)]).unwrap(), DefinitionsVersion(1), days(400)).unwrap()
 }
 
 fn topic(id: &str) -> TopicId {

@@ -7,7 +7,7 @@ use baton_backup::archive::{GroupState, LogPiece, PIECE_BYTES, Position, Report,
 use baton_backup::{PartWriter, Recipients};
 use baton_consensus::group::GroupHandle;
 use baton_consensus::state_machine::rows::AppliedState;
-use baton_journey::concerned::Concerned;
+use baton_journey::affected_customers::AffectedCustomers;
 use baton_model::ids::{DefinitionsVersion, Epoch, Seq};
 use baton_placement::observed::RaftGroup;
 use baton_ports::record_store::Records;
@@ -87,7 +87,7 @@ impl Archiver {
             let mut adopted = adoption(records)?.everybody;
             if shard.is_some()
                 && adopted < library.current().version
-                && library.concerned_since(adopted) == Concerned::Nobody
+                && library.affected_since(adopted) == AffectedCustomers::None
             {
                 adopted = library.current().version;
             }

@@ -83,7 +83,7 @@ impl Models {
         if let (Some(adaptive), Some(restored)) = (model.split(), &mut fit.split) {
             let split = adaptive.split;
             if restored.seed != split.seed
-                || !restored.weights.is_empty() && split.learned(Some(earlier), None).is_none()
+                || !restored.weights.is_empty() && split.learned_weights(Some(earlier), None).is_none()
             {
                 let message = format!(
                     "fit {number} does not match the split's current seed, variants and `learn`: choose a later one"
@@ -204,7 +204,7 @@ fn describe(model: &Model<'_>, fit: &Fit) -> (String, String) {
     for group in segments.iter().map(Some).chain([None]) {
         let weights =
             split.weights(split.fit(model.definitions), group).into_iter().zip(split.weights(Some(fit), group));
-        let change = |(variant, (before, after)): (&baton_journey::step::split::Variant, (f64, f64))| {
+        let change = |(variant, (before, after)): (&baton_journey::step::split::SplitVariant, (f64, f64))| {
             format!("{} from {:.0}% to {:.0}%", variant.id, 100.0 * before, 100.0 * after)
         };
         let changes: Vec<_> = split.variants.iter().zip(weights).map(change).collect();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_journey::recommender::Recommender;
+use baton_journey::recommender::RecommenderDefinition;
 use baton_learning::recommender::{self, Basket, CUSTOMERS_MIN, LATEST_MAX};
 use baton_learning::{Fit, Table};
 use baton_model::text_id::RecommenderId;
@@ -88,7 +88,7 @@ impl Models {
     }
 
     /// The published recommender with that id.
-    pub fn recommender(&self, id: &str) -> Result<(RecommenderId, Arc<Recommender>), QueryError> {
+    pub fn recommender(&self, id: &str) -> Result<(RecommenderId, Arc<RecommenderDefinition>), QueryError> {
         let library = self.store().newest();
         let all = &library.current().recommenders;
         let known: Vec<_> = all.keys().map(RecommenderId::as_str).collect();

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use baton_journey::score::Prediction;
+use baton_journey::score::ScorePrediction;
 use baton_learning::Fit;
 use baton_learning::fit::Quality;
 use baton_learning::score::{self, CASES_MIN, Learned, Pattern};
@@ -42,7 +42,7 @@ impl Models {
         &self,
         deadline: CallDeadline,
         model: &Model<'_>,
-        prediction: &Prediction,
+        prediction: &ScorePrediction,
     ) -> Result<Fitted, RpcError> {
         let id = model.id.to_string();
         let digest = prediction.digest.clone();

@@ -1,6 +1,6 @@
 //! Fits the weights of a split to the results of its experiment, and stops the variants that exceed a guardrail.
 
-use baton_journey::step::split::Split;
+use baton_journey::step::split::SplitStep;
 use baton_learning::guardrail::Stop;
 use baton_learning::split::{self, GOALS_MIN, Period, SplitFit, Tally, UNITS_MIN};
 use baton_learning::{Fit, real};
@@ -134,7 +134,7 @@ impl Models {
 /// What is compared, and the tallies of each period in which the split adapted. Without a value, costs have no unit to be set against.
 fn tallies<'e>(
     experiment: &'e pb::Experiment,
-    split: &Split,
+    split: &SplitStep,
 ) -> (&'static str, Vec<(&'e pb::ExperimentPeriod, Period)>) {
     let margin = experiment.basis.as_ref().and_then(|basis| basis.profit_margin);
     let tally = |&pb::ArmCounts { units, goals, value, value_squares, cost, .. }: &pb::ArmCounts| match margin {

@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_governance::PolicyTrial;
-use baton_journey::experiment::{self, HELD_OUT, Obstacle, Stratum};
+use baton_journey::experiment::{self, ExperimentStratum, HELD_OUT, VerdictObstacle};
 use baton_journey::goal;
 use baton_journey::journey::Journey;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{PolicyId, SegmentId};
 use baton_stats::{Arm, Counts, Experiment, Figure, Measure, Outcome, Query, Variant, Weighting};
@@ -23,7 +23,7 @@ const TRIAL_ARMS: [&str; 2] = ["waived", "enforced"];
 
 /// The counts of the experiments of a journey as it has been since `version`. [`judge`] completes them.
 pub fn experiments(
-    library: &Library,
+    library: &DefinitionsLibrary,
     (version, journey): (DefinitionsVersion, &Journey),
     query: &Query,
     participants: &Participants,
@@ -51,11 +51,15 @@ pub fn experiments(
     all
 }
 
-fn outline(journey: &Journey, experiment: &experiment::Experiment<'_>, newest: &Stratum) -> pb::Experiment {
+fn outline(
+    journey: &Journey,
+    experiment: &experiment::JourneyExperiment<'_>,
+    newest: &ExperimentStratum,
+) -> pb::Experiment {
     let (step, split) = experiment.splits.first().copied().unzip();
     let arm =
         |(name, share): &(String, f64)| pb::ExperimentArm { name: name.clone(), share: *share, ..Default::default() };
-    let is_by_value = journey.goal.as_ref().is_some_and(|goal| goal.outcome == goal::Outcome::Value);
+    let is_by_value = journey.goal.as_ref().is_some_and(|goal| goal.outcome == goal::GoalMetric::Value);
     pb::Experiment {
         split: text(step),
         arms: newest.arms.iter().map(arm).collect(),
@@ -63,9 +67,9 @@ fn outline(journey: &Journey, experiment: &experiment::Experiment<'_>, newest: &
         seed: experiment.seed.to_owned(),
         outcome: if is_by_value { "value" } else { "conversion" }.to_owned(),
         obstacle: text(experiment.obstacle.map(|obstacle| match obstacle {
-            Obstacle::NoWindow => "no_window",
-            Obstacle::SharedUnits => "shared_units",
-            Obstacle::LateMessages => "late_messages",
+            VerdictObstacle::NoWindow => "no_window",
+            VerdictObstacle::SharedUnits => "shared_units",
+            VerdictObstacle::LateMessages => "late_messages",
         })),
         closed_windows_only: true,
         winner: text(split.and_then(|split| Some(&split.variants.get(split.winner?)?.id))),
@@ -77,14 +81,14 @@ fn outline(journey: &Journey, experiment: &experiment::Experiment<'_>, newest: &
 
 /// The participants of a stratum, or those of them who had a `weighting`.
 fn period(
-    stratum: &Stratum,
+    stratum: &ExperimentStratum,
     segment: Option<&SegmentId>,
     weighting: Option<&Arc<Weighting>>,
     participants: &Participants,
 ) -> pb::ExperimentPeriod {
     let arms = |counted: &BTreeMap<DefinitionsVersion, Counts>| {
         let arm = |(name, share): &(String, f64)| {
-            let places = stratum.places.iter().filter_map(|(version, step)| {
+            let places = stratum.versions.iter().filter_map(|(version, step)| {
                 let units = Figure {
                     variant: step.clone().map(|split| Variant { split, id: name.clone() }),
                     segment: segment.cloned(),
@@ -104,7 +108,7 @@ fn period(
         Some(Weighting::Trial { waived, .. }) => (None, baton_learning::to_share(*waived).to_string()),
     };
     pb::ExperimentPeriod {
-        since_version: stratum.places.last().map_or(0, |(version, _)| version.0),
+        since_version: stratum.versions.last().map_or(0, |(version, _)| version.0),
         has_value: stratum.has_value,
         arms: arms(&participants.all),
         open: arms(&participants.open),
@@ -115,17 +119,17 @@ fn period(
 
 /// The periods in which a split adapted. They are found in the counts, so that no old fit has to be loaded.
 fn adapted_periods(
-    strata: &[Stratum],
+    strata: &[ExperimentStratum],
     segment: Option<&SegmentId>,
     participants: &Participants,
 ) -> Vec<pb::ExperimentPeriod> {
     let mut periods = Vec::new();
     for (version, counts) in &participants.all {
-        let places = strata.iter().flat_map(|stratum| stratum.places.iter().map(move |place| (stratum, place)));
+        let places = strata.iter().flat_map(|stratum| stratum.versions.iter().map(move |place| (stratum, place)));
         let in_force = places.filter(|(_, (since, _))| since <= version).max_by_key(|(_, (since, _))| *since);
         let Some((stratum, (_, Some(step)))) = in_force else { continue };
         let of_split = counts.keys().filter(|figure| figure.variant.as_ref().is_some_and(|it| it.split == *step));
-        let stratum = Stratum { places: vec![(*version, Some(step.clone()))], ..stratum.clone() };
+        let stratum = ExperimentStratum { versions: vec![(*version, Some(step.clone()))], ..stratum.clone() };
         for weighting in of_split.filter_map(|figure| figure.weighting.as_ref()).collect::<BTreeSet<_>>() {
             periods.push(period(&stratum, segment, Some(weighting), participants));
         }
@@ -136,7 +140,8 @@ fn adapted_periods(
 /// The counts of the trial of a policy. [`judge`] completes them.
 pub fn trial(policy: &PolicyId, trial: &PolicyTrial, participants: &Participants) -> pb::Experiment {
     let arms = vec![(HELD_OUT.to_owned(), trial.share), (String::new(), 1.0 - trial.share)];
-    let stratum = Stratum { arms, has_value: trial.value.is_some(), places: vec![(DefinitionsVersion(0), None)] };
+    let stratum =
+        ExperimentStratum { arms, has_value: trial.value.is_some(), versions: vec![(DefinitionsVersion(0), None)] };
     let design = trial.design_key();
     let figures = participants.all.values().flat_map(Counts::keys);
     let is_current =

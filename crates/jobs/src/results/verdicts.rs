@@ -3,8 +3,8 @@
 use std::ops::Range;
 
 use baton_journey::journey::Journey;
-use baton_journey::library::Library;
-use baton_journey::step::split::Split;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::step::split::SplitStep;
 use baton_model::ids::DefinitionsVersion;
 use baton_stats::{Analysis, Arm, Cohort, Evidence, Horizon, Terms, Verdict};
 use baton_storage::records::{decode_evidence, encode_evidence};
@@ -19,13 +19,13 @@ use crate::text;
 /// Adds what follows from the documents, and this node's evidence.
 pub(super) fn prepare(
     experiment: &mut pb::Experiment,
-    library: &Library,
+    library: &DefinitionsLibrary,
     (version, journey): (DefinitionsVersion, &Journey),
-    split: Option<&Split>,
+    split: Option<&SplitStep>,
     evidence: &Evidence,
 ) {
     let current = library.current();
-    let forms = library.forms(&journey.id, DefinitionsVersion(0), version);
+    let forms = library.revisions(&journey.id, DefinitionsVersion(0), version);
     let oldest = forms.take_while(|(_, form)| form.design(split) == journey.design(split)).last();
     let sharing = current.journeys.values().filter(|other| split.is_none() && journey.shares_holdout_with(other));
     let has_value = journey.goal.as_ref().is_some_and(|goal| goal.value.is_some());

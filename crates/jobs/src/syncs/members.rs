@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_control::suppression::{ListHasher, RecipientAddresses, SuppressionList};
-use baton_journey::sync::{Exclusion, KEY_BYTES_MAX, ListSync, address_kind};
+use baton_journey::sync::{KEY_BYTES_MAX, ListSync, SyncExclusion, address_kind};
 use baton_model::ids::ShardId;
 use baton_model::permission::{CustomerRecipient, RecipientSuppressions};
 use baton_model::profile::Profile;
@@ -248,10 +248,10 @@ impl MemberReader {
             _ if identity.seal.is_some() || !identity.claims.is_empty() || is_parked(records, id)? => {
                 peer::Eligibility::Withdrawn
             }
-            Err(Exclusion::NoConsent) if sync.was_never_asked(CustomerRecipient { id, profile }) => {
+            Err(SyncExclusion::NoConsent) if sync.lacks_consent_record(CustomerRecipient { id, profile }) => {
                 peer::Eligibility::Left
             }
-            Err(Exclusion::NoConsent) => peer::Eligibility::Withdrawn,
+            Err(SyncExclusion::NoConsent) => peer::Eligibility::Withdrawn,
             Ok((keys, fields)) if is_in_segment => {
                 let mut keys = keys.into_iter();
                 member.key = keys.next().unwrap_or_default();

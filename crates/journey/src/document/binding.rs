@@ -1,11 +1,12 @@
-//! A value: a text is an expression, anything else stands for itself, and `{value: ..}` stands for whatever it holds.
+//! The syntax of a value: a string is an expression, other scalars and lists are literals, and `{value: ..}` makes its
+//! content a literal.
 
 use baton_model::value::Value;
 use schemars::{Schema, SchemaGenerator, json_schema};
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer};
 
-use crate::text::digits::names_something;
+use crate::text::digits::is_numeric_identifier;
 
 /// A value that is either computed or literal.
 #[derive(Debug, Clone, PartialEq, schemars::JsonSchema)]
@@ -34,8 +35,8 @@ fn forms(_: &mut SchemaGenerator) -> Schema {
 impl<'de> Deserialize<'de> for BindingDocument {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         match Value::deserialize(deserializer)? {
-            // An expression would count with them.
-            Value::String(digits) if names_something(&digits) => Ok(Self::Literal(Value::String(digits))),
+            // As an expression, a postcode or phone number would evaluate to a number.
+            Value::String(digits) if is_numeric_identifier(&digits) => Ok(Self::Literal(Value::String(digits))),
             Value::String(source) => Ok(Self::Expression(source)),
             Value::Map(mut fields) => match fields.remove("value") {
                 Some(value) if fields.is_empty() => Ok(Self::Literal(value)),
@@ -51,14 +52,14 @@ impl<'de> Deserialize<'de> for BindingDocument {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text::Source;
+    use crate::text::SourceText;
     use crate::text::deserializer::read;
     use crate::text::yaml::parse;
 
     #[test]
-    fn digits_that_name_something_stay_as_they_are_written() {
+    fn numeric_identifiers_stay_literal_strings() {
         let check = |text: &str, expected: BindingDocument| {
-            let tree = parse(&Source::new("t", text)).unwrap();
+            let tree = parse(&SourceText::new("t", text)).unwrap();
             assert_eq!(read::<BindingDocument>(&tree).unwrap(), expected, "{text}");
         };
         let text = |digits: &str| BindingDocument::Literal(Value::from(digits));

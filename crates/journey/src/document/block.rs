@@ -6,17 +6,19 @@ use baton_model::text_id::{CatalogId, RecommenderId};
 
 use crate::template::markdown::{self, is_link};
 
-/// Email programs cut off longer messages.
+/// The maximum number of blocks in a template. Email clients truncate longer messages.
 pub const BLOCKS_MAX: usize = 60;
 
-/// The products of a block share one row.
+/// The maximum number of products in a block, which all share one row.
 pub const PRODUCTS_MAX: usize = 4;
 
-/// A part of an email. Set exactly one of `heading`, `text`, `image`, `button`, `products`, `divider` and `mjml`, or both
-/// `image` and `text` to show them side by side. Words and links can have values, such as `{{ customer.first_name }}`.
+/// A part of an email. Set exactly one of `heading`, `text`, `image`, `button`, `products`, `divider` and `mjml`, or
+/// both `image` and `text` to show them side by side. Words and links can have values, such as
+/// `{{ customer.first_name }}`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Block {
+#[schemars(rename = "Block")]
+pub struct EmailBlock {
     /// A heading.
     pub heading: Option<String>,
     /// Paragraphs in Markdown, with bold, italic, links and lists.
@@ -30,7 +32,7 @@ pub struct Block {
     /// Where the button or the image leads. Required for a button.
     pub link: Option<String>,
     /// A row of catalog items.
-    pub products: Option<Products>,
+    pub products: Option<ProductsBlock>,
     /// If `true`, a horizontal line.
     #[serde(default)]
     pub divider: bool,
@@ -65,7 +67,8 @@ pub struct BlockTranslation {
 /// `catalog` and `items`, or `recommender`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Products {
+#[schemars(rename = "Products")]
+pub struct ProductsBlock {
     /// The catalog that has the items.
     pub catalog: Option<CatalogId>,
     /// The ids of the items.
@@ -81,19 +84,19 @@ pub struct Products {
     pub currency: Option<String>,
 }
 
-impl Block {
+impl EmailBlock {
     /// The fields that can be translated.
-    pub const WORDS: [&str; 4] = ["heading", "text", "description", "button"];
+    pub const TRANSLATABLE_FIELDS: [&str; 4] = ["heading", "text", "description", "button"];
 
-    /// Those of them that are set, with their values.
-    pub fn words(&self) -> impl Iterator<Item = (&'static str, &str)> {
-        Self::WORDS
+    /// Returns the name and value of each translatable field that is set.
+    pub fn translatable_fields(&self) -> impl Iterator<Item = (&'static str, &str)> {
+        Self::TRANSLATABLE_FIELDS
             .into_iter()
             .zip([&self.heading, &self.text, &self.description, &self.button])
             .filter_map(|(field, words)| Some((field, words.as_deref()?)))
     }
 
-    /// The block with the words of a language.
+    /// Returns the block with its translations for `language` applied.
     #[must_use]
     pub fn translated(&self, language: &str) -> Self {
         let mut block = self.clone();
@@ -106,7 +109,8 @@ impl Block {
         block
     }
 
-    /// What is missing or wrong, each with its field. The renderer checks the Liquid.
+    /// Returns a field name and an error message for each missing or invalid field. The Liquid is checked in
+    /// `baton-templates`.
     pub fn problems(&self) -> Vec<(&'static str, &'static str)> {
         let mut problems = Vec::new();
         let kinds = [
@@ -121,7 +125,7 @@ impl Block {
             problems
                 .push(("", "expected one of `heading`, `text`, `image`, `button`, `products`, `divider` and `mjml`"));
         }
-        for (field, words) in self.words() {
+        for (field, words) in self.translatable_fields() {
             if field != "description" && words.trim().is_empty() {
                 problems.push((field, "the block has no words: enter some, or remove it"));
             } else if words.contains("{%") {
@@ -145,12 +149,12 @@ impl Block {
             Some(link) if !is_link(link) => problems.push(("link", markdown::INVALID_LINK)),
             _ => {}
         }
-        problems.extend(self.products.as_ref().and_then(Products::problem));
+        problems.extend(self.products.as_ref().and_then(ProductsBlock::problem));
         problems
     }
 }
 
-impl Products {
+impl ProductsBlock {
     fn problem(&self) -> Option<(&'static str, &'static str)> {
         let is_code = |code: &String| code.len() == 3 && code.bytes().all(|letter| letter.is_ascii_uppercase());
         match (&self.catalog, &self.recommender) {

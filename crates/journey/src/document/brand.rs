@@ -1,4 +1,4 @@
-//! `kind: Brand`.
+//! The fields of a `Brand` document, as its author writes them.
 
 use baton_model::brand::Typeface;
 

@@ -1,4 +1,4 @@
-//! `kind: Catalog`.
+//! The fields of a `Catalog` document, as its author writes them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -7,10 +7,11 @@ use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CatalogId, ItemId, Owner};
 use baton_model::value::Value;
 
-/// What holds where a document says nothing.
+/// The default of `cache`.
 pub(crate) const CACHE: Duration = Duration::from_mins(1);
+/// The default of `timeout`.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(2);
-/// The longest wait for a service: a message has a place among the attempts of its shard meanwhile.
+/// The maximum `timeout`. A message occupies one of its shard's delivery slots while it waits for the service.
 pub(crate) const TIMEOUT_MAX: Duration = Duration::from_secs(10);
 
 /// The fields of an item.
@@ -30,7 +31,7 @@ pub struct CatalogDocument {
     #[serde(default)]
     pub items: BTreeMap<ItemId, ItemDocument>,
     /// An HTTP service from which items are fetched.
-    pub http: Option<ServiceDocument>,
+    pub http: Option<CatalogServiceDocument>,
     /// The fields to use for an unknown item id.
     pub fallback: Option<ItemDocument>,
 }
@@ -40,7 +41,7 @@ pub struct CatalogDocument {
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "CatalogService")]
-pub struct ServiceDocument {
+pub struct CatalogServiceDocument {
     /// The URL of an item, with a fixed host and `{id}` in place of the item id.
     pub url: String,
     /// The provider of type `call` that makes the requests. Defaults to the providers of the channel `call`.

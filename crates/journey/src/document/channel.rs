@@ -1,4 +1,4 @@
-//! `kind: Channel`.
+//! The fields of a `Channel` document, as its author writes them.
 
 use baton_model::money::Money;
 use baton_model::taxonomy::ChannelKind;

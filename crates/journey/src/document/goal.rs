@@ -6,8 +6,8 @@ use baton_model::text_id::{EventName, StepId};
 use baton_rules::RuleDocument;
 
 use crate::document::WORD_BYTES_MAX;
-use crate::document::journey::Matching;
-use crate::goal::Outcome;
+use crate::document::journey::EnrolmentMatch;
+use crate::goal::GoalMetric;
 
 /// What counts as a conversion. Set exactly one of `revenue`, `event` and `status`. Reaching the goal does not end the
 /// enrolment: add an `exit` rule for that.
@@ -26,7 +26,7 @@ pub struct GoalDocument {
     pub filter: Option<RuleDocument>,
     /// Which of the customer's enrolments the event counts for. Required with `event` if the entry has a `key`.
     #[serde(rename = "match", default)]
-    pub matching: Option<Matching>,
+    pub matching: Option<EnrolmentMatch>,
     /// A status of one of the enrolment's messages that is reported after sending, such as `clicked`.
     #[serde(default)]
     pub status: Option<MessageStatus>,
@@ -40,10 +40,10 @@ pub struct GoalDocument {
     /// A CEL expression for the value of the conversion, such as `event.properties.total`.
     #[serde(default)]
     pub value: Option<String>,
-    /// What matters most. With `conversion`, the daily review proposes no variant that earns more from fewer conversions.
-    /// It is always `value` with `revenue`.
+    /// What matters most. With `conversion`, the daily review proposes no variant that earns more from fewer
+    /// conversions. It is always `value` with `revenue`.
     #[serde(default)]
-    pub outcome: Outcome,
+    pub outcome: GoalMetric,
 }
 
 /// A control group that is kept out of a journey. Customers stay in the group as long as its share does not shrink.

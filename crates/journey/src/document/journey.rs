@@ -1,4 +1,4 @@
-//! `kind: Journey`.
+//! The fields of a `Journey` document, as its author writes them.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use baton_model::budget::Budget;
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, JourneyId, Owner, PolicyId, PurposeId, SegmentId, StepId, TopicId};
-use baton_rules::{Moment, RuleDocument};
+use baton_rules::{DateOrInstant, RuleDocument};
 use jiff::civil::DateTime;
 
 use crate::document::WORD_BYTES_MAX;
@@ -14,27 +14,27 @@ use crate::document::clock_time::ClockTime;
 use crate::document::goal::{GoalDocument, HoldoutDocument};
 use crate::document::local_date_time::LocalDateTime;
 use crate::document::step::StepDocument;
-use crate::document::step::delay::Every;
+use crate::document::step::delay::DateRepetition;
 use crate::document::step::wait_for::SegmentChange;
 use crate::journey::{OnDuplicateKey, ReentryPolicy, RunningPolicy};
 
-/// The most steps of a journey: more than people can follow, and every version in use is in memory on every node.
+/// The maximum number of steps. Longer journeys are hard to follow, and every node keeps each version in use in memory.
 pub(crate) const STEPS_MAX: usize = 200;
-/// The most ways out, because each is tested on every input.
+/// The maximum number of exit rules. Each is evaluated on every input.
 pub(crate) const EXITS_MAX: usize = 32;
-/// The most policies a journey may name, because each is asked about every message.
+/// The maximum number of policies that a journey lists. Each is evaluated for every message.
 pub(crate) const POLICIES_MAX: usize = 32;
 /// The most segments that a journey compares, because each repeats its statistics.
 pub(crate) const COMPARED_MAX: usize = 8;
 /// The most sensitive properties, because each is looked up in every entry event.
 pub(crate) const SENSITIVE_MAX: usize = 16;
 
-/// The priority of a journey that names none: the middle.
+/// The default priority, in the middle of the range.
 pub(crate) const PRIORITY_DEFAULT: i64 = 50;
 pub(crate) const PRIORITY_MAX: i64 = 100;
-/// How long a message may wait where the journey does not say.
+/// The default of `max_defer`: how long a message may wait.
 pub(crate) const MAX_DEFER_DEFAULT: &str = "48h";
-/// From when a recurrence rule counts that does not say: a Monday.
+/// The default start of a recurrence rule, which is a Monday.
 pub(crate) const RULE_FROM: DateTime = DateTime::constant(2024, 1, 1, 0, 0, 0, 0);
 
 /// A sequence of steps that Baton runs for each customer who enters it. One customer's run through a journey is called
@@ -149,7 +149,7 @@ pub struct EntryDocument {
     /// Also enrols the customers who are already in the segment when the journey is published. Requires `segment` with
     /// `enters`.
     #[serde(default)]
-    pub existing: Option<Existing>,
+    pub existing: Option<ExistingMembersDocument>,
     /// The period over which the entries of existing members are spread. Requires `existing`. By default they all enter
     /// at once.
     #[serde(default)]
@@ -194,7 +194,7 @@ pub struct ScheduleDocument {
     pub spread: Option<CalendarSpan>,
     /// Repeats the date. Requires `at`. By default a customer enters once for each date.
     #[serde(default)]
-    pub every: Option<Every>,
+    pub every: Option<DateRepetition>,
     /// A duration that is added to the date, such as `-7d` for a week earlier. Requires `at`.
     #[serde(default)]
     pub offset: Option<CalendarSpan>,
@@ -210,7 +210,7 @@ pub struct ScheduleDocument {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExistingMembers")]
-pub enum Existing {
+pub enum ExistingMembersDocument {
     /// They enter the journey.
     Enter,
 }
@@ -229,7 +229,7 @@ pub struct RunningDocument {
     pub redirects: BTreeMap<StepId, StepId>,
     /// The time at which enrolments that are still on an earlier version are ended. Requires the policy `pin`.
     #[serde(default)]
-    pub drain_by: Option<Moment>,
+    pub drain_by: Option<DateOrInstant>,
 }
 
 /// Whether and how often a customer can enter a journey again. If the entry has a `key`, each correlation key is
@@ -267,7 +267,7 @@ pub struct ExitRuleDocument {
     pub filter: Option<RuleDocument>,
     /// Which of the customer's enrolments the event ends. Required with `event` if the entry has a `key`.
     #[serde(rename = "match", default)]
-    pub matching: Option<Matching>,
+    pub matching: Option<EnrolmentMatch>,
     /// Ends the enrolment when this rule becomes true. A customer for whom it is already true cannot enter.
     #[serde(default)]
     pub when: Option<RuleDocument>,
@@ -278,14 +278,14 @@ pub struct ExitRuleDocument {
     pub reason: Option<String>,
     /// Counts the exit as a conversion.
     #[serde(rename = "as", default)]
-    pub meaning: Option<Meaning>,
+    pub meaning: Option<ExitMeaning>,
 }
 
 /// Which enrolments an event applies to, in a journey whose entry has a `key`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "Match")]
-pub enum Matching {
+pub enum EnrolmentMatch {
     /// Only the enrolment with the same correlation key, which is computed from the event with the entry's `key`.
     Key,
     /// All of the customer's enrolments in this journey.
@@ -296,7 +296,7 @@ pub enum Matching {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "ExitMeaning")]
-pub enum Meaning {
+pub enum ExitMeaning {
     /// The enrolment has reached the journey's goal.
     Goal,
 }
@@ -322,8 +322,8 @@ pub struct LimitsDocument {
 pub struct ValidityDocument {
     /// Customers can enter from this time on.
     #[serde(default)]
-    pub from: Option<Moment>,
+    pub from: Option<DateOrInstant>,
     /// Customers can only enter before this time.
     #[serde(default)]
-    pub until: Option<Moment>,
+    pub until: Option<DateOrInstant>,
 }

@@ -1,4 +1,4 @@
-//! What a clock on the wall shows.
+//! A date and time without a time zone.
 
 use jiff::civil::DateTime;
 use serde::de::Error as _;

@@ -1,4 +1,4 @@
-//! `kind: Measure`.
+//! The fields of a `Measure` document, as its author writes them.
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, MeasureId, Owner};
@@ -49,7 +49,8 @@ pub struct MeasureDocument {
     /// apart. They outlive erasures, so do not group by personal data.
     #[serde(default)]
     pub by: Option<String>,
-    /// The inclusive upper bounds of the histogram for `value`, in ascending order. The default suits scales and prices.
+    /// The inclusive upper bounds of the histogram for `value`, in ascending order. The default suits scales and
+    /// prices.
     #[serde(default)]
     #[schemars(length(max = BUCKETS_MAX))]
     pub buckets: Vec<f64>,

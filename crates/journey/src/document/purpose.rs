@@ -1,4 +1,4 @@
-//! `kind: Purpose`.
+//! The fields of a `Purpose` document, as its author writes them.
 
 use baton_model::text_id::PurposeId;
 

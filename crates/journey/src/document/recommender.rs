@@ -1,4 +1,4 @@
-//! `kind: Recommender`.
+//! The fields of a `Recommender` document, as its author writes them.
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{CatalogId, EventName, ItemId, Owner, RecommenderId};

@@ -22,8 +22,8 @@ pub struct RevenueDocument {
     pub value: String,
     /// The ISO 4217 code of the currency of all reports, costs and budgets, such as `EUR`.
     pub currency: String,
-    /// A CEL expression for the currency of an order. Defaults to the property `currency`, or to `currency` above for an
-    /// order without that property.
+    /// A CEL expression for the currency of an order. Defaults to the property `currency`, or to `currency` above for
+    /// an order without that property.
     #[serde(default)]
     pub order_currency: Option<String>,
     /// What one unit of each other currency is worth, such as `{USD: 0.92}`.

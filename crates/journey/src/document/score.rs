@@ -1,11 +1,11 @@
-//! `kind: Score`.
+//! The fields of a `Score` document, as its author writes them.
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, Owner, ScoreId};
 use baton_rules::RuleDocument;
 use serde::Deserialize;
 
-use super::step::split::Approve;
+use super::step::split::FitApproval;
 
 /// A number for each customer, from the signals that hold for them. Segments read it with the rule `score`.
 #[derive(Debug, Clone, Deserialize, schemars::JsonSchema)]
@@ -74,5 +74,5 @@ pub struct FitScheduleDocument {
     pub every: Option<CalendarSpan>,
     /// How a new fit takes effect. One that does not beat its baseline always becomes a proposal.
     #[serde(default)]
-    pub approve: Approve,
+    pub approve: FitApproval,
 }

@@ -1,4 +1,4 @@
-//! `kind: Segment`.
+//! The fields of a `Segment` document, as its author writes them.
 
 use baton_model::text_id::{Owner, SegmentId};
 use baton_rules::RuleDocument;

@@ -1,8 +1,9 @@
-//! One item of `steps`: what every step has, and exactly one key that says what it does.
+//! One item of a journey's `steps`: the common fields, and exactly one key that determines the step's type.
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{PurposeId, StepId, TopicId};
 
+pub mod add_or_remove;
 pub mod approval;
 pub mod branch;
 pub mod call;
@@ -16,12 +17,12 @@ pub mod message;
 pub mod recommend;
 pub mod split;
 pub mod start_journey;
-pub mod statement;
 pub mod throttle;
 pub mod time_window;
 pub mod update_profile;
 pub mod wait_for;
 
+use add_or_remove::AddOrRemoveDocument;
 use approval::ApprovalDocument;
 use branch::BranchDocument;
 use call::CallDocument;
@@ -35,7 +36,6 @@ use message::MessageDocument;
 use recommend::RecommendDocument;
 use split::SplitDocument;
 use start_journey::StartJourneyDocument;
-use statement::StatementDocument;
 use throttle::ThrottleDocument;
 use time_window::TimeWindowDocument;
 use update_profile::UpdateProfileDocument;
@@ -44,14 +44,14 @@ use wait_for::WaitForDocument;
 use crate::document::WORD_BYTES_MAX;
 use crate::schema::{allow_shorthand, require_one_type};
 
-/// The longest wait between two tries where the step does not say.
+/// The default of `max_backoff`: the longest wait between two attempts.
 pub(crate) const MAX_BACKOFF_DEFAULT: &str = "24h";
-/// The most tries after the first.
+/// The maximum number of retries after the first attempt.
 pub(crate) const RETRIES_MAX: u32 = 100;
 /// By default, all waits between retries are equally long.
 pub(crate) const FACTOR_DEFAULT: f64 = 1.0;
 
-/// The keys that say what a step does.
+/// The keys that determine the type of a step.
 pub const TYPE_KEYS: [&str; 20] = [
     "message",
     "delay",
@@ -132,15 +132,15 @@ pub struct StepDocument {
     pub update_profile: Option<UpdateProfileDocument>,
     /// Grants or withdraws the customer's consent to a purpose.
     #[serde(default)]
-    #[schemars(with = "Option<StatementDocument<String>>")]
-    pub consent: Option<StatementDocument<PurposeId>>,
+    #[schemars(with = "Option<AddOrRemoveDocument<String>>")]
+    pub consent: Option<AddOrRemoveDocument<PurposeId>>,
     /// Subscribes the customer to a topic, or unsubscribes them.
     #[serde(default)]
-    #[schemars(with = "Option<StatementDocument<String>>")]
-    pub subscription: Option<StatementDocument<TopicId>>,
+    #[schemars(with = "Option<AddOrRemoveDocument<String>>")]
+    pub subscription: Option<AddOrRemoveDocument<TopicId>>,
     /// Adds the customer to a list, or removes them. Lists are stored in the trait `lists`.
     #[serde(default)]
-    pub list: Option<StatementDocument<String>>,
+    pub list: Option<AddOrRemoveDocument<String>>,
     /// Records an event for the customer.
     #[serde(default)]
     pub emit: Option<EmitDocument>,

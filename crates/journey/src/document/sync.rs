@@ -1,4 +1,4 @@
-//! `kind: Sync`.
+//! The fields of a `Sync` document, as its author writes them.
 
 use std::collections::BTreeMap;
 

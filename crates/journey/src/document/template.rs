@@ -1,4 +1,4 @@
-//! `kind: Template`.
+//! The fields of a `Template` document, as its author writes them.
 
 use std::collections::BTreeMap;
 use std::iter;
@@ -8,11 +8,11 @@ use baton_model::tracking::Tracking;
 use baton_model::value::Value;
 use baton_rules::OneOrMany;
 
-use super::block::{BLOCKS_MAX, Block};
+use super::block::{BLOCKS_MAX, EmailBlock};
 use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
-use crate::template::email::{Attachment, ENTRIES_MAX, EmailOptions, Utm};
-use crate::template::{Held, Texts};
-use crate::text::path::Path;
+use crate::template::email::{AttachmentDocument, ENTRIES_MAX, EmailOptions, UtmDocument};
+use crate::template::{ProviderTemplateDocument, TemplateContent};
+use crate::text::path::DocumentPath;
 
 /// The content of a message, written in Liquid.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
@@ -50,16 +50,16 @@ pub struct TemplateDocument {
     pub mjml: Option<String>,
     /// A provider template to send instead of `text`, for providers that require approved templates.
     #[serde(default)]
-    pub held: Option<Held>,
-    /// The content of an email, from which Baton derives both bodies in the look of the brand. Replaces `text`, `html` and
-    /// `mjml`.
+    pub held: Option<ProviderTemplateDocument>,
+    /// The content of an email, from which Baton derives both bodies in the look of the brand. Replaces `text`, `html`
+    /// and `mjml`.
     #[serde(default)]
     #[schemars(length(min = 1, max = BLOCKS_MAX))]
-    pub blocks: Option<Vec<Block>>,
+    pub blocks: Option<Vec<EmailBlock>>,
     /// Translations by language code, such as `de` or `fr-CA`. A customer whose language is not listed receives the
     /// top-level content.
     #[serde(default)]
-    pub languages: BTreeMap<String, VariantDocument>,
+    pub languages: BTreeMap<String, TranslationDocument>,
     /// The template's variables by name. A message step supplies their values, and the template reads them as
     /// `vars.name`.
     #[serde(default)]
@@ -79,10 +79,10 @@ pub struct TemplateDocument {
     /// Files to attach to an email.
     #[serde(default)]
     #[schemars(length(max = ENTRIES_MAX))]
-    pub attachments: Vec<Attachment>,
+    pub attachments: Vec<AttachmentDocument>,
     /// Adds UTM parameters to the links of an email. Write `{}` for the defaults.
     #[serde(default)]
-    pub utm: Option<Utm>,
+    pub utm: Option<UtmDocument>,
 }
 
 /// The content of a template in one language. It needs a subject, an HTML body and a provider template if the top-level
@@ -90,7 +90,7 @@ pub struct TemplateDocument {
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "Translation")]
-pub struct VariantDocument {
+pub struct TranslationDocument {
     /// The sender of an email. Defaults to the template's `from`.
     #[serde(default)]
     pub from: Option<String>,
@@ -114,8 +114,9 @@ pub struct VariantDocument {
     pub mjml: Option<String>,
     /// A provider template to send instead of `text`.
     #[serde(default)]
-    pub held: Option<Held>,
-    /// Whether the subject or the preview text has changed since it was translated. The console sets it, and warns about it.
+    pub held: Option<ProviderTemplateDocument>,
+    /// Whether the subject or the preview text has changed since it was translated. The console sets it, and warns
+    /// about it.
     #[serde(default)]
     pub to_check: bool,
 }
@@ -143,36 +144,36 @@ pub struct VariableDocument {
 }
 
 impl TemplateDocument {
-    /// The texts for everybody.
-    pub fn texts(&self) -> Texts {
+    /// Returns the top-level content, which applies when there is no matching translation.
+    pub fn default_content(&self) -> TemplateContent {
         let Self { from, reply_to, subject, text, html, mjml, held, cc, bcc, headers, attachments, utm, .. } =
             self.clone();
         let [cc, bcc] = [cc, bcc].map(|addresses| addresses.map(|addresses| addresses.0).unwrap_or_default());
-        Texts {
+        TemplateContent {
             from,
             reply_to,
             subject,
             text: text.unwrap_or_default(),
             html,
             mjml,
-            held,
+            provider_template: held,
             origins: Vec::new(),
             email: EmailOptions { cc, bcc, headers, attachments, utm },
         }
     }
 
-    /// The texts for everybody and those of each language, with where they stand.
-    pub fn all_texts(&self) -> impl Iterator<Item = (Path, Texts)> {
+    /// Returns the default content and that of each translation, with their paths in the document.
+    pub fn all_content(&self) -> impl Iterator<Item = (DocumentPath, TemplateContent)> {
         let variants = self.languages.iter();
-        let variants =
-            variants.map(|(name, variant)| (Path::root().field("languages").field(name), variant.clone().into()));
-        iter::once((Path::root(), self.texts())).chain(variants)
+        let variants = variants
+            .map(|(name, variant)| (DocumentPath::root().field("languages").field(name), variant.clone().into()));
+        iter::once((DocumentPath::root(), self.default_content())).chain(variants)
     }
 }
 
-impl From<VariantDocument> for Texts {
-    fn from(document: VariantDocument) -> Self {
-        let VariantDocument { from, reply_to, subject, text, html, mjml, held, .. } = document;
+impl From<TranslationDocument> for TemplateContent {
+    fn from(document: TranslationDocument) -> Self {
+        let TranslationDocument { from, reply_to, subject, text, html, mjml, held, .. } = document;
         Self {
             from,
             reply_to,
@@ -180,7 +181,7 @@ impl From<VariantDocument> for Texts {
             text: text.unwrap_or_default(),
             html,
             mjml,
-            held,
+            provider_template: held,
             origins: Vec::new(),
             email: EmailOptions::default(),
         }

@@ -1,4 +1,4 @@
-//! `kind: Topic`.
+//! The fields of a `Topic` document, as its author writes them.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use baton_model::brand::TopicTranslation;
 use baton_model::profile::Subscription;
 use baton_model::text_id::{ChannelId, TopicId};
 
-/// The most characters of a name: more is no name, and fills the screen of a phone.
+/// The maximum number of characters in a name. A longer one would fill the screen of a phone.
 pub(crate) const NAME_MAX: usize = 100;
 /// The most characters of a description.
 pub(crate) const DESCRIPTION_MAX: usize = 500;
@@ -36,8 +36,8 @@ pub struct TopicDocument {
     /// Translations of the name and description by language code, such as `de` or `fr-CA`.
     #[serde(default)]
     pub languages: BTreeMap<String, TopicTranslation>,
-    /// If `true`, the preferences page does not list the topic, so customers cannot subscribe to it there. They can still
-    /// unsubscribe from its messages.
+    /// If `true`, the preferences page does not list the topic, so customers cannot subscribe to it there. They can
+    /// still unsubscribe from its messages.
     #[serde(default)]
     pub hidden: bool,
 }

@@ -1,18 +1,18 @@
-//! Dates in, instants out.
+//! Tests how a `DueDate` turns dates into instants.
 
 use baton_model::value::Value;
 use jiff::Timestamp;
 use jiff::civil::DateTime;
 
 use super::DueDate;
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 
-/// What follows from a date, as `offset time`, each `-` if there is none.
+/// Builds a `DueDate` from a string of the form `<offset> <time>`, in which `-` omits a part.
 fn due(yearly: bool, words: &str) -> DueDate {
     let (offset, time) = words.split_once(' ').unwrap();
     let offset = offset.parse().ok();
     let time = time.parse().ok();
-    DueDate { date: Binding::Literal(Value::Null), yearly, offset, time }
+    DueDate { date: ValueBinding::Literal(Value::Null), yearly, offset, time }
 }
 
 #[track_caller]
@@ -23,7 +23,7 @@ fn check(due: &DueDate, date: &str, from: &str, expected: &str) {
 }
 
 #[test]
-fn a_date_begins_with_its_day_on_the_customers_clock() {
+fn date_starts_at_local_midnight() {
     let from = "2026-03-02T09:00:00Z";
     check(&due(false, "- -"), "2026-03-10", from, "2026-03-09T23:00:00Z");
     check(&due(false, "- -"), "2026-03-10T12:00:00Z", from, "2026-03-10T12:00:00Z");
@@ -33,14 +33,14 @@ fn a_date_begins_with_its_day_on_the_customers_clock() {
 }
 
 #[test]
-fn a_yearly_date_is_the_next_one() {
+fn yearly_date_resolves_to_its_next_occurrence() {
     let morning = due(true, "- 09:00");
     check(&morning, "1990-03-10", "2026-03-02T09:00:00Z", "2026-03-10T08:00:00Z");
     check(&morning, "1990-03-10", "2026-03-10T08:00:00Z", "2026-03-10T08:00:00Z");
     check(&morning, "1990-03-10", "2026-03-10T08:00:00.001Z", "2027-03-10T08:00:00Z");
     check(&morning, "02-29", "2026-01-01T00:00:00Z", "2026-02-28T08:00:00Z");
     check(&morning, "10 March", "2026-01-01T00:00:00Z", "");
-    // Over the turn of the year, and further than a year.
+    // Offsets that cross into another year, or are longer than a year.
     let before = due(true, "-P7D 09:00");
     check(&before, "01-03", "2026-12-01T00:00:00Z", "2026-12-27T08:00:00Z");
     check(&before, "01-03", "2026-12-28T00:00:00Z", "2027-12-27T08:00:00Z");
@@ -48,13 +48,13 @@ fn a_yearly_date_is_the_next_one() {
 }
 
 #[test]
-fn each_date_on_the_clock_is_served_once() {
+fn each_local_date_fires_once() {
     let berlin = "Europe/Berlin";
     let tokyo = "Asia/Tokyo";
     let next = |due: &DueDate, date: &str, served: &str, zone: &str| {
         let served: DateTime = served.parse().unwrap();
         let zone = baton_model::time::zone(zone).unwrap();
-        due.next_unserved(&Value::from(date), served, Timestamp::MIN, &zone).map(|next| next.to_string())
+        due.next_unfired(&Value::from(date), served, Timestamp::MIN, &zone).map(|next| next.to_string())
     };
     let morning = due(true, "- 09:00");
     assert_eq!(next(&morning, "03-10", "2026-03-10T08:59", berlin).unwrap(), "2026-03-10T08:00:00Z");

@@ -1,30 +1,30 @@
-//! Which versions are loaded, from which base, and when they leave memory.
+//! Tests which versions the library loads, from which base version, and when it unloads them. Uses a `FakeArchive`.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
 use super::*;
 
-/// Empty sets. Notes each version that it loads with its base, and cannot load version 13.
+/// An archive of empty versions that records each load as `(version, base)`. Loading version 13 fails.
 #[derive(Debug, Default)]
-struct Loads(Mutex<Vec<(u64, u64)>>);
+struct FakeArchive(Mutex<Vec<(u64, u64)>>);
 
-impl Archive for Loads {
-    fn load(&self, version: DefinitionsVersion, base: &Version) -> Result<Version, LoadError> {
+impl VersionArchive for FakeArchive {
+    fn load(&self, version: DefinitionsVersion, base: &CompiledVersion) -> Result<CompiledVersion, LoadVersionError> {
         self.0.lock().unwrap().push((version.0, base.definitions.version.0));
         if version.0 == 13 {
-            return Err(LoadError { version, reason: "the disk failed".to_owned() });
+            return Err(LoadVersionError { version, reason: "the disk failed".to_owned() });
         }
-        Ok(Version::new(Arc::new(Definitions { version, ..Definitions::empty() }), BTreeMap::new()))
+        Ok(CompiledVersion::new(Arc::new(Definitions { version, ..Definitions::empty() }), BTreeMap::new()))
     }
 }
 
-fn started_at(version: u64) -> (Library, Arc<Loads>) {
-    let loads = Arc::new(Loads::default());
-    (Library::new().advanced(loads.clone(), DefinitionsVersion(version)).unwrap(), loads)
+fn started_at(version: u64) -> (DefinitionsLibrary, Arc<FakeArchive>) {
+    let loads = Arc::new(FakeArchive::default());
+    (DefinitionsLibrary::new().advanced(loads.clone(), DefinitionsVersion(version)).unwrap(), loads)
 }
 
-fn in_memory(library: &Library) -> Vec<u64> {
+fn in_memory(library: &DefinitionsLibrary) -> Vec<u64> {
     (1..=library.current().version.0).filter(|number| library.is_loaded(DefinitionsVersion(*number))).collect()
 }
 
@@ -35,7 +35,7 @@ fn a_version_is_loaded_once_when_it_is_needed_from_the_nearest_one() {
         assert_eq!(library.version(DefinitionsVersion(number)).unwrap().version.0, number);
     }
     assert!(library.version(DefinitionsVersion(1_001)).is_none());
-    assert_eq!(library.concerned_since(DefinitionsVersion(0)), Concerned::Everybody, "too many to compare");
+    assert_eq!(library.affected_since(DefinitionsVersion(0)), AffectedCustomers::All, "too many to compare");
     assert_eq!(*loads.0.lock().unwrap(), [(1_000, 0), (100, 1_000), (990, 1_000), (120, 100)]);
 }
 
@@ -58,7 +58,7 @@ fn versions_in_use_stay_and_the_others_leave_memory() {
 }
 
 #[test]
-fn a_version_that_cannot_be_loaded_is_never_taken_for_one_that_does_not_exist() {
+fn load_failure_differs_from_a_missing_version() {
     let (library, _) = started_at(20);
     assert_eq!(library.load(DefinitionsVersion(13)).unwrap_err().reason, "the disk failed");
     assert!(catch_unwind(AssertUnwindSafe(|| library.version(DefinitionsVersion(13)).is_none())).is_err());

@@ -3,7 +3,7 @@
 //! The size of the files is no such bound: through YAML aliases, a few kilobytes can stand for gigabytes.
 
 use crate::document::DocumentKind;
-use crate::text::node::{Data, Node};
+use crate::text::node::{YamlNode, YamlValue};
 
 const VALUES_MAX: usize = 500_000;
 
@@ -16,19 +16,22 @@ const STRING_BYTES_MAX: usize = 8 << 20;
 /// A compiled regular expression takes tens of kilobytes.
 const PATTERNS_MAX: usize = 2_000;
 
-/// What some documents contain, with aliases expanded.
+/// Counts the contents of documents, with YAML aliases expanded.
 #[derive(Debug, Default)]
-pub(super) struct Size {
+pub(super) struct ExpandedSize {
     values: usize,
     maps: usize,
     string_bytes: usize,
     patterns: usize,
 }
 
-impl Size {
+impl ExpandedSize {
     /// Adds a document. The error names the limit that is now exceeded.
-    pub(super) fn add(&mut self, document: &Node) -> Result<(), String> {
-        self.add_value(document, document.get("kind").and_then(Node::as_str) != Some(DocumentKind::Template.name()));
+    pub(super) fn add(&mut self, document: &YamlNode) -> Result<(), String> {
+        self.add_value(
+            document,
+            document.get("kind").and_then(YamlNode::as_str) != Some(DocumentKind::Template.name()),
+        );
         let counts = [
             (self.values, VALUES_MAX, "values"),
             (self.maps, MAPS_MAX, "maps"),
@@ -43,28 +46,29 @@ impl Size {
         })
     }
 
-    fn add_value(&mut self, node: &Node, may_have_rules: bool) {
+    fn add_value(&mut self, node: &YamlNode, may_have_rules: bool) {
         self.values += 1;
         match &node.data {
-            Data::Text(text) | Data::Digits(text) => {
+            YamlValue::Text(text) | YamlValue::Digits(text) => {
                 self.string_bytes += text.len();
-                self.patterns += if may_have_rules { calls_of_matches(text) } else { 0 };
+                self.patterns += if may_have_rules { count_regex_calls(text) } else { 0 };
             }
-            Data::List(items) => items.iter().for_each(|item| self.add_value(item, may_have_rules)),
-            Data::Map(fields) => {
+            YamlValue::List(items) => items.iter().for_each(|item| self.add_value(item, may_have_rules)),
+            YamlValue::Map(fields) => {
                 self.maps += 1;
                 for field in fields {
                     self.string_bytes += field.name.len();
                     self.add_value(&field.value, may_have_rules);
                 }
             }
-            Data::Null | Data::Bool(_) | Data::Int(_) | Data::Float(_) => {}
+            YamlValue::Null | YamlValue::Bool(_) | YamlValue::Int(_) | YamlValue::Float(_) => {}
         }
     }
 }
 
-/// Counts the word only where an argument list follows, or a comment that may hide one: in a description it is English.
-fn calls_of_matches(text: &str) -> usize {
+/// Counts calls of CEL's `matches`. The word counts only before an argument list, or before a comment that may hide
+/// one, because it also occurs in prose.
+fn count_regex_calls(text: &str) -> usize {
     text.split("matches")
         .skip(1)
         .filter(|rest| ["(", "//"].iter().any(|next| rest.trim_start().starts_with(next)))
@@ -73,11 +77,11 @@ fn calls_of_matches(text: &str) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use super::calls_of_matches;
+    use super::count_regex_calls;
 
     #[test]
     fn only_calls_count_as_patterns() {
-        assert_eq!(calls_of_matches("Tickets for all matches of the season, and https://club.example/matches/1"), 0);
-        assert_eq!(calls_of_matches("a.matches('x') || matches (b, 'y') || c.matches // why\n ('z')"), 3);
+        assert_eq!(count_regex_calls("Tickets for all matches of the season, and https://club.example/matches/1"), 0);
+        assert_eq!(count_regex_calls("a.matches('x') || matches (b, 'y') || c.matches // why\n ('z')"), 3);
     }
 }

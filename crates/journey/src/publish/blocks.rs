@@ -5,18 +5,18 @@ use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::value::Value;
 
-use crate::document::block::{BLOCKS_MAX, Products, products_variable};
+use crate::document::block::{BLOCKS_MAX, ProductsBlock, products_variable};
 use crate::document::template::{TemplateDocument, VariableDocument};
-use crate::error::Reporter;
-use crate::template::Texts;
-use crate::template::layout::Layout;
-use crate::text::path::Path;
+use crate::error::DocumentReporter;
+use crate::template::TemplateContent;
+use crate::template::layout::EmailLayout;
+use crate::text::path::DocumentPath;
 
 const PRODUCTS_DEFAULT: usize = 3;
 
-pub(super) fn check(body: &TemplateDocument, reporter: &mut Reporter<'_>) {
-    for (path, _) in body.all_texts() {
-        reporter.require(DataFormat::BLOCKS, &path, &["to_check"]);
+pub(super) fn check(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>) {
+    for (path, _) in body.all_content() {
+        reporter.require_format(DataFormat::BLOCKS, &path, &["to_check"]);
         let [text, html, mjml, preview_text] = ["text", "html", "mjml", "preview_text"]
             .map(|field| Some(path.field(field)).filter(|field| reporter.tree.find(field).is_some()));
         if body.blocks.is_some() {
@@ -28,13 +28,13 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut Reporter<'_>) {
         }
     }
     let Some(blocks) = &body.blocks else { return check_texts(body, reporter) };
-    let list = Path::root().field("blocks");
-    reporter.require(DataFormat::BLOCKS, &Path::root(), &["blocks"]);
+    let list = DocumentPath::root().field("blocks");
+    reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["blocks"]);
     if !(1..=BLOCKS_MAX).contains(&blocks.len()) {
         return reporter.add(&list, format!("expected 1 to {BLOCKS_MAX} blocks"));
     }
     if body.subject.is_none() {
-        reporter.add(&Path::root().field("subject"), "an email needs a subject: add `subject`");
+        reporter.add(&DocumentPath::root().field("subject"), "an email needs a subject: add `subject`");
     }
     for (index, block) in blocks.iter().enumerate() {
         let problems = block.problems();
@@ -56,7 +56,12 @@ pub(super) fn check(body: &TemplateDocument, reporter: &mut Reporter<'_>) {
 }
 
 /// Sets the bodies of one language, or of the default content, if the template has blocks.
-pub(super) fn lay_out(body: &TemplateDocument, translation: Option<&str>, brand: &Brand, texts: &mut Texts) {
+pub(super) fn lay_out(
+    body: &TemplateDocument,
+    translation: Option<&str>,
+    brand: &Brand,
+    content: &mut TemplateContent,
+) {
     let Some(blocks) = &body.blocks else { return };
     let language = translation
         .and_then(Language::new)
@@ -67,36 +72,36 @@ pub(super) fn lay_out(body: &TemplateDocument, translation: Option<&str>, brand:
         Some(name) => (format!("languages.{name}.preview_text"), &body.languages[name].preview_text),
         None => ("preview_text".to_owned(), &body.preview_text),
     };
-    let mut layout = Layout::new(brand, language, field, preview_text.as_deref());
+    let mut layout = EmailLayout::new(brand, language, field, preview_text.as_deref());
     for (index, block) in blocks.iter().take(BLOCKS_MAX).enumerate() {
         match translation.filter(|name| block.languages.contains_key(*name)) {
             Some(name) => layout.add(index, format!("blocks[{index}].languages.{name}"), &block.translated(name)),
             None => layout.add(index, format!("blocks[{index}]"), block),
         }
     }
-    layout.finish(texts);
+    layout.finish(content);
 }
 
 /// The variable of each block of products, with its name and the field that defines it.
-pub(super) fn variables(body: &TemplateDocument) -> impl Iterator<Item = (String, Path, VariableDocument)> {
+pub(super) fn variables(body: &TemplateDocument) -> impl Iterator<Item = (String, DocumentPath, VariableDocument)> {
     body.blocks.iter().flatten().enumerate().filter_map(|(index, block)| {
-        let Products { catalog, items, recommender, count, .. } = block.products.clone()?;
+        let ProductsBlock { catalog, items, recommender, count, .. } = block.products.clone()?;
         let default = catalog.is_some().then(|| Value::List(items.into_iter().map(Value::String).collect()));
         let count = recommender.is_some().then(|| count.unwrap_or(PRODUCTS_DEFAULT));
         Some((
             products_variable(index),
-            Path::root().field("blocks").item(index).field("products"),
+            DocumentPath::root().field("blocks").item(index).field("products"),
             VariableDocument { default, catalog, recommender, count },
         ))
     })
 }
 
-/// A template without blocks has a plain text in every language.
-fn check_texts(body: &TemplateDocument, reporter: &mut Reporter<'_>) {
+/// Checks that a template without blocks has a plain-text body in every language.
+fn check_texts(body: &TemplateDocument, reporter: &mut DocumentReporter<'_>) {
     if body.text.is_none() {
-        reporter.add(&Path::root().field("text"), "missing field `text`: add it, or `blocks`");
+        reporter.add(&DocumentPath::root().field("text"), "missing field `text`: add it, or `blocks`");
     }
     for (name, _) in body.languages.iter().filter(|(_, translation)| translation.text.is_none()) {
-        reporter.add(&Path::root().field("languages").field(name).field("text"), "missing field `text`");
+        reporter.add(&DocumentPath::root().field("languages").field(name).field("text"), "missing field `text`");
     }
 }

@@ -1,4 +1,4 @@
-//! The brand of the recipient's pages.
+//! Compiles the `Brand` document, which styles the emails and pages that recipients see.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,12 @@ use baton_model::language::Language;
 
 use crate::document::brand::BrandDocument;
 use crate::document::topic::{DESCRIPTION_MAX, NAME_MAX};
-use crate::document::{Body, Document};
-use crate::error::{Faults, Reporter};
-use crate::nearest::{nearest, one_of};
+use crate::document::{Document, DocumentBody};
+use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
-use crate::publish::topic_texts::{check_shown, language};
-use crate::text::path::Path;
+use crate::publish::topic_texts::{check_display_length, language};
+use crate::suggestions::{closest_name, one_of};
+use crate::text::path::DocumentPath;
 
 /// The id of the only brand.
 pub(super) const ID: &str = "default";
@@ -22,16 +22,16 @@ pub(super) const ID: &str = "default";
 /// The longest URL. A logo in a `data:` URL is part of every page.
 const URL_BYTES_MAX: usize = 64 * 1024;
 
-/// The brand, if the document is one.
-pub(crate) fn compile(document: &Document, faults: &mut Faults) -> Option<Brand> {
-    let Body::Brand(body) = &document.body else { return None };
-    let reporter = &mut reporter(document, faults);
-    let field = |name| Path::root().field(name);
+/// Compiles a `Brand` document. Returns `None` for other kinds.
+pub(crate) fn compile(document: &Document, errors: &mut DocumentErrors) -> Option<Brand> {
+    let DocumentBody::Brand(body) = &document.body else { return None };
+    let reporter = &mut reporter(document, errors);
+    let field = |name| DocumentPath::root().field(name);
     if body.id != ID {
         reporter.add(&field("id"), format!("a cluster has only one brand: write `id: {ID}`"));
     }
-    check_shown(Some(&body.name), (&Path::root(), "name"), NAME_MAX, reporter);
-    check_shown(body.address.as_ref(), (&Path::root(), "address"), DESCRIPTION_MAX, reporter);
+    check_display_length(Some(&body.name), (&DocumentPath::root(), "name"), NAME_MAX, reporter);
+    check_display_length(body.address.as_ref(), (&DocumentPath::root(), "address"), DESCRIPTION_MAX, reporter);
     for (name, url) in [("logo", &body.logo), ("imprint_url", &body.imprint_url), ("privacy_url", &body.privacy_url)] {
         let is_allowed = |url: &str| {
             url.starts_with("https://")
@@ -44,9 +44,9 @@ pub(crate) fn compile(document: &Document, faults: &mut Faults) -> Option<Brand>
             );
         }
     }
-    reporter.require(DataFormat::BLOCKS, &Path::root(), &["typeface", "sender_address", "sender_name"]);
+    reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["typeface", "sender_address", "sender_name"]);
     if body.logo.as_ref().is_some_and(|url| url.starts_with("http://")) {
-        reporter.require(DataFormat::BLOCKS, &Path::root(), &["logo"]);
+        reporter.require_format(DataFormat::BLOCKS, &DocumentPath::root(), &["logo"]);
     }
     let [colour, background] = [("colour", &body.colour), ("background", &body.background)].map(|(name, written)| {
         let colour = written.as_deref().and_then(rgb);
@@ -75,11 +75,12 @@ pub(crate) fn compile(document: &Document, faults: &mut Faults) -> Option<Brand>
     Some(brand)
 }
 
-fn sender(body: &BrandDocument, reporter: &mut Reporter<'_>) -> Option<String> {
-    check_shown(body.sender_name.as_ref(), (&Path::root(), "sender_name"), NAME_MAX, reporter);
+fn sender(body: &BrandDocument, reporter: &mut DocumentReporter<'_>) -> Option<String> {
+    check_display_length(body.sender_name.as_ref(), (&DocumentPath::root(), "sender_name"), NAME_MAX, reporter);
     let address = body.sender_address.as_ref()?.trim();
     if !is_email(address) {
-        reporter.add(&Path::root().field("sender_address"), "expected one address, such as `hello@shop.example`");
+        reporter
+            .add(&DocumentPath::root().field("sender_address"), "expected one address, such as `hello@shop.example`");
         return None;
     }
     let name = body.sender_name.as_ref().unwrap_or(&body.name).replace(['"', '\\', '<', '>'], "");
@@ -89,15 +90,15 @@ fn sender(body: &BrandDocument, reporter: &mut Reporter<'_>) -> Option<String> {
 fn texts(
     tag: &str,
     written: &BTreeMap<String, String>,
-    reporter: &mut Reporter<'_>,
+    reporter: &mut DocumentReporter<'_>,
 ) -> Option<(Language, BTreeMap<String, String>)> {
-    let path = Path::root().field("texts").field(tag);
+    let path = DocumentPath::root().field("texts").field(tag);
     let names: Vec<_> = Text::ALL.iter().map(|text| text.name()).collect();
     for (name, text) in written {
         if names.contains(&name.as_str()) {
-            check_shown(Some(text), (&path, name), DESCRIPTION_MAX, reporter);
+            check_display_length(Some(text), (&path, name), DESCRIPTION_MAX, reporter);
         } else {
-            let expected = nearest(name, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
+            let expected = closest_name(name, &names).map_or_else(|| one_of(&names), |meant| format!("`{meant}`"));
             reporter.add(&path.field(name), format!("unknown text `{name}`: expected {expected}"));
         }
     }

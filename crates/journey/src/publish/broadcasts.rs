@@ -7,12 +7,12 @@ use jiff::tz::{Offset, TimeZone};
 use crate::broadcast::Broadcast;
 use crate::definitions::Definitions;
 use crate::document::{Document, DocumentKind};
-use crate::error::{DocumentError, Faults};
+use crate::error::{DocumentError, DocumentErrors};
 use crate::publish::reporter;
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
 /// The offsets of the world's time zones, in quarters of an hour.
-const QUARTERS: std::ops::RangeInclusive<i32> = -12 * 4..=14 * 4;
+const UTC_OFFSET_QUARTERS: std::ops::RangeInclusive<i32> = -12 * 4..=14 * 4;
 
 /// The warnings about the `submitted` documents, if `next` replaces `before` at the time `now`.
 pub fn broadcast_warnings(
@@ -21,8 +21,8 @@ pub fn broadcast_warnings(
     next: &Definitions,
     now: Timestamp,
 ) -> Vec<DocumentError> {
-    let mut warnings = Faults::default();
-    let path = Path::root().join("entry.schedule.at");
+    let mut warnings = DocumentErrors::default();
+    let path = DocumentPath::root().join("entry.schedule.at");
     for document in submitted.iter().filter(|document| document.kind == DocumentKind::Journey) {
         let Some(journey) = next.journeys.get(document.id.as_str()) else { continue };
         let Some(broadcast) = journey.entry.broadcast() else { continue };
@@ -37,8 +37,9 @@ pub fn broadcast_warnings(
             continue;
         }
         let earlier = before.journeys.get(&journey.id).and_then(|earlier| earlier.entry.broadcast());
-        let is_ahead = earlier.is_some_and(|earlier| earlier.date.is_some() && passed(earlier, now).is_none());
-        if before.knows(&journey.id) && !is_ahead {
+        let is_ahead =
+            earlier.is_some_and(|earlier| earlier.date.is_some() && describe_started_zones(earlier, now).is_none());
+        if before.has_ever_contained(&journey.id) && !is_ahead {
             let message = "customers who have had this broadcast will not enter again: only a new id reaches them";
             reporter.add_coded(DiagnosticCode::BroadcastBegun, &path, message);
         }
@@ -54,7 +55,7 @@ pub fn broadcast_warnings(
                 ),
             };
             reporter.add_coded(code, &path, message);
-        } else if let Some(zones) = passed(broadcast, now) {
+        } else if let Some(zones) = describe_started_zones(broadcast, now) {
             let message = format!(
                 "this time has already passed {zones}, so customers there can miss the broadcast: choose a later time \
                  or `now`"
@@ -66,10 +67,10 @@ pub fn broadcast_warnings(
 }
 
 /// Describes the time zones in which a broadcast has begun, if there are any.
-fn passed(broadcast: &Broadcast, now: Timestamp) -> Option<String> {
+fn describe_started_zones(broadcast: &Broadcast, now: Timestamp) -> Option<String> {
     let has_begun =
         |offset: &Offset| broadcast.start_in(&TimeZone::fixed(*offset), now).is_some_and(|first| first < now);
-    let offsets = || QUARTERS.filter_map(|quarters| Offset::from_seconds(quarters * 15 * 60).ok());
+    let offsets = || UTC_OFFSET_QUARTERS.filter_map(|quarters| Offset::from_seconds(quarters * 15 * 60).ok());
     let westernmost = offsets().find(has_begun)?;
     let is_everywhere = offsets().next() == Some(westernmost);
     Some(if is_everywhere { "in every time zone".to_owned() } else { format!("from UTC{westernmost} eastwards") })

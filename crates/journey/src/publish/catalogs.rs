@@ -1,4 +1,4 @@
-//! Catalogs.
+//! Validates and compiles `Catalog` documents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,23 +8,23 @@ use baton_model::span::CalendarSpan;
 use baton_model::text_id::CatalogId;
 use baton_model::value::Fields;
 
-use crate::catalog::{Catalog, Service};
-use crate::document::catalog::{CACHE, ItemDocument, ServiceDocument, TIMEOUT, TIMEOUT_MAX};
-use crate::document::{Body, Document};
-use crate::error::{Faults, Reporter};
+use crate::catalog::{Catalog, CatalogEndpoint};
+use crate::document::catalog::{CACHE, CatalogServiceDocument, ItemDocument, TIMEOUT, TIMEOUT_MAX};
+use crate::document::{Document, DocumentBody};
+use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
-use crate::publish::step::call::names_host;
-use crate::text::path::Path;
+use crate::publish::step::call::has_fixed_host;
+use crate::text::path::DocumentPath;
 
-/// The catalogs of a set.
-pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<CatalogId, Catalog> {
+/// Compiles the catalogs among `documents`.
+pub(crate) fn compile(documents: &[Document], errors: &mut DocumentErrors) -> BTreeMap<CatalogId, Catalog> {
     let mut catalogs = BTreeMap::new();
     for document in documents {
-        let Body::Catalog(body) = &document.body else { continue };
+        let DocumentBody::Catalog(body) = &document.body else { continue };
         let fields = |item: &ItemDocument| Fields::from_iter(item.clone());
         let catalog = Catalog {
             items: Arc::new(body.items.iter().map(|(id, item)| (id.clone(), fields(item))).collect()),
-            service: body.http.as_ref().map(|http| service(http, &mut reporter(document, faults))),
+            service: body.http.as_ref().map(|http| service(http, &mut reporter(document, errors))),
             fallback: body.fallback.as_ref().map(fields),
         };
         catalogs.insert(body.id.clone(), catalog);
@@ -33,11 +33,14 @@ pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<C
 }
 
 fn service(
-    ServiceDocument { url, provider, cache, timeout }: &ServiceDocument,
-    reporter: &mut Reporter<'_>,
-) -> Service {
-    let path = Path::root().field("http");
-    if !names_host(url) || !url.contains(Service::ID) || url.replace(Service::ID, "").contains(['{', '}']) {
+    CatalogServiceDocument { url, provider, cache, timeout }: &CatalogServiceDocument,
+    reporter: &mut DocumentReporter<'_>,
+) -> CatalogEndpoint {
+    let path = DocumentPath::root().field("http");
+    if !has_fixed_host(url)
+        || !url.contains(CatalogEndpoint::ID_PLACEHOLDER)
+        || url.replace(CatalogEndpoint::ID_PLACEHOLDER, "").contains(['{', '}'])
+    {
         let example = "https://shop.example/api/products/{id}";
         let message = format!("invalid URL: expected a fixed host with `{{id}}` after it, such as `{example}`");
         reporter.add(&path.field("url"), message);
@@ -52,5 +55,5 @@ fn service(
     }
     let providers = provider.iter().cloned().collect();
     let cache = cache.as_ref().map_or(CACHE, length);
-    Service { url: url.clone(), providers, cache, timeout }
+    CatalogEndpoint { url: url.clone(), providers, cache, timeout }
 }

@@ -1,19 +1,20 @@
-//! The charter of a company: words that no message may have.
+//! Checks templates against the banned terms of a policy's `charter` check.
 
 use baton_governance::{AppliesTo, Charter, CheckDocument, PolicyDocument};
 use baton_model::text_id::TemplateId;
 
 use crate::document::template::TemplateDocument;
-use crate::document::{Body, Document};
-use crate::error::Faults;
+use crate::document::{Document, DocumentBody};
+use crate::error::DocumentErrors;
 use crate::publish::reporter;
-use crate::template::Texts;
-use crate::text::path::Path;
+use crate::template::TemplateContent;
+use crate::text::path::DocumentPath;
 
-/// Notes templates that say what a charter bans: all of them, or those of journeys that name its policy.
-pub(crate) fn check(documents: &[Document], faults: &mut Faults) {
+/// Reports templates that contain a banned term. A policy covers either all templates, or those of the journeys that
+/// list it.
+pub(crate) fn check(documents: &[Document], errors: &mut DocumentErrors) {
     let policies = documents.iter().filter_map(|document| match &document.body {
-        Body::Policy(policy) => Some(&**policy),
+        DocumentBody::Policy(policy) => Some(&**policy),
         _ => None,
     });
     let charters: Vec<(&PolicyDocument, &Charter)> = policies
@@ -24,27 +25,27 @@ pub(crate) fn check(documents: &[Document], faults: &mut Faults) {
         })
         .collect();
     for document in documents {
-        let Body::Template(template) = &document.body else { continue };
-        let texts = texts(template);
+        let DocumentBody::Template(template) = &document.body else { continue };
+        let content = template_strings(template);
         for (policy, charter) in &charters {
             if policy.applies_to == AppliesTo::Named && !is_sent(documents, policy, &template.id) {
                 continue;
             }
-            for (path, text) in &texts {
+            for (path, text) in &content {
                 if let Some(term) = charter.find_banned_term(text) {
                     let message =
                         format!("the term `{term}` is banned by policy `{}`: remove or replace it", policy.id);
-                    reporter(document, faults).add(path, message);
+                    reporter(document, errors).add(path, message);
                 }
             }
         }
     }
 }
 
-/// Everything that a template says, in every language.
-fn texts(template: &TemplateDocument) -> Vec<(Path, String)> {
-    let fields = template.all_texts().flat_map(|(path, texts)| {
-        let Texts { from, reply_to, subject, text, html, mjml, held, .. } = texts;
+/// Returns the content of a template in every language, with the path of each string.
+fn template_strings(template: &TemplateDocument) -> Vec<(DocumentPath, String)> {
+    let fields = template.all_content().flat_map(|(path, content)| {
+        let TemplateContent { from, reply_to, subject, text, html, mjml, provider_template: held, .. } = content;
         let fields = [
             ("from", from),
             ("reply_to", reply_to),
@@ -58,40 +59,40 @@ fn texts(template: &TemplateDocument) -> Vec<(Path, String)> {
         let parameters = parameters.map(move |(place, text)| (path.join("held.parameters").item(place), text));
         fields.into_iter().flatten().chain(parameters)
     });
-    let mut texts: Vec<_> = fields.collect();
+    let mut content: Vec<_> = fields.collect();
     let previews = template
         .languages
         .iter()
-        .map(|(name, translation)| (Path::root().field("languages").field(name), &translation.preview_text));
-    texts.extend(
+        .map(|(name, translation)| (DocumentPath::root().field("languages").field(name), &translation.preview_text));
+    content.extend(
         previews
-            .chain([(Path::root(), &template.preview_text)])
+            .chain([(DocumentPath::root(), &template.preview_text)])
             .filter_map(|(path, text)| Some((path.field("preview_text"), text.clone()?))),
     );
     for (index, block) in template.blocks.iter().flatten().enumerate() {
-        let path = Path::root().field("blocks").item(index);
-        texts.extend(
+        let path = DocumentPath::root().field("blocks").item(index);
+        content.extend(
             block
-                .words()
+                .translatable_fields()
                 .chain(block.mjml.as_deref().map(|mjml| ("mjml", mjml)))
                 .map(|(field, words)| (path.field(field), words.to_owned())),
         );
         for language in block.languages.keys() {
-            texts.extend(
+            content.extend(
                 block
                     .translated(language)
-                    .words()
+                    .translatable_fields()
                     .map(|(field, words)| (path.field("languages").field(language).field(field), words.to_owned())),
             );
         }
     }
-    texts
+    content
 }
 
 /// Whether a journey that names the policy sends the template.
 fn is_sent(documents: &[Document], policy: &PolicyDocument, template: &TemplateId) -> bool {
     documents.iter().any(|document| {
-        let Body::Journey(journey) = &document.body else { return false };
+        let DocumentBody::Journey(journey) = &document.body else { return false };
         let mut messages = journey.steps.iter().filter_map(|step| step.message.as_ref());
         journey.policies.contains(&policy.id) && messages.any(|message| message.template == *template)
     })

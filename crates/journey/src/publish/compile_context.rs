@@ -1,90 +1,94 @@
-//! What is at hand while one journey is compiled: the set it belongs to, its own steps, and where its faults are noted.
+//! The context for compiling one journey, with helpers for its rules, values and step targets.
 
 use std::collections::BTreeMap;
 
 use baton_model::text_id::{SegmentId, StepId};
 use baton_model::value::Value;
-use baton_rules::{Expression, Rule, RuleDocument, RulePlace};
+use baton_rules::{Expression, Rule, RuleDocument, RuleSite};
 
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 use crate::document::binding::BindingDocument;
 use crate::document::journey::JourneyDocument;
 use crate::document::{DocumentKind, WORD_BYTES_MAX};
-use crate::error::Reporter;
-use crate::nearest::nearest;
-use crate::publish::Shared;
-use crate::publish::known::unknown;
-use crate::step::{StepIndex, Target};
-use crate::text::path::Path;
+use crate::error::DocumentReporter;
+use crate::publish::ReferenceTargets;
+use crate::publish::unknown_ids::unknown_id_message;
+use crate::step::{StepIndex, StepTarget};
+use crate::suggestions::closest_name;
+use crate::text::path::DocumentPath;
 
-/// The place at which a journey is compiled.
+/// The journey being compiled, the documents that it can refer to, and its error reporter.
 pub(crate) struct CompileContext<'a> {
-    pub(crate) shared: &'a Shared<'a>,
+    pub(crate) shared: &'a ReferenceTargets<'a>,
     pub(crate) journey: &'a JourneyDocument,
     pub(crate) steps: BTreeMap<&'a StepId, StepIndex>,
-    pub(crate) reporter: Reporter<'a>,
+    pub(crate) reporter: DocumentReporter<'a>,
 }
 
-/// What could not be compiled; its faults have been noted.
+/// Compilation failed, and the errors have already been reported.
 #[derive(Debug)]
-pub(crate) struct Faulted;
+pub(crate) struct ReportedError;
 
 impl<'a> CompileContext<'a> {
-    /// A desk for that journey.
-    pub(crate) fn new(shared: &'a Shared<'a>, journey: &'a JourneyDocument, reporter: Reporter<'a>) -> Self {
+    /// Creates the context for a journey.
+    pub(crate) fn new(
+        shared: &'a ReferenceTargets<'a>,
+        journey: &'a JourneyDocument,
+        reporter: DocumentReporter<'a>,
+    ) -> Self {
         let indices = (0..=u16::MAX).map(StepIndex);
         let steps = journey.steps.iter().map(|step| &step.id).zip(indices).collect();
         Self { shared, journey, steps, reporter }
     }
 
-    /// Notes a fault.
-    pub(crate) fn fault(&mut self, path: &Path, message: impl Into<String>) {
+    /// Reports an error at `path`.
+    pub(crate) fn error(&mut self, path: &DocumentPath, message: impl Into<String>) {
         self.reporter.add(path, message);
     }
 
-    /// How many faults are noted so far, by all journeys.
-    pub(crate) fn faults(&self) -> usize {
-        self.reporter.faults.len()
+    /// Returns the number of errors so far, across all documents.
+    pub(crate) fn error_count(&self) -> usize {
+        self.reporter.errors.len()
     }
 
-    /// A rule of that place.
-    pub(crate) fn rule(&mut self, document: &RuleDocument, place: RulePlace, path: &Path) -> Option<Rule> {
-        let compiled = Rule::compile(document, place, &self.shared.names);
-        self.reporter.compiled(path, compiled)
+    /// Compiles a rule. `site` determines which variables it can use.
+    pub(crate) fn rule(&mut self, document: &RuleDocument, site: RuleSite, path: &DocumentPath) -> Option<Rule> {
+        let compiled = Rule::compile(document, site, &self.shared.names);
+        self.reporter.record_result(path, compiled)
     }
 
-    /// A rule that need not be there.
-    pub(crate) fn rule_if(
+    /// Compiles a rule, if there is one.
+    pub(crate) fn optional_rule(
         &mut self,
         document: Option<&RuleDocument>,
-        place: RulePlace,
-        path: &Path,
-    ) -> Result<Option<Rule>, Faulted> {
-        document.map(|document| self.rule(document, place, path).ok_or(Faulted)).transpose()
+        site: RuleSite,
+        path: &DocumentPath,
+    ) -> Result<Option<Rule>, ReportedError> {
+        document.map(|document| self.rule(document, site, path).ok_or(ReportedError)).transpose()
     }
 
-    /// An expression of that place.
-    pub(crate) fn expression(&mut self, source: &str, place: RulePlace, path: &Path) -> Option<Expression> {
-        let compiled = Expression::compile(source, place);
-        self.reporter.compiled(path, compiled)
+    /// Compiles an expression. `site` determines which variables it can use.
+    pub(crate) fn expression(&mut self, source: &str, site: RuleSite, path: &DocumentPath) -> Option<Expression> {
+        let compiled = Expression::compile(source, site);
+        self.reporter.record_result(path, compiled)
     }
 
-    /// An expression that need not be there.
-    pub(crate) fn expression_if(
+    /// Compiles an expression, if there is one.
+    pub(crate) fn optional_expression(
         &mut self,
         source: Option<&str>,
-        place: RulePlace,
-        path: &Path,
-    ) -> Result<Option<Expression>, Faulted> {
-        source.map(|source| self.expression(source, place, path).ok_or(Faulted)).transpose()
+        site: RuleSite,
+        path: &DocumentPath,
+    ) -> Result<Option<Expression>, ReportedError> {
+        source.map(|source| self.expression(source, site, path).ok_or(ReportedError)).transpose()
     }
 
-    /// Values by name.
+    /// Compiles a map of literals and expressions.
     pub(crate) fn bindings(
         &mut self,
         documents: &BTreeMap<String, BindingDocument>,
-        path: &Path,
-    ) -> Option<BTreeMap<String, Binding>> {
+        path: &DocumentPath,
+    ) -> Option<BTreeMap<String, ValueBinding>> {
         let compiled: Vec<_> = documents
             .iter()
             .map(|(name, document)| self.binding(document, &path.field(name)).map(|binding| (name.clone(), binding)))
@@ -92,17 +96,17 @@ impl<'a> CompileContext<'a> {
         compiled.into_iter().collect()
     }
 
-    /// One value.
-    pub(crate) fn binding(&mut self, document: &BindingDocument, path: &Path) -> Option<Binding> {
+    /// Compiles one literal or expression.
+    pub(crate) fn binding(&mut self, document: &BindingDocument, path: &DocumentPath) -> Option<ValueBinding> {
         match document {
-            BindingDocument::Literal(value) => Some(Binding::Literal(value.clone())),
-            BindingDocument::Expression(source) => match Expression::compile(source, RulePlace::STEP) {
-                Ok(expression) => self.reporter.compiled(path, Ok(expression)).map(Binding::Expression),
+            BindingDocument::Literal(value) => Some(ValueBinding::Literal(value.clone())),
+            BindingDocument::Expression(source) => match Expression::compile(source, RuleSite::STEP) {
+                Ok(expression) => self.reporter.record_result(path, Ok(expression)).map(ValueBinding::Expression),
                 Err(errors) => {
                     for error in errors {
                         let literal = Value::from(source.as_str());
                         let hint = format!("{} (for a literal string, write `{{value: {literal}}}`)", error.message);
-                        self.fault(&path.join(&error.path), hint);
+                        self.error(&path.join(&error.path), hint);
                     }
                     None
                 }
@@ -110,21 +114,21 @@ impl<'a> CompileContext<'a> {
         }
     }
 
-    /// The step of that id.
-    pub(crate) fn target(&mut self, id: &StepId, path: &Path) -> Target {
+    /// Resolves a step id, and reports an unknown one.
+    pub(crate) fn target(&mut self, id: &StepId, path: &DocumentPath) -> StepTarget {
         if let Some(index) = self.steps.get(id) {
-            return Target::Step(*index);
+            return StepTarget::Step(*index);
         }
-        let message = match nearest(id.as_str(), &self.step_names()) {
+        let message = match closest_name(id.as_str(), &self.step_names()) {
             Some(meant) => format!("unknown step `{id}`: did you mean `{meant}`?"),
             None => format!("unknown step `{id}`: expected the id of a step in this journey"),
         };
-        self.fault(path, message);
-        Target::End
+        self.error(path, message);
+        StepTarget::End
     }
 
-    /// The step of that id, or where the step goes on.
-    pub(crate) fn target_or(&mut self, id: Option<&StepId>, next: Target, path: &Path) -> Target {
+    /// Resolves an optional step id, which defaults to `next`.
+    pub(crate) fn target_or(&mut self, id: Option<&StepId>, next: StepTarget, path: &DocumentPath) -> StepTarget {
         id.map_or(next, |id| self.target(id, path))
     }
 
@@ -133,9 +137,9 @@ impl<'a> CompileContext<'a> {
         self.steps.keys().map(|id| id.as_str()).collect()
     }
 
-    /// Notes a segment that is not in the set.
-    pub(crate) fn check_segment(&mut self, id: &SegmentId, path: &Path) -> bool {
-        self.reporter.document(
+    /// Returns whether the segment exists, and reports an error if it does not.
+    pub(crate) fn check_segment(&mut self, id: &SegmentId, path: &DocumentPath) -> bool {
+        self.reporter.check_document_reference(
             path,
             DocumentKind::Segment,
             id.as_str(),
@@ -143,32 +147,38 @@ impl<'a> CompileContext<'a> {
         )
     }
 
-    /// Notes that `id` is none of a few.
-    pub(crate) fn unknown<'k>(&mut self, path: &Path, what: &str, id: &str, known: impl IntoIterator<Item = &'k str>) {
-        self.fault(path, unknown(what, id, known));
+    /// Reports that `id` is not among the `known` ids.
+    pub(crate) fn report_unknown<'k>(
+        &mut self,
+        path: &DocumentPath,
+        what: &str,
+        id: &str,
+        known: impl IntoIterator<Item = &'k str>,
+    ) {
+        self.error(path, unknown_id_message(what, id, known));
     }
 
-    /// Notes a list that is empty or too long. `what` is what it holds, in the plural.
-    pub(crate) fn check_len(&mut self, path: &Path, len: usize, what: &str, len_max: usize) {
+    /// Reports a list that is empty or too long. `what` names its items, in the plural.
+    pub(crate) fn check_len(&mut self, path: &DocumentPath, len: usize, what: &str, len_max: usize) {
         if len == 0 {
-            self.fault(path, format!("no {what} are specified: add at least one"));
+            self.error(path, format!("no {what} are specified: add at least one"));
         }
         self.check_at_most(path, len, what, len_max);
     }
 
-    /// Notes a list that is too long.
-    pub(crate) fn check_at_most(&mut self, path: &Path, len: usize, what: &str, len_max: usize) {
+    /// Reports a list that is too long.
+    pub(crate) fn check_at_most(&mut self, path: &DocumentPath, len: usize, what: &str, len_max: usize) {
         if len > len_max {
-            self.fault(path, format!("too many {what}: found {len}, but the limit is {len_max}"));
+            self.error(path, format!("too many {what}: found {len}, but the limit is {len_max}"));
         }
     }
 
-    /// Notes a word that is empty or too long to stand in every record.
-    pub(crate) fn check_word(&mut self, path: &Path, word: &str) {
+    /// Reports a name that is empty, or too long to be copied into every record.
+    pub(crate) fn check_word(&mut self, path: &DocumentPath, word: &str) {
         if word.trim().is_empty() {
-            self.fault(path, "the value must not be empty");
+            self.error(path, "the value must not be empty");
         } else if word.len() > WORD_BYTES_MAX {
-            self.fault(path, format!("the value has {} bytes, but the limit is {WORD_BYTES_MAX}", word.len()));
+            self.error(path, format!("the value has {} bytes, but the limit is {WORD_BYTES_MAX}", word.len()));
         }
     }
 }

@@ -1,73 +1,74 @@
-//! Dates that something follows from: `at`, and what stands beside it.
+//! Compiles the date of a schedule or delay: `at`, with `every`, `offset` and `local_time`.
 
 use baton_model::span::CalendarSpan;
 use baton_model::value::Value;
-use baton_rules::{Expression, Moment, RulePlace};
+use baton_rules::{DateOrInstant, Expression, RuleSite};
 
 use crate::annual_day::AnnualDay;
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 use crate::definitions::Definitions;
 use crate::document::clock_time::ClockTime;
-use crate::document::step::delay::Every;
-use crate::document::{Body, Document};
+use crate::document::step::delay::DateRepetition;
+use crate::document::{Document, DocumentBody};
 use crate::due_date::DueDate;
-use crate::error::{DocumentError, Faults};
+use crate::error::{DocumentError, DocumentErrors};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::reporter;
 use crate::step::StepKind;
-use crate::step::delay::Deadline;
-use crate::text::path::Path;
+use crate::step::delay::DelayDeadline;
+use crate::text::path::DocumentPath;
 
-/// What a document says of a date.
+/// The fields that specify a date in a document.
 pub(crate) struct DateDocument<'d> {
-    /// The date as it is, or in CEL.
+    /// A literal date or a CEL expression.
     pub at: &'d str,
-    /// Whether it comes again.
-    pub every: Option<Every>,
-    /// Added to it.
+    /// How the date repeats.
+    pub every: Option<DateRepetition>,
+    /// A duration that is added to the date.
     pub offset: Option<CalendarSpan>,
     /// The time of that day.
     pub local_time: Option<ClockTime>,
 }
 
-/// A date without a fault. What can be read as one is that date; anything else is an expression.
+/// Compiles a date. `at` is a literal if it parses as a date, and an expression otherwise.
 pub(crate) fn compile(
     document: &DateDocument<'_>,
-    place: RulePlace,
-    path: &Path,
+    site: RuleSite,
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) -> Option<DueDate> {
-    let yearly = document.every == Some(Every::Year);
+    let yearly = document.every == Some(DateRepetition::Year);
     let date = if is_date(document.at, yearly) {
-        Binding::Literal(Value::from(document.at))
+        ValueBinding::Literal(Value::from(document.at))
     } else {
-        Binding::Expression(expression(document.at, place, &path.field("at"), cx)?)
+        ValueBinding::Expression(expression(document.at, site, &path.field("at"), cx)?)
     };
     Some(DueDate { date, yearly, offset: document.offset, time: document.local_time.map(|time| time.0) })
 }
 
-/// Checks the dates of new documents, which `next` was made of. A delay that waits for something else would fail for everybody who comes to
-/// it. What was published by an earlier release is not asked: it goes on as it is.
+/// Checks the dates in newly submitted documents, from which `next` was compiled. A delay until a value that is not a
+/// date would fail for every customer. Documents that an earlier release published are not checked, so they keep
+/// working unchanged.
 pub fn check_dates(documents: &[Document], next: &Definitions) -> Result<(), Vec<DocumentError>> {
-    let mut faults = Faults::default();
+    let mut errors = DocumentErrors::default();
     for document in documents {
-        let Body::Journey(body) = &document.body else { continue };
+        let DocumentBody::Journey(body) = &document.body else { continue };
         let steps = next.journeys.get(&body.id).into_iter().flat_map(|journey| &journey.steps).enumerate();
         for (index, step) in steps {
             let StepKind::Delay(delay) = &step.kind else { continue };
-            let Deadline::At(date) = &delay.deadline else { continue };
-            if let Some(message) = fault(date) {
-                let path = Path::root().field("steps").item(index).join("delay.until.at");
-                reporter(document, &mut faults).add(&path, message);
+            let DelayDeadline::At(date) = &delay.deadline else { continue };
+            if let Some(message) = date_error(date) {
+                let path = DocumentPath::root().field("steps").item(index).join("delay.until.at");
+                reporter(document, &mut errors).add(&path, message);
             }
         }
     }
-    faults.finish(())
+    errors.finish(())
 }
 
-/// What is wrong with a date that is sure to be none.
-pub(crate) fn fault(date: &DueDate) -> Option<String> {
-    let Binding::Expression(expression) = &date.date else { return None };
+/// Returns an error message if the value can never be a date.
+pub(crate) fn date_error(date: &DueDate) -> Option<String> {
+    let ValueBinding::Expression(expression) = &date.date else { return None };
     let may_be = expression.may_be_date(|text| is_date(text, date.yearly));
     (!may_be).then(|| {
         let source = expression.source();
@@ -75,17 +76,17 @@ pub(crate) fn fault(date: &DueDate) -> Option<String> {
     })
 }
 
-/// Whether a text is a date.
+/// Whether a string parses as a date.
 fn is_date(text: &str, yearly: bool) -> bool {
-    if yearly { AnnualDay::parse(text).is_some() } else { text.parse::<Moment>().is_ok() }
+    if yearly { AnnualDay::parse(text).is_some() } else { text.parse::<DateOrInstant>().is_ok() }
 }
 
-fn expression(source: &str, place: RulePlace, path: &Path, cx: &mut CompileContext<'_>) -> Option<Expression> {
-    let compiled = Expression::compile(source, place);
+fn expression(source: &str, site: RuleSite, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<Expression> {
+    let compiled = Expression::compile(source, site);
     let faults = compiled.map_err(|errors| {
         for error in errors {
             let message = format!("{} (for a fixed date, use the format `2026-01-31`)", error.message);
-            cx.fault(&path.join(&error.path), message);
+            cx.error(&path.join(&error.path), message);
         }
     });
     faults.ok()

@@ -1,4 +1,4 @@
-//! Sources of events; their crate knows what they mean.
+//! Compiles `Source` documents with `baton-source`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -6,22 +6,22 @@ use std::sync::Arc;
 use baton_model::text_id::SourceId;
 use baton_source::Source;
 
-use crate::document::{Body, Document};
-use crate::error::Faults;
+use crate::document::{Document, DocumentBody};
+use crate::error::DocumentErrors;
 use crate::publish::reporter;
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
-/// The sources without a fault.
-pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<SourceId, Arc<Source>> {
+/// Compiles the sources among `documents`, omitting invalid ones.
+pub(crate) fn compile(documents: &[Document], faults: &mut DocumentErrors) -> BTreeMap<SourceId, Arc<Source>> {
     let mut sources = BTreeMap::new();
     for document in documents {
-        let Body::Source(source) = &document.body else { continue };
+        let DocumentBody::Source(source) = &document.body else { continue };
         match source.compile() {
             Ok(compiled) => drop(sources.insert(compiled.id.clone(), Arc::new(compiled))),
             Err(errors) => {
                 let mut reporter = reporter(document, faults);
                 for error in errors {
-                    reporter.add(&Path::root().join(&error.path), error.message);
+                    reporter.add(&DocumentPath::root().join(&error.path), error.message);
                 }
             }
         }

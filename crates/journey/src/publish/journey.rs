@@ -1,58 +1,59 @@
-//! One journey: its head, its ways out, its steps.
+//! Validates and compiles one journey: its top-level fields, exit rules and steps.
 
 use baton_model::format::DataFormat;
 use baton_model::reason::ReasonCode;
 use baton_model::send::Category;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{PolicyId, PurposeId, TopicId};
-use baton_rules::{Expression, Referent, Referrer, RulePlace};
+use baton_rules::{Expression, HasReferences, ReferenceTarget, RuleSite};
 use jiff::tz::TimeZone;
 
-use crate::design::Designs;
-use crate::digest::Digest;
+use crate::design::ExperimentDesigns;
+use crate::digest::DocumentDigest;
 use crate::document::journey::{
-    COMPARED_MAX, EXITS_MAX, ExitRuleDocument, JourneyDocument, MAX_DEFER_DEFAULT, Meaning, POLICIES_MAX,
+    COMPARED_MAX, EXITS_MAX, ExitMeaning, ExitRuleDocument, JourneyDocument, MAX_DEFER_DEFAULT, POLICIES_MAX,
     PRIORITY_DEFAULT, PRIORITY_MAX, SENSITIVE_MAX, STEPS_MAX,
 };
-use crate::document::{Body, Document, DocumentKind};
-use crate::error::Faults;
+use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::error::DocumentErrors;
 use crate::journey::{
-    Entry, ExitRule, ExitTrigger, Journey, Limits, Reentry, ReentryPolicy, STARTED_JOURNEY, Validity,
+    EnrolmentLimits, ExitRule, ExitTrigger, JOURNEY_PROPERTY, Journey, JourneyEntry, ReentryPolicy, ReentryRules,
+    ValidityPeriod,
 };
-use crate::publish::compile_context::{CompileContext, Faulted};
-use crate::publish::pattern::{self, Pattern};
+use crate::publish::compile_context::{CompileContext, ReportedError};
+use crate::publish::pattern::{self, EventPatternDocument};
 use crate::publish::{goal, graph, step};
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
 mod entry;
 mod running;
 
-/// A journey without a fault.
+/// Compiles a journey. Returns `None` if it has errors.
 pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<Journey> {
-    let before = cx.faults();
-    let root = Path::root();
+    let before = cx.error_count();
+    let root = DocumentPath::root();
     cx.check_len(&root.field("steps"), body.steps.len(), "steps", STEPS_MAX);
     cx.check_at_most(&root.field("exit"), body.exit.len(), "exit rules", EXITS_MAX);
-    if cx.faults() > before {
+    if cx.error_count() > before {
         return None;
     }
-    check_head(body, cx);
+    check_top_level_fields(body, cx);
     let holdout = goal::holdout(body, cx);
     let entry = entry::compile(body, cx);
     let running = running::compile(body, cx);
-    let audience = cx.rule_if(body.audience.as_ref(), RulePlace::ENTRY, &root.field("audience"));
+    let audience = cx.optional_rule(body.audience.as_ref(), RuleSite::ENTRY, &root.field("audience"));
     let exits: Vec<_> = body
         .exit
         .iter()
         .enumerate()
         .map(|(index, exit)| exit_rule(exit, &root.field("exit").item(index), cx))
         .collect();
-    let goal = body.goal.as_ref().map(|goal| goal::compile(goal, cx).ok_or(Faulted)).transpose();
+    let goal = body.goal.as_ref().map(|goal| goal::compile(goal, cx).ok_or(ReportedError)).transpose();
     let timezone = timezone(body.timezone.as_deref(), &root.field("timezone"), cx);
     let steps = step::compile_all(&body.steps, cx);
-    let steps = steps.filter(|_| cx.faults() == before)?;
+    let steps = steps.filter(|_| cx.error_count() == before)?;
     graph::check(&steps, body.limits.max_visits.is_some(), cx);
-    if cx.faults() > before {
+    if cx.error_count() > before {
         return None;
     }
     let max_defer = body.max_defer.or_else(|| MAX_DEFER_DEFAULT.parse().ok())?;
@@ -75,30 +76,30 @@ pub(crate) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
         why: body.why.clone(),
         sensitive: body.sensitive.clone(),
         policies: body.policies.clone(),
-        limits: Limits { max_visits: body.limits.max_visits, max_age: body.limits.max_age },
-        valid: Validity { from: body.valid.from, until: body.valid.until },
+        limits: EnrolmentLimits { max_visits: body.limits.max_visits, max_age: body.limits.max_age },
+        valid: ValidityPeriod { from: body.valid.from, until: body.valid.until },
         timezone,
         max_defer,
         running,
-        digest: Digest::default(),
-        designs: Designs::default(),
+        digest: DocumentDigest::default(),
+        designs: ExperimentDesigns::default(),
         steps,
     })
 }
 
-/// What the head says, apart from its rules.
-fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
-    let root = Path::root();
+/// Checks the top-level fields other than rules.
+fn check_top_level_fields(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
+    let root = DocumentPath::root();
     if let Some(priority) = body.priority.filter(|priority| !(0..=PRIORITY_MAX).contains(priority)) {
-        cx.fault(
+        cx.error(
             &root.field("priority"),
             format!("invalid priority `{priority}`: expected a number from 0 to {PRIORITY_MAX}"),
         );
     }
-    cx.reporter.require(DataFormat::BUDGETS, &root, &["budget"]);
-    cx.reporter.require(DataFormat::ANALYTICS, &root, &["compare"]);
-    cx.reporter.require(DataFormat::SURVEYS, &root, &["why"]);
-    cx.reporter.require(DataFormat::SENSITIVE_VALUES, &root, &["sensitive"]);
+    cx.reporter.require_format(DataFormat::BUDGETS, &root, &["budget"]);
+    cx.reporter.require_format(DataFormat::ANALYTICS, &root, &["compare"]);
+    cx.reporter.require_format(DataFormat::SURVEYS, &root, &["why"]);
+    cx.reporter.require_format(DataFormat::SENSITIVE_VALUES, &root, &["sensitive"]);
     check_names(body, cx);
     check_sensitive(body, cx);
     if let Some(why) = &body.why {
@@ -117,13 +118,13 @@ fn check_head(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
         [("limits.max_visits", body.limits.max_visits), ("reentry.max_concurrent", body.reentry.max_concurrent)]
     {
         if count == Some(0) {
-            cx.fault(&root.join(path), "a limit of 0 would block every customer: use 1 or more, or remove the field");
+            cx.error(&root.join(path), "a limit of 0 would block every customer: use 1 or more, or remove the field");
         }
     }
     if let (Some(from), Some(until)) = (body.valid.from, body.valid.until)
         && from.instant(&TimeZone::UTC) >= until.instant(&TimeZone::UTC)
     {
-        cx.fault(&root.join("valid.until"), "`until` must be later than `from`, or no customer could enter");
+        cx.error(&root.join("valid.until"), "`until` must be later than `from`, or no customer could enter");
     }
 }
 
@@ -131,22 +132,22 @@ fn check_sensitive(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     if body.sensitive.is_empty() {
         return;
     }
-    let path = Path::root().field("sensitive");
+    let path = DocumentPath::root().field("sensitive");
     cx.check_at_most(&path, body.sensitive.len(), "properties", SENSITIVE_MAX);
     if body.entry.event.is_none() && body.entry.api != Some(true) {
-        cx.fault(&path, "only properties of an event can be sensitive: use `entry.event` or `entry.api`");
+        cx.error(&path, "only properties of an event can be sensitive: use `entry.event` or `entry.api`");
     }
     if body.steps.iter().any(|step| step.digest.is_some()) {
-        cx.fault(&path, "a digest cannot collect sensitive values: send them from a journey without a digest");
+        cx.error(&path, "a digest cannot collect sensitive values: send them from a journey without a digest");
     }
     for (index, name) in body.sensitive.iter().enumerate() {
         let path = path.item(index);
         cx.check_word(&path, name);
 
         if name.contains('.') {
-            cx.fault(&path, format!("`{name}` is a path: write the name of a top-level property, such as `code`"));
-        } else if is_in_key(body, name) || (name == STARTED_JOURNEY && body.entry.api == Some(true)) {
-            cx.fault(
+            cx.error(&path, format!("`{name}` is a path: write the name of a top-level property, such as `code`"));
+        } else if is_in_key(body, name) || (name == JOURNEY_PROPERTY && body.entry.api == Some(true)) {
+            cx.error(
                 &path,
                 format!("`{name}` identifies the enrolment, so it is shown: put the secret in another property"),
             );
@@ -154,11 +155,12 @@ fn check_sensitive(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
     }
 }
 
-/// A mark applies to the event, so no other journey on that event can tell its enrolments apart by the property.
-pub(super) fn check_sensitive_keys(documents: &[Document], faults: &mut Faults) {
+/// Checks that no correlation key reads a sensitive property. Marking a property hides it from every journey that the
+/// event triggers.
+pub(super) fn check_sensitive_keys(documents: &[Document], errors: &mut DocumentErrors) {
     let journeys = || {
         documents.iter().filter_map(|document| match &document.body {
-            Body::Journey(body) if body.entry.event.is_some() => Some((document, body)),
+            DocumentBody::Journey(body) if body.entry.event.is_some() => Some((document, body)),
             _ => None,
         })
     };
@@ -171,31 +173,31 @@ pub(super) fn check_sensitive_keys(documents: &[Document], faults: &mut Faults) 
                     "journey `{}` marks `{name}` as sensitive, so all keys would be equal: use another property",
                     marking.id
                 );
-                super::reporter(document, faults).add(&Path::root().field("entry").field("key"), message);
+                super::reporter(document, errors).add(&DocumentPath::root().field("entry").field("key"), message);
             }
         }
     }
 }
 
 fn is_in_key(body: &JourneyDocument, property: &str) -> bool {
-    let key = body.entry.key.as_ref().and_then(|key| Expression::compile(key, RulePlace::ENTRY).ok());
+    let key = body.entry.key.as_ref().and_then(|key| Expression::compile(key, RuleSite::ENTRY).ok());
     key.iter()
-        .flat_map(Referrer::references)
-        .any(|it| matches!(it.referent, Referent::Property(name) if name == property))
+        .flat_map(HasReferences::references)
+        .any(|it| matches!(it.referent, ReferenceTarget::Property(name) if name == property))
 }
 
-/// What the head names is there.
+/// Checks that the documents which the top-level fields refer to exist.
 fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
-    let root = Path::root();
+    let root = DocumentPath::root();
     let taxonomy = cx.shared.names.taxonomy;
     if let Some(topic) = &body.topic {
         let known = taxonomy.topics.keys().map(TopicId::as_str);
-        cx.reporter.document(&root.field("topic"), DocumentKind::Topic, topic.as_str(), known);
+        cx.reporter.check_document_reference(&root.field("topic"), DocumentKind::Topic, topic.as_str(), known);
     }
     if let Some(purpose) = &body.purpose {
         let path = root.field("purpose");
 
-        cx.reporter.document(
+        cx.reporter.check_document_reference(
             &path,
             DocumentKind::Purpose,
             purpose.as_str(),
@@ -204,44 +206,49 @@ fn check_names(body: &JourneyDocument, cx: &mut CompileContext<'_>) {
 
         if body.category != Category::Marketing {
             let message = "only marketing journeys check consent: set `category: marketing`, or remove `purpose`";
-            cx.fault(&path, message);
+            cx.error(&path, message);
         }
     }
     cx.check_at_most(&root.field("compare"), body.compare.len(), "segments", COMPARED_MAX);
     for (index, segment) in body.compare.iter().enumerate() {
         let path = root.field("compare").item(index);
         if cx.check_segment(segment, &path) && body.compare[..index].contains(segment) {
-            cx.fault(&path, format!("segment `{segment}` is listed twice: remove the duplicate"));
+            cx.error(&path, format!("segment `{segment}` is listed twice: remove the duplicate"));
         }
     }
     cx.check_at_most(&root.field("policies"), body.policies.len(), "policies", POLICIES_MAX);
     let policies = cx.shared.policies;
     for (index, policy) in body.policies.iter().enumerate() {
         let path = root.field("policies").item(index);
-        cx.reporter.document(&path, DocumentKind::Policy, policy.as_str(), policies.iter().map(PolicyId::as_str));
+        cx.reporter.check_document_reference(
+            &path,
+            DocumentKind::Policy,
+            policy.as_str(),
+            policies.iter().map(PolicyId::as_str),
+        );
     }
 }
 
-/// A span that must be longer than nothing.
-pub(crate) fn check_positive(span: Option<CalendarSpan>, path: &Path, cx: &mut CompileContext<'_>) {
+/// Reports a duration that is not positive.
+pub(crate) fn check_positive(span: Option<CalendarSpan>, path: &DocumentPath, cx: &mut CompileContext<'_>) {
     if let Some(span) = span.filter(|span| !span.is_positive()) {
-        cx.fault(path, format!("invalid duration `{}`: expected a positive duration such as `1d`", span.short_form()));
+        cx.error(path, format!("invalid duration `{}`: expected a positive duration such as `1d`", span.short_form()));
     }
 }
 
-/// A zone by its name.
-pub(crate) fn timezone(name: Option<&str>, path: &Path, cx: &mut CompileContext<'_>) -> Option<TimeZone> {
+/// Resolves the name of a time zone.
+pub(crate) fn timezone(name: Option<&str>, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<TimeZone> {
     let name = name?;
     let zone = baton_model::time::zone(name);
     if zone.is_none() {
-        cx.fault(path, format!("unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`"));
+        cx.error(path, format!("unknown time zone `{name}`: expected an IANA name such as `Europe/Berlin`"));
     }
     zone
 }
 
-fn reentry(body: &JourneyDocument, entry: &Entry) -> Reentry {
+fn reentry(body: &JourneyDocument, entry: &JourneyEntry) -> ReentryRules {
     let reentry = &body.reentry;
-    Reentry {
+    ReentryRules {
         policy: if entry.broadcast().is_some() { ReentryPolicy::Never } else { reentry.policy },
         min_interval: reentry.min_interval,
         max_concurrent: reentry.max_concurrent,
@@ -249,18 +256,18 @@ fn reentry(body: &JourneyDocument, entry: &Entry) -> Reentry {
     }
 }
 
-fn exit_rule(exit: &ExitRuleDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<ExitRule> {
+fn exit_rule(exit: &ExitRuleDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<ExitRule> {
     if let Some(reason) = &exit.reason {
         cx.check_word(&path.field("reason"), reason);
     }
-    let goal = exit.meaning == Some(Meaning::Goal);
+    let goal = exit.meaning == Some(ExitMeaning::Goal);
     let (trigger, name) = match (&exit.event, &exit.when) {
         (Some(event), None) => {
-            let pattern = Pattern { event, filter: exit.filter.as_ref(), matching: exit.matching, path };
+            let pattern = EventPatternDocument { event, filter: exit.filter.as_ref(), matching: exit.matching, path };
             (ExitTrigger::Event(pattern::compile(&pattern, cx)?), event.as_str())
         }
         (None, Some(_)) if exit.filter.is_some() || exit.matching.is_some() => {
-            cx.fault(
+            cx.error(
                 path,
                 "`where` and `match` can only be used with `event`: use `event`, or move the whole condition into \
                  `when`",
@@ -268,11 +275,11 @@ fn exit_rule(exit: &ExitRuleDocument, path: &Path, cx: &mut CompileContext<'_>) 
             return None;
         }
         (None, Some(when)) => {
-            let rule = cx.rule(when, RulePlace::WAIT, &path.field("when"))?;
+            let rule = cx.rule(when, RuleSite::WAIT, &path.field("when"))?;
             (ExitTrigger::When(rule), ReasonCode::ExitRule.as_str())
         }
         (None, None) | (Some(_), Some(_)) => {
-            cx.fault(path, "an exit rule needs exactly one of `event` or `when`");
+            cx.error(path, "an exit rule needs exactly one of `event` or `when`");
             return None;
         }
     };

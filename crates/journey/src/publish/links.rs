@@ -1,16 +1,17 @@
-//! Messages whose text has a link to unsubscribe, and who have nothing to unsubscribe from.
+//! Rejects messages that print an unsubscribe link, but have no topic to unsubscribe from.
 
 use baton_model::text_id::TemplateId;
 
 use crate::definitions::Definitions;
-use crate::document::{Body, Document, DocumentKind};
-use crate::error::{DocumentError, Faults};
+use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::error::{DocumentError, DocumentErrors};
 use crate::publish::reporter;
 use crate::step::StepKind;
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
-/// Checks the messages of a set, `next`, that are new or whose templates are, according to `changed`. `prints_link` says whether a template
-/// always prints `unsubscribe_url`: only messages with a topic have one, and a message that lacks what it prints is never sent.
+/// Checks the messages of `next` whose journey or template is in `changed`. `prints_link` returns whether a template
+/// always prints `unsubscribe_url`. Only messages with a topic have that value, and a message that prints a missing
+/// value is never sent.
 pub fn check_links(
     documents: &[Document],
     changed: &[Document],
@@ -19,9 +20,9 @@ pub fn check_links(
 ) -> Result<(), Vec<DocumentError>> {
     let is_changed =
         |kind: DocumentKind, id: &str| changed.iter().any(|document| document.kind == kind && document.id == id);
-    let mut faults = Faults::default();
+    let mut errors = DocumentErrors::default();
     for document in documents {
-        let Body::Journey(body) = &document.body else { continue };
+        let DocumentBody::Journey(body) = &document.body else { continue };
         let steps = next.journeys.get(&body.id).into_iter().flat_map(|journey| &journey.steps).enumerate();
         for (index, step) in steps {
             let StepKind::Message(message) = &step.kind else { continue };
@@ -33,9 +34,10 @@ pub fn check_links(
                     "template `{template}` uses `unsubscribe_url`, which is set only for messages with a topic: add a \
                      `topic`, or wrap the link in `{{% if unsubscribe_url %}}` in the template"
                 );
-                reporter(document, &mut faults).add(&Path::root().field("steps").item(index).join("message"), message);
+                reporter(document, &mut errors)
+                    .add(&DocumentPath::root().field("steps").item(index).join("message"), message);
             }
         }
     }
-    faults.finish(())
+    errors.finish(())
 }

@@ -14,17 +14,17 @@ use baton_rules::Formula;
 use super::reporter;
 use super::scores::days;
 use crate::catalog::Catalog;
-use crate::classifier::{Classifier, LABELS_MAX, check_label};
+use crate::classifier::{ClassifierDefinition, LABELS_MAX, check_label};
 use crate::definitions::Definitions;
 use crate::document::classifier::ClassifierDocument;
 use crate::document::recommender::RecommenderDocument;
 use crate::document::score::FitScheduleDocument;
-use crate::document::step::split::Approve;
-use crate::document::{Body, Document, DocumentKind};
-use crate::error::{Faults, Reporter};
+use crate::document::step::split::FitApproval;
+use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::error::{DocumentErrors, DocumentReporter};
 use crate::property_path::PropertyPath;
-use crate::recommender::Recommender;
-use crate::text::path::Path;
+use crate::recommender::RecommenderDefinition;
+use crate::text::path::DocumentPath;
 
 /// The most classifiers and recommenders together. Every node holds what they have learned in memory.
 const MODELS_MAX: usize = 20;
@@ -36,46 +36,52 @@ const FALLBACK_MAX: usize = 50;
 const OTHERWISE_MAX: usize = 20;
 
 /// Adds the classifiers and recommenders among `documents` to a set that has its catalogs.
-pub(super) fn compile(documents: &[Document], set: &mut Definitions, faults: &mut Faults) {
+pub(super) fn compile(documents: &[Document], set: &mut Definitions, errors: &mut DocumentErrors) {
     let mut ids = BTreeSet::from([baton_learning::engagement::ID]);
     for document in documents {
-        let mut reporter = reporter(document, faults);
+        let mut reporter = reporter(document, errors);
         let before = set.classifiers.len() + set.recommenders.len();
         match &document.body {
-            Body::Classifier(body) => {
+            DocumentBody::Classifier(body) => {
                 set.classifiers.insert(body.id.clone(), Arc::new(classifier(body, &mut reporter)));
             }
-            Body::Recommender(body) => {
+            DocumentBody::Recommender(body) => {
                 set.recommenders.insert(body.id.clone(), Arc::new(recommender(body, &set.catalogs, &mut reporter)));
             }
-            Body::Score(body) if body.predicts.is_some() => {}
+            DocumentBody::Score(body) if body.predicts.is_some() => {}
             _ => continue,
         }
         if before == MODELS_MAX && set.classifiers.len() + set.recommenders.len() > before {
             reporter.add(
-                &Path::root(),
+                &DocumentPath::root(),
                 format!("at most {MODELS_MAX} classifiers and recommenders can be published, so delete some"),
             );
         }
         if !ids.insert(&document.id) || document.id.contains('/') {
             let message = "each model needs an id of its own: choose one without `/` that is not `engagement`, and that no \
                 other score, classifier or recommender has";
-            reporter.add(&Path::root().field("id"), message);
+            reporter.add(&DocumentPath::root().field("id"), message);
         }
     }
 }
 
 /// The time between fits, and whether they need no approval.
-pub(super) fn schedule(learn: Option<&FitScheduleDocument>, reporter: &mut Reporter<'_>) -> (CalendarSpan, bool) {
+pub(super) fn schedule(
+    learn: Option<&FitScheduleDocument>,
+    reporter: &mut DocumentReporter<'_>,
+) -> (CalendarSpan, bool) {
     let every = learn.and_then(|learn| learn.every).unwrap_or(days(7));
     if every.nominal_seconds() < days(1).nominal_seconds() {
-        reporter.add(&Path::root().join("learn.every"), "models are fitted when a day begins: expected at least `1d`");
+        reporter.add(
+            &DocumentPath::root().join("learn.every"),
+            "models are fitted when a day begins: expected at least `1d`",
+        );
     }
-    (every, learn.is_some_and(|learn| learn.approve == Approve::Automatic))
+    (every, learn.is_some_and(|learn| learn.approve == FitApproval::Automatic))
 }
 
-fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classifier {
-    let root = Path::root();
+fn classifier(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) -> ClassifierDefinition {
+    let root = DocumentPath::root();
     let id = body.id.as_str();
     if !id.starts_with(|first: char| first.is_ascii_alphabetic())
         || !id.chars().all(|one| one.is_ascii_alphanumeric() || one == '_')
@@ -85,7 +91,7 @@ fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classif
         reporter.add(&root.field("id"), message);
     }
     for (index, event) in body.events.iter().enumerate() {
-        reporter.event(&root.field("events").item(index), event);
+        reporter.add_event_reference(&root.field("events").item(index), event);
     }
     for (field, _) in
         [("events", body.events.len()), ("text", body.text.0.len())].into_iter().filter(|(_, count)| *count == 0)
@@ -125,22 +131,22 @@ fn classifier(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Classif
     let descriptions = descriptions(body, reporter);
     let text =
         body.text.0.iter().map(|text| PropertyPath::parse(text).map_err(|it| reporter.add(&root.field("text"), it)));
-    Classifier {
+    ClassifierDefinition {
         events: body.events.clone(),
         text: text.flatten().collect(),
         labelling: Labelling { phrases, is_exclusive: body.exclusive, abstain, descriptions },
-        is_automatic: body.approve == Approve::Automatic,
+        is_automatic: body.approve == FitApproval::Automatic,
     }
 }
 
 /// `None` for a classifier that uses no embeddings.
-fn descriptions(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Option<Descriptions> {
-    let root = Path::root();
-    reporter.require(DataFormat::CONVERSATIONS, &root, &["otherwise", "embeddings"]);
+fn descriptions(body: &ClassifierDocument, reporter: &mut DocumentReporter<'_>) -> Option<Descriptions> {
+    let root = DocumentPath::root();
+    reporter.require_format(DataFormat::CONVERSATIONS, &root, &["otherwise", "embeddings"]);
     let mut labels = BTreeMap::new();
     for (name, label) in &body.labels {
         let path = root.field("labels").field(name);
-        reporter.require(DataFormat::CONVERSATIONS, &path, &["description"]);
+        reporter.require_format(DataFormat::CONVERSATIONS, &path, &["description"]);
         if label.description.as_ref().is_some_and(|text| text.trim().is_empty()) {
             reporter.add(&path.field("description"), "the description is empty: write one sentence, or remove it");
         }
@@ -165,12 +171,12 @@ fn descriptions(body: &ClassifierDocument, reporter: &mut Reporter<'_>) -> Optio
 fn recommender(
     body: &RecommenderDocument,
     catalogs: &BTreeMap<CatalogId, Catalog>,
-    reporter: &mut Reporter<'_>,
-) -> Recommender {
-    let root = Path::root();
+    reporter: &mut DocumentReporter<'_>,
+) -> RecommenderDefinition {
+    let root = DocumentPath::root();
     let mut sources = Vec::new();
 
-    reporter.document(
+    reporter.check_document_reference(
         &root.field("catalog"),
         DocumentKind::Catalog,
         body.catalog.as_str(),
@@ -181,7 +187,7 @@ fn recommender(
         reporter.add(&root.field("from"), "expected at least one event, and a positive duration in `within`");
     }
     for (index, source) in body.from.iter().enumerate() {
-        reporter.event(&root.field("from").item(index).field("event"), &source.event);
+        reporter.add_event_reference(&root.field("from").item(index).field("event"), &source.event);
         match PropertyPath::parse(&source.items) {
             Ok(path) => sources.push((source.event.clone(), path, source.within)),
             Err(message) => reporter.add(&root.field("from"), message),
@@ -197,5 +203,5 @@ fn recommender(
     let (every, is_automatic) = schedule(body.learn.as_ref(), reporter);
     let catalog = body.catalog.clone();
     let fallback = body.fallback.clone();
-    Recommender { catalog, sources, filter: filter.unwrap_or_default(), fallback, every, is_automatic }
+    RecommenderDefinition { catalog, sources, filter: filter.unwrap_or_default(), fallback, every, is_automatic }
 }

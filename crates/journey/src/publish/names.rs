@@ -5,43 +5,43 @@ use std::collections::{BTreeMap, BTreeSet};
 use baton_model::text_id::{JourneyId, PolicyId, SegmentId, StepId};
 
 use crate::definitions::Definitions;
-use crate::document::{Body, Document};
-use crate::journey::{Journey, Trigger};
+use crate::document::{Document, DocumentBody};
+use crate::journey::{EntryTrigger, Journey};
 
 /// Ids by kind; topics, purposes and channels are in the taxonomy.
 #[derive(Debug, Default)]
-pub(crate) struct AllNames {
+pub(crate) struct DocumentIds {
     pub(crate) segments: BTreeSet<SegmentId>,
     pub(crate) journeys: BTreeMap<JourneyId, BTreeSet<StepId>>,
-    /// Journeys that are entered when somebody asks for it.
-    pub(crate) started: BTreeSet<JourneyId>,
+    /// The journeys whose entry is `api: true`.
+    pub(crate) api_journeys: BTreeSet<JourneyId>,
     pub(crate) policies: BTreeSet<PolicyId>,
 }
 
-impl AllNames {
+impl DocumentIds {
     /// The ids in a compiled set, and those of the documents that are added to it.
-    pub(crate) fn of(set: &Definitions, documents: &[Document]) -> Self {
+    pub(crate) fn collect(set: &Definitions, documents: &[Document]) -> Self {
         let steps = |journey: &Journey| journey.steps.iter().map(|step| step.id.clone()).collect();
-        let started = set.journeys.values().filter(|journey| matches!(journey.entry.on, Trigger::Started(_)));
+        let started = set.journeys.values().filter(|journey| matches!(journey.entry.on, EntryTrigger::Started(_)));
         let mut names = Self {
             segments: set.segments.iter().map(|segment| segment.id.clone()).collect(),
             journeys: set.journeys.iter().map(|(id, journey)| (id.clone(), steps(journey))).collect(),
-            started: started.map(|journey| journey.id.clone()).collect(),
+            api_journeys: started.map(|journey| journey.id.clone()).collect(),
             policies: set.policies.keys().cloned().collect(),
         };
         for document in documents {
             match &document.body {
-                Body::Segment(segment) => {
+                DocumentBody::Segment(segment) => {
                     names.segments.insert(segment.id.clone());
                 }
-                Body::Journey(journey) => {
+                DocumentBody::Journey(journey) => {
                     let steps = journey.steps.iter().map(|step| step.id.clone()).collect();
                     names.journeys.insert(journey.id.clone(), steps);
                     if journey.entry.api == Some(true) {
-                        names.started.insert(journey.id.clone());
+                        names.api_journeys.insert(journey.id.clone());
                     }
                 }
-                Body::Policy(policy) => {
+                DocumentBody::Policy(policy) => {
                     names.policies.insert(policy.id.clone());
                 }
                 _ => (),

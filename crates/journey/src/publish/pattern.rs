@@ -1,24 +1,25 @@
-//! Events that waits, exits and goals look for.
+//! Compiles the event patterns of waits, exit rules and goals.
 
 use baton_model::text_id::EventName;
-use baton_rules::{RuleDocument, RulePlace};
+use baton_rules::{RuleDocument, RuleSite};
 
-use crate::document::journey::Matching;
+use crate::document::journey::EnrolmentMatch;
 use crate::journey::EventPattern;
 use crate::publish::compile_context::CompileContext;
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
 /// A pattern as it was written; `path` is the map that holds its fields.
-pub(crate) struct Pattern<'a> {
+pub(crate) struct EventPatternDocument<'a> {
     pub(crate) event: &'a EventName,
     pub(crate) filter: Option<&'a RuleDocument>,
-    pub(crate) matching: Option<Matching>,
-    pub(crate) path: &'a Path,
+    pub(crate) matching: Option<EnrolmentMatch>,
+    pub(crate) path: &'a DocumentPath,
 }
 
-/// A pattern; where several enrolments of a customer may look for the same event, it must say whose.
-pub(crate) fn compile(pattern: &Pattern<'_>, cx: &mut CompileContext<'_>) -> Option<EventPattern> {
-    cx.reporter.event(&pattern.path.field("event"), pattern.event);
+/// Compiles a pattern. If a customer can have several enrolments, `match` must specify which of them the event applies
+/// to.
+pub(crate) fn compile(pattern: &EventPatternDocument<'_>, cx: &mut CompileContext<'_>) -> Option<EventPattern> {
+    cx.reporter.add_event_reference(&pattern.path.field("event"), pattern.event);
     let has_key = cx.journey.entry.key.is_some();
     match pattern.matching {
         None if has_key => {
@@ -27,15 +28,15 @@ pub(crate) fn compile(pattern: &Pattern<'_>, cx: &mut CompileContext<'_>) -> Opt
                  for the enrolment whose correlation key the event carries, or `match: any` for all of them",
                 pattern.event
             );
-            cx.fault(pattern.path, message);
+            cx.error(pattern.path, message);
         }
-        Some(Matching::Key) if !has_key => {
+        Some(EnrolmentMatch::Key) if !has_key => {
             let message = "`match: key` needs a correlation key: add `key` to the journey's `entry`, or remove `match`";
-            cx.fault(&pattern.path.field("match"), message);
+            cx.error(&pattern.path.field("match"), message);
         }
         None | Some(_) => (),
     }
-    let filter = cx.rule_if(pattern.filter, RulePlace::WHERE, &pattern.path.field("where")).ok()?;
-    let match_key = has_key && pattern.matching == Some(Matching::Key);
+    let filter = cx.optional_rule(pattern.filter, RuleSite::WHERE, &pattern.path.field("where")).ok()?;
+    let match_key = has_key && pattern.matching == Some(EnrolmentMatch::Key);
     Some(EventPattern { event: pattern.event.clone(), filter, match_key })
 }

@@ -3,22 +3,22 @@
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
-use baton_rules::Referent;
+use baton_rules::ReferenceTarget;
 
 use super::{reporter, scores};
 use crate::definitions::Definitions;
 use crate::document::{Document, DocumentKind};
-use crate::error::{DocumentError, Faults};
-use crate::text::path::Path;
+use crate::error::{DocumentError, DocumentErrors};
+use crate::text::path::DocumentPath;
 
 /// Refuses those documents of `set` that some node could not read. Such a node would neither decide nor start.
 pub fn check_format(documents: &[Document], set: &Definitions, format: DataFormat) -> Result<(), Vec<DocumentError>> {
-    let mut faults = Faults::default();
-    let kind = Path::root().field("kind");
+    let mut errors = DocumentErrors::default();
+    let kind = DocumentPath::root().field("kind");
     for document in documents {
         let of_fields = set
             .references
-            .of(&document.name())
+            .for_document(&document.name())
             .iter()
             .map(|(location, referent)| (&location.path, referent.required_format()));
         let newest =
@@ -28,29 +28,34 @@ pub fn check_format(documents: &[Document], set: &Definitions, format: DataForma
                 "this feature needs data format {required}, which nodes of an earlier release cannot read: publish it \
                  after every node has been upgraded"
             );
-            faults.push(document.diagnostic(DiagnosticCode::FormatTooOld, path, message));
+            errors.push(document.diagnostic(DiagnosticCode::FormatTooOld, path, message));
         }
     }
-    faults.finish(())
+    errors.finish(())
 }
 
 /// Windows over messages that are longer than `history`. They are warnings, because published documents may have them.
 pub fn long_message_windows(document: &Document, set: &Definitions, history: CalendarSpan) -> Vec<DocumentError> {
-    let references = set.references.of(&document.name()).iter();
+    let references = set.references.for_document(&document.name()).iter();
     references
         .filter_map(|(location, referent)| {
-            let Referent::MessageWindow(within) = referent else { return None };
+            let ReferenceTarget::MessageWindow(within) = referent else { return None };
             Some(location.diagnostic(document, DiagnosticCode::WindowTooLong, excess(*within, history)?))
         })
         .collect()
 }
 
 /// Refuses rules that look back further than events are kept, because they would silently miss some.
-pub(super) fn check_history(documents: &[Document], set: &Definitions, history: CalendarSpan, faults: &mut Faults) {
+pub(super) fn check_history(
+    documents: &[Document],
+    set: &Definitions,
+    history: CalendarSpan,
+    errors: &mut DocumentErrors,
+) {
     for document in documents {
-        let mut reporter = reporter(document, faults);
-        for (location, referent) in set.references.of(&document.name()) {
-            if let Referent::EventWindow(within) = referent
+        let mut reporter = reporter(document, errors);
+        for (location, referent) in set.references.for_document(&document.name()) {
+            if let ReferenceTarget::EventWindow(within) = referent
                 && let Some(message) = excess(*within, history)
             {
                 reporter.add_coded(DiagnosticCode::WindowTooLong, &location.path, message);
@@ -64,7 +69,7 @@ pub(super) fn check_history(documents: &[Document], set: &Definitions, history: 
                  are kept for `{}`: shorten one of the two, or raise `cluster.history_days`",
                 history.short_form()
             );
-            reporter.add_coded(DiagnosticCode::WindowTooLong, &Path::root().join("predicts.within"), message);
+            reporter.add_coded(DiagnosticCode::WindowTooLong, &DocumentPath::root().join("predicts.within"), message);
         }
     }
 }
@@ -83,20 +88,20 @@ fn excess(within: CalendarSpan, history: CalendarSpan) -> Option<String> {
 mod tests {
     use super::*;
     use crate::parse::parse_all;
-    use crate::text::Source;
+    use crate::text::SourceText;
 
     const CHANNELS: &str = "{kind: Channel, id: sms, type: sms}\n---\n{kind: Channel, id: email, type: email}\n---\n\
         {kind: Segment, id: vip, rule: 'true'}";
 
     #[test]
-    fn a_word_waits_until_every_node_knows_it() {
+    fn new_features_require_their_data_format() {
         let check = |text: &str, format: u32, expected: Option<&str>| {
-            let documents = parse_all(&[Source::new("p.yaml", text)]).unwrap();
+            let documents = parse_all(&[SourceText::new("p.yaml", text)]).unwrap();
             // References are reported even if a document has errors.
             let set = super::super::compile(
                 Definitions::empty(),
-                &[parse_all(&[Source::new("channels.yaml", CHANNELS)]).unwrap(), documents.clone()].concat(),
-                &mut Faults::default(),
+                &[parse_all(&[SourceText::new("channels.yaml", CHANNELS)]).unwrap(), documents.clone()].concat(),
+                &mut DocumentErrors::default(),
             );
             let found =
                 check_format(&documents, &set, DataFormat(format)).err().map(|errors| errors[0].path.to_string());

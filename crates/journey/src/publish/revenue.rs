@@ -1,27 +1,27 @@
-//! The definition of revenue.
+//! Validates and compiles the `Revenue` document.
 
 use std::collections::BTreeMap;
 
-use baton_rules::{Expression, Names, Rule, RulePlace};
+use baton_rules::{Expression, Rule, RuleNames, RuleSite};
 use jiff::SignedDuration;
 
 use super::reporter;
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 use crate::document::revenue::RevenueDocument;
-use crate::document::{Body, Document};
-use crate::error::{Faults, Reporter};
-use crate::measure::Events;
+use crate::document::{Document, DocumentBody};
+use crate::error::{DocumentErrors, DocumentReporter};
+use crate::measure::EventFilter;
 use crate::revenue::{LATENESS_MAX, Refund, Revenue};
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
 /// Long enough for the orders of a weekend that are reported on Monday.
 const GRACE_DEFAULT: SignedDuration = SignedDuration::from_hours(3 * 24);
 
-/// The definition, if the document is one.
-pub(super) fn compile(document: &Document, names: &Names<'_>, faults: &mut Faults) -> Option<Revenue> {
-    let Body::Revenue(body) = &document.body else { return None };
-    let reporter = &mut reporter(document, faults);
-    let root = Path::root();
+/// Compiles a `Revenue` document. Returns `None` for other kinds.
+pub(super) fn compile(document: &Document, names: &RuleNames<'_>, errors: &mut DocumentErrors) -> Option<Revenue> {
+    let DocumentBody::Revenue(body) = &document.body else { return None };
+    let reporter = &mut reporter(document, errors);
+    let root = DocumentPath::root();
     if body.id != "default" {
         reporter.add(&root.field("id"), "a cluster has only one definition of revenue: write `id: default`");
     }
@@ -37,17 +37,17 @@ pub(super) fn compile(document: &Document, names: &Names<'_>, faults: &mut Fault
         reporter.add(&root.join("refund.event"), "this is the event of orders: name another, such as `Order Refunded`");
     }
     let rates = rates(body, reporter);
-    reporter.event(&root.field("event"), &body.event);
+    reporter.add_event_reference(&root.field("event"), &body.event);
     if let Some(refund) = &body.refund {
-        reporter.event(&root.join("refund.event"), &refund.event);
+        reporter.add_event_reference(&root.join("refund.event"), &refund.event);
     }
-    let filter = body.filter.as_ref().map(|rule| Rule::compile(rule, RulePlace::ENTRY, names));
-    let filter = filter.and_then(|rule| reporter.compiled(&root.join("where"), rule));
+    let filter = body.filter.as_ref().map(|rule| Rule::compile(rule, RuleSite::ENTRY, names));
+    let filter = filter.and_then(|rule| reporter.record_result(&root.join("where"), rule));
     let mut expression = |field, source: Option<&String>| {
-        reporter.compiled(&root.join(field), Expression::compile(source?, RulePlace::ENTRY))
+        reporter.record_result(&root.join(field), Expression::compile(source?, RuleSite::ENTRY))
     };
     Some(Revenue {
-        orders: Events { name: body.event.clone(), filter },
+        orders: EventFilter { name: body.event.clone(), filter },
         refund: body.refund.as_ref().map(|refund| Refund {
             event: refund.event.clone(),
             value: expression("refund.value", refund.value.as_ref()),
@@ -59,14 +59,14 @@ pub(super) fn compile(document: &Document, names: &Names<'_>, faults: &mut Fault
         rates,
         margin,
         grace,
-        digest: Digest::of_parts([&document.tree.without(&["rates", "margin", "grace"])]),
+        digest: DocumentDigest::from_nodes([&document.tree.without(&["rates", "margin", "grace"])]),
     })
 }
 
-fn rates(body: &RevenueDocument, reporter: &mut Reporter<'_>) -> BTreeMap<String, f64> {
-    let listed = body.rates.iter().map(|(code, rate)| (Path::root().field("rates").field(code), code, *rate));
+fn rates(body: &RevenueDocument, reporter: &mut DocumentReporter<'_>) -> BTreeMap<String, f64> {
+    let listed = body.rates.iter().map(|(code, rate)| (DocumentPath::root().field("rates").field(code), code, *rate));
     let mut rates = BTreeMap::new();
-    for (path, code, rate) in listed.chain([(Path::root().field("currency"), &body.currency, 1.0)]) {
+    for (path, code, rate) in listed.chain([(DocumentPath::root().field("currency"), &body.currency, 1.0)]) {
         if code.len() != 3 || !code.bytes().all(|letter| letter.is_ascii_uppercase()) {
             reporter.add(&path, format!("invalid currency `{code}`: expected three capital letters, such as `EUR`"));
         } else if !(rate > 0.0 && rate.is_finite()) {

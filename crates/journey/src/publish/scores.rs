@@ -6,21 +6,25 @@ use std::sync::Arc;
 use baton_learning::Fit;
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, FitId, ScoreId};
-use baton_rules::{DidDocument, Names, Reads, Referent, Referrer, Rule, RuleDocument, RulePlace, Scale, Signal, Times};
+use baton_rules::{
+    CountBounds, DidDocument, HasReferences, ReferenceTarget, Rule, RuleDocument, RuleNames, RuleReads, RuleSite,
+    ScoreScale, ScoreSignal,
+};
 
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 use crate::document::score::{PredictsDocument, ScoreDocument, SignalDocument};
-use crate::document::{Body, Document, WORD_BYTES_MAX};
-use crate::error::{Faults, Reporter};
+use crate::document::{Document, DocumentBody, WORD_BYTES_MAX};
+use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::{models, reporter};
-use crate::score::{Prediction, Score};
-use crate::text::node::Node;
-use crate::text::path::Path;
+use crate::score::{Score, ScorePrediction};
+use crate::text::node::YamlNode;
+use crate::text::path::DocumentPath;
 
 /// The longest window of `history`.
 const HISTORY_DAYS: i32 = 270;
 
-/// The rules that `history` stands for: the least number of events, and within how many days. Fits depend on their order.
+/// The rules that a `history` signal expands to, as (minimum number of events, window in days). Stored fits depend on
+/// their order.
 #[rustfmt::skip]
 const HISTORY: [(u32, i32); 17] = [
     (1, 7), (1, 14), (1, 30), (1, 60), (1, 90), (1, 180), (1, HISTORY_DAYS),
@@ -28,32 +32,35 @@ const HISTORY: [(u32, i32); 17] = [
     (2, 90), (4, 90), (8, 90), (2, 30), (4, 30),
 ];
 
-/// The scores among `documents`. What has a fault is left out of them.
+/// Compiles the scores among `documents`. Invalid parts are reported and omitted.
 pub(super) fn compile(
     documents: &[Document],
-    names: &Names<'_>,
+    names: &RuleNames<'_>,
     fits: &BTreeMap<FitId, Arc<Fit>>,
-    faults: &mut Faults,
+    errors: &mut DocumentErrors,
 ) -> BTreeMap<ScoreId, Score> {
     let mut scores = BTreeMap::new();
     for document in documents {
-        let Body::Score(body) = &document.body else { continue };
-        let mut reporter = reporter(document, faults);
+        let DocumentBody::Score(body) = &document.body else { continue };
+        let mut reporter = reporter(document, errors);
         let mut signals = signals(body, names, &mut reporter);
         let prediction =
             body.predicts.as_ref().and_then(|predicts| prediction(document, body, predicts, &signals, &mut reporter));
         if body.predicts.is_none() && body.learn.is_some() {
-            reporter.add(&Path::root().field("learn"), "there is nothing to learn: add `predicts`, or remove `learn`");
+            reporter.add(
+                &DocumentPath::root().field("learn"),
+                "there is nothing to learn: add `predicts`, or remove `learn`",
+            );
         }
-        let mut digest = Digest::of(std::slice::from_ref(document));
-        let mut scale = if body.predicts.is_some() { Scale::Unfitted } else { Scale::Points };
+        let mut digest = DocumentDigest::from_documents(std::slice::from_ref(document));
+        let mut scale = if body.predicts.is_some() { ScoreScale::Unfitted } else { ScoreScale::Points };
         let fit = fits.get(body.id.as_str()).map(Arc::as_ref);
         if let Some((fit, learned)) = fit.zip(prediction.as_ref().and_then(|prediction| prediction.points(fit))) {
             signals.iter_mut().zip(&learned.signals).for_each(|(signal, learned)| signal.points = learned.points);
-            scale = Scale::Chance { fit: fit.number, base: learned.base };
-            digest = digest.with(Digest(u128::from(fit.based_on) + 1));
+            scale = ScoreScale::Chance { fit: fit.number, base: learned.base };
+            digest = digest.with(DocumentDigest(u128::from(fit.based_on) + 1));
         }
-        let rule = Arc::new(baton_rules::Score { id: body.id.clone(), signals, scale });
+        let rule = Arc::new(baton_rules::ScoreModel { id: body.id.clone(), signals, scale });
         scores.insert(body.id.clone(), Score { rule, prediction, digest });
     }
     scores
@@ -71,10 +78,10 @@ fn prediction(
     document: &Document,
     body: &ScoreDocument,
     PredictsDocument { event, not, within }: &PredictsDocument,
-    signals: &[Signal],
-    reporter: &mut Reporter<'_>,
-) -> Option<Prediction> {
-    let root = Path::root();
+    signals: &[ScoreSignal],
+    reporter: &mut DocumentReporter<'_>,
+) -> Option<ScorePrediction> {
+    let root = DocumentPath::root();
     let (every, is_automatic) = models::schedule(body.learn.as_ref(), reporter);
     if !within.is_positive() {
         reporter.add(&root.join("predicts.within"), "expected a positive duration, such as `90d`");
@@ -83,32 +90,32 @@ fn prediction(
         reporter.add(&root.field("predicts"), "expected either `event` or `not`, with the name of an event");
     }
     let name = event.clone().or(not.clone())?;
-    reporter.event(&root.field("predicts").field(if event.is_some() { "event" } else { "not" }), &name);
+    reporter.add_event_reference(&root.field("predicts").field(if event.is_some() { "event" } else { "not" }), &name);
     let windows =
         signals.iter().flat_map(|signal| signal.rule.references()).filter_map(|reference| match reference.referent {
-            Referent::EventWindow(span) | Referent::MessageWindow(span) => Some(in_days(span)),
+            ReferenceTarget::EventWindow(span) | ReferenceTarget::MessageWindow(span) => Some(in_days(span)),
             _ => None,
         });
-    let signals = document.tree.get("signals").map(Node::items).unwrap_or_default().iter();
+    let signals = document.tree.get("signals").map(YamlNode::items).unwrap_or_default().iter();
     let rules = signals.filter_map(|signal| signal.get("when").or(signal.get("history")));
-    Some(Prediction {
+    Some(ScorePrediction {
         event: name,
         occurs: event.is_some(),
         within: *within,
         days_needed: (windows.fold(0.0, f64::max) + in_days(*within)).ceil(),
         every,
         is_automatic,
-        digest: Digest::of_parts(document.tree.get("predicts").into_iter().chain(rules)).to_string(),
+        digest: DocumentDigest::from_nodes(document.tree.get("predicts").into_iter().chain(rules)).to_string(),
     })
 }
 
-fn signals(body: &ScoreDocument, names: &Names<'_>, reporter: &mut Reporter<'_>) -> Vec<Signal> {
-    let list = Path::root().field("signals");
+fn signals(body: &ScoreDocument, names: &RuleNames<'_>, reporter: &mut DocumentReporter<'_>) -> Vec<ScoreSignal> {
+    let list = DocumentPath::root().field("signals");
     let is_learned = body.predicts.is_some();
-    let mut all = Vec::<Signal>::new();
+    let mut all = Vec::<ScoreSignal>::new();
     let count: usize = body.signals.iter().map(|it| if it.history.is_some() { HISTORY.len() } else { 1 }).sum();
-    if !(1..=baton_rules::Score::SIGNALS_MAX).contains(&count) {
-        let most = baton_rules::Score::SIGNALS_MAX;
+    if !(1..=baton_rules::ScoreModel::SIGNALS_MAX).contains(&count) {
+        let most = baton_rules::ScoreModel::SIGNALS_MAX;
         let each = HISTORY.len();
         reporter.add(&list, format!("expected 1 to {most} rules, found {count} (each `history` counts as {each})"));
         return all;
@@ -116,16 +123,16 @@ fn signals(body: &ScoreDocument, names: &Names<'_>, reporter: &mut Reporter<'_>)
     for (index, written) in body.signals.iter().enumerate() {
         let path = list.item(index);
         if let Some(event) = &written.history {
-            reporter.event(&path.field("history"), event);
+            reporter.add_event_reference(&path.field("history"), event);
         }
         for (name, rule) in
             rules(written, is_learned).map_err(|message| reporter.add(&path, message)).unwrap_or_default()
         {
-            let compiled = Rule::compile(&rule, RulePlace::SEGMENT, names);
+            let compiled = Rule::compile(&rule, RuleSite::SEGMENT, names);
             let compiled = if written.history.is_some() {
                 compiled.ok()
             } else {
-                reporter.compiled(&path.field("when"), compiled)
+                reporter.record_result(&path.field("when"), compiled)
             };
             let Some(rule) = compiled else { continue };
             if is_learned && !reads_only_the_past(rule.reads()) {
@@ -138,7 +145,7 @@ fn signals(body: &ScoreDocument, names: &Names<'_>, reporter: &mut Reporter<'_>)
                 reporter.add(&path, format!("two signals are called `{name}`: remove one, or give it a `name`"));
                 break;
             }
-            all.push(Signal { name, rule, points: written.points.unwrap_or(0) });
+            all.push(ScoreSignal { name, rule, points: written.points.unwrap_or(0) });
         }
     }
     all
@@ -169,7 +176,7 @@ fn rules(signal: &SignalDocument, is_learned: bool) -> Result<Vec<(Option<String
 
 fn history(event: &EventName, at_least: u32, within: i32) -> (Option<String>, RuleDocument) {
     let often = if at_least > 1 { format!(" at least {at_least} times") } else { String::new() };
-    let times = Some(Times { at_least: Some(at_least), ..Times::default() });
+    let times = Some(CountBounds { at_least: Some(at_least), ..CountBounds::default() });
     let did = DidDocument {
         event: event.clone(),
         filter: None,
@@ -182,7 +189,7 @@ fn history(event: &EventName, at_least: u32, within: i32) -> (Option<String>, Ru
 }
 
 /// Whether a rule can be evaluated as of an earlier time.
-fn reads_only_the_past(reads: &Reads) -> bool {
-    let Reads { events, all_events, sends, zone, now, .. } = reads.clone();
-    *reads == Reads { events, all_events, sends, zone, now, ..Reads::default() }
+fn reads_only_the_past(reads: &RuleReads) -> bool {
+    let RuleReads { events, all_events, sends, zone, now, .. } = reads.clone();
+    *reads == RuleReads { events, all_events, sends, zone, now, ..RuleReads::default() }
 }

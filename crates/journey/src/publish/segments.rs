@@ -1,53 +1,59 @@
-//! Segments, in the order in which they are computed: each after those its rule names.
+//! Compiles segments and sorts them into evaluation order: each comes after the segments that its rule reads.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_model::text_id::{ScoreId, SegmentId};
-use baton_rules::{Names, Rule, RulePlace};
+use baton_rules::{Rule, RuleNames, RuleSite};
 
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 use crate::document::segment::SegmentDocument;
-use crate::document::{Body, Document};
-use crate::error::Faults;
+use crate::document::{Document, DocumentBody};
+use crate::error::DocumentErrors;
 use crate::publish::reporter;
 use crate::score::Score;
 use crate::segment::Segment;
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
-/// The `compiled` segments and those among `documents`, in order; those with a fault are left out.
+/// Returns the `compiled` segments and the valid ones among `documents`, in evaluation order.
 pub(crate) fn compile(
     compiled: &[Arc<Segment>],
     documents: &[Document],
-    names: &Names<'_>,
+    names: &RuleNames<'_>,
     scores: &BTreeMap<ScoreId, Score>,
-    faults: &mut Faults,
+    errors: &mut DocumentErrors,
 ) -> Vec<Arc<Segment>> {
     let readable = scores.iter().map(|(id, score)| (id.clone(), Arc::clone(&score.rule))).collect();
-    let names = Names { scores: Some(&readable), ..*names };
+    let names = RuleNames { scores: Some(&readable), ..*names };
 
     let mut compiled: BTreeMap<_, _> = compiled.iter().map(|known| (known.id.clone(), Arc::clone(known))).collect();
     for document in documents {
-        if let Body::Segment(body) = &document.body
-            && let Some(rule) = compile_rule(document, body, &names, faults)
+        if let DocumentBody::Segment(body) = &document.body
+            && let Some(rule) = compile_rule(document, body, &names, errors)
         {
-            // With other points it is another segment, which every customer must adopt.
+            // The digest includes the scores, so that new points make every customer re-evaluate the segment.
             let read = rule.scores().into_iter().map(|id| scores[&id].digest);
-            let digest = read.fold(Digest::of(std::slice::from_ref(document)), Digest::with);
+            let digest =
+                read.fold(DocumentDigest::from_documents(std::slice::from_ref(document)), DocumentDigest::with);
             compiled.insert(body.id.clone(), Arc::new(Segment { id: body.id.clone(), rule, digest }));
         }
     }
-    let (order, circle) =
+    let (order, cycle) =
         sort(compiled.iter().map(|(id, segment)| (id.clone(), segment.rule.reads().segments.clone())).collect());
-    report_circle(documents, &circle, faults);
+    report_cycle(documents, &cycle, errors);
     order.into_iter().filter_map(|id| compiled.remove(&id)).collect()
 }
 
-/// The rule of one segment.
-fn compile_rule(document: &Document, body: &SegmentDocument, names: &Names<'_>, faults: &mut Faults) -> Option<Rule> {
-    let mut reporter = reporter(document, faults);
-    let path = Path::root().field("rule");
-    let rule = reporter.compiled(&path, Rule::compile(&body.rule, RulePlace::SEGMENT, names))?;
+/// Compiles the rule of one segment.
+fn compile_rule(
+    document: &Document,
+    body: &SegmentDocument,
+    names: &RuleNames<'_>,
+    errors: &mut DocumentErrors,
+) -> Option<Rule> {
+    let mut reporter = reporter(document, errors);
+    let path = DocumentPath::root().field("rule");
+    let rule = reporter.record_result(&path, Rule::compile(&body.rule, RuleSite::SEGMENT, names))?;
     if rule.reads().all_segments {
         let message = "a segment's rule cannot read `customer.segments`: use `segment: <id>` for each segment that it \
                  depends on";
@@ -57,7 +63,8 @@ fn compile_rule(document: &Document, body: &SegmentDocument, names: &Names<'_>, 
     Some(rule)
 }
 
-/// The segments so that each comes after those it needs, and those for which there is no such order.
+/// Sorts segments topologically. Returns the sorted ids, and the dependencies of the segments that a cycle kept from
+/// being sorted.
 fn sort(
     mut needs: BTreeMap<SegmentId, BTreeSet<SegmentId>>,
 ) -> (Vec<SegmentId>, BTreeMap<SegmentId, BTreeSet<SegmentId>>) {
@@ -74,23 +81,23 @@ fn sort(
     }
 }
 
-/// Tells one circle: the segments along it, starting from the first by id that is on one.
-fn report_circle(documents: &[Document], circle: &BTreeMap<SegmentId, BTreeSet<SegmentId>>, faults: &mut Faults) {
-    let Some(mut id) = circle.keys().next() else {
+/// Reports one dependency cycle, and lists the segments along it.
+fn report_cycle(documents: &[Document], cycle: &BTreeMap<SegmentId, BTreeSet<SegmentId>>, errors: &mut DocumentErrors) {
+    let Some(mut id) = cycle.keys().next() else {
         return;
     };
     let mut way: Vec<&SegmentId> = Vec::new();
     while !way.contains(&id) {
         way.push(id);
-        let next = circle[id].iter().find(|need| circle.contains_key(*need));
+        let next = cycle[id].iter().find(|need| cycle.contains_key(*need));
         id = next.expect("what cannot be sorted needs something that cannot be sorted");
     }
     way.drain(..way.iter().position(|step| *step == id).unwrap_or(0));
     let names: Vec<_> = way.iter().chain([&id]).map(|id| format!("`{id}`")).collect();
     let message =
         format!("the segments {} depend on each other in a cycle: remove one of the references", names.join(" → "));
-    let is_first = |document: &&Document| matches!(&document.body, Body::Segment(body) if body.id == *id);
+    let is_first = |document: &&Document| matches!(&document.body, DocumentBody::Segment(body) if body.id == *id);
     if let Some(document) = documents.iter().find(is_first) {
-        reporter(document, faults).add(&Path::root().field("rule"), message);
+        reporter(document, errors).add(&DocumentPath::root().field("rule"), message);
     }
 }

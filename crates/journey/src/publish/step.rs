@@ -1,19 +1,20 @@
-//! The steps of a journey, each with its targets resolved.
+//! Validates and compiles the steps of a journey, and resolves their targets.
 
 use baton_model::text_id::{PurposeId, TopicId};
 
 use crate::document::DocumentKind;
-use crate::document::journey::Meaning;
-use crate::document::step::start_journey::WaitDocument;
+use crate::document::journey::ExitMeaning;
+use crate::document::step::start_journey::StartJourneyWaitDocument;
 use crate::document::step::{
     FACTOR_DEFAULT, MAX_BACKOFF_DEFAULT, OnErrorDocument, RETRIES_MAX, RetryDocument, StepDocument,
 };
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::step::exit::Exit;
-use crate::step::{OnError, Retry, Step, StepIndex, StepKind, Target};
-use crate::text::path::Path;
+use crate::step::exit::ExitStep;
+use crate::step::{JourneyStep, OnStepError, StepIndex, StepKind, StepRetry, StepTarget};
+use crate::text::path::DocumentPath;
 
+mod add_or_remove;
 mod approval;
 mod branch;
 pub(super) mod call;
@@ -24,32 +25,33 @@ mod message;
 mod recommend;
 mod split;
 mod start_journey;
-mod statement;
 mod throttle;
 mod time_window;
 mod update_profile;
 mod wait_for;
 
-/// The steps, if none has a fault.
-pub(crate) fn compile_all(documents: &[StepDocument], cx: &mut CompileContext<'_>) -> Option<Vec<Step>> {
+/// Compiles all steps. Returns `None` if any is invalid.
+pub(crate) fn compile_all(documents: &[StepDocument], cx: &mut CompileContext<'_>) -> Option<Vec<JourneyStep>> {
     check_ids(documents, cx);
     let compiled: Vec<_> =
         (0..=u16::MAX).zip(documents).map(|(index, document)| compile(index, document, cx)).collect();
-    let mut steps: Vec<Step> = compiled.into_iter().collect::<Option<_>>()?;
+    let mut steps: Vec<JourneyStep> = compiled.into_iter().collect::<Option<_>>()?;
     for (index, document) in documents.iter().enumerate() {
-        if let Some(body) = document.start_journey.as_ref().filter(|body| body.wait == WaitDocument::UntilExit) {
-            start_journey::wait(&mut steps, index, body, cx)?;
+        if let Some(body) =
+            document.start_journey.as_ref().filter(|body| body.wait == StartJourneyWaitDocument::UntilExit)
+        {
+            start_journey::add_wait_steps(&mut steps, index, body, cx)?;
         }
     }
     Some(steps)
 }
 
-/// No id stands twice.
+/// Reports duplicate step ids.
 fn check_ids(documents: &[StepDocument], cx: &mut CompileContext<'_>) {
     for (index, document) in documents.iter().enumerate() {
         if let Some(first) = documents[..index].iter().position(|other| other.id == document.id) {
-            let path = Path::root().field("steps").item(index).field("id");
-            cx.fault(
+            let path = DocumentPath::root().field("steps").item(index).field("id");
+            cx.error(
                 &path,
                 format!("step id `{}` is already used by steps[{first}]: choose a different id", document.id),
             );
@@ -57,24 +59,32 @@ fn check_ids(documents: &[StepDocument], cx: &mut CompileContext<'_>) {
     }
 }
 
-/// One step.
-fn compile(index: u16, document: &StepDocument, cx: &mut CompileContext<'_>) -> Option<Step> {
-    let path = Path::root().field("steps").item(usize::from(index));
-    let following =
-        if usize::from(index) + 1 < cx.journey.steps.len() { Target::Step(StepIndex(index + 1)) } else { Target::End };
+/// Compiles one step.
+fn compile(index: u16, document: &StepDocument, cx: &mut CompileContext<'_>) -> Option<JourneyStep> {
+    let path = DocumentPath::root().field("steps").item(usize::from(index));
+    let following = if usize::from(index) + 1 < cx.journey.steps.len() {
+        StepTarget::Step(StepIndex(index + 1))
+    } else {
+        StepTarget::End
+    };
     let next = cx.target_or(document.next.as_ref(), following, &path.field("next"));
     if let Some(name) = &document.name {
         cx.check_word(&path.field("name"), name);
     }
-    let kind = kind(document, next, &path, cx);
+    let kind = compile_kind(document, next, &path, cx);
     let on_error = on_error(document, &path, cx);
     let kind = kind?;
     check_common(document, &kind, &path, cx);
-    Some(Step { id: document.id.clone(), name: document.name.clone(), next, on_error: on_error?, kind })
+    Some(JourneyStep { id: document.id.clone(), name: document.name.clone(), next, on_error: on_error?, kind })
 }
 
-/// What the step does.
-fn kind(document: &StepDocument, next: Target, path: &Path, cx: &mut CompileContext<'_>) -> Option<StepKind> {
+/// Compiles the type-specific part of a step.
+fn compile_kind(
+    document: &StepDocument,
+    next: StepTarget,
+    path: &DocumentPath,
+    cx: &mut CompileContext<'_>,
+) -> Option<StepKind> {
     if let Some(body) = &document.message {
         return message::compile(body, &path.field("message"), cx).map(Box::new).map(StepKind::Message);
     }
@@ -111,27 +121,27 @@ fn kind(document: &StepDocument, next: Target, path: &Path, cx: &mut CompileCont
     if let Some(body) = &document.call {
         return call::compile(body, next, &path.field("call"), cx).map(Box::new).map(StepKind::Call);
     }
-    act(document, path, cx)
+    compile_immediate(document, path, cx)
 }
 
-/// What a step does that takes no time.
-fn act(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<StepKind> {
+/// Compiles the types of step that never wait.
+fn compile_immediate(document: &StepDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<StepKind> {
     if let Some(body) = &document.update_profile {
         return update_profile::compile(body, &path.field("update_profile"), cx).map(StepKind::UpdateProfile);
     }
     let taxonomy = cx.shared.names.taxonomy;
     if let Some(body) = &document.consent {
         let known: Vec<&str> = taxonomy.purposes.keys().map(PurposeId::as_str).collect();
-        let compiled = statement::compile(body, DocumentKind::Purpose, &known, &path.field("consent"), cx);
+        let compiled = add_or_remove::compile(body, DocumentKind::Purpose, &known, &path.field("consent"), cx);
         return compiled.map(StepKind::Consent);
     }
     if let Some(body) = &document.subscription {
         let known: Vec<&str> = taxonomy.topics.keys().map(TopicId::as_str).collect();
-        let compiled = statement::compile(body, DocumentKind::Topic, &known, &path.field("subscription"), cx);
+        let compiled = add_or_remove::compile(body, DocumentKind::Topic, &known, &path.field("subscription"), cx);
         return compiled.map(StepKind::Subscription);
     }
     if let Some(body) = &document.list {
-        return statement::compile_list(body, &path.field("list"), cx).map(StepKind::List);
+        return add_or_remove::compile_list(body, &path.field("list"), cx).map(StepKind::List);
     }
     if let Some(body) = &document.emit {
         return emit::compile(body, &path.field("emit"), cx).map(StepKind::Emit);
@@ -144,11 +154,11 @@ fn act(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -> Opt
     }
     let body = document.exit.as_ref()?;
     cx.check_word(&path.field("exit"), &body.reason);
-    Some(StepKind::Exit(Exit { reason: body.reason.clone(), goal: body.meaning == Some(Meaning::Goal) }))
+    Some(StepKind::Exit(ExitStep { reason: body.reason.clone(), goal: body.meaning == Some(ExitMeaning::Goal) }))
 }
 
-/// Fields that would mean nothing beside what the step does.
-fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut CompileContext<'_>) {
+/// Reports common fields that do not apply to the step's type.
+fn check_common(document: &StepDocument, kind: &StepKind, path: &DocumentPath, cx: &mut CompileContext<'_>) {
     let leaves_by = match kind {
         StepKind::Branch(_) => Some("continues at the target of a case or of `else`"),
         StepKind::Split(_) => Some("continues at the target of a variant"),
@@ -157,7 +167,7 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut 
         _ => None,
     };
     if let Some(ways) = leaves_by.filter(|_| document.next.is_some()) {
-        cx.fault(&path.field("next"), format!("`next` has no effect because this step {ways}: remove `next`"));
+        cx.error(&path.field("next"), format!("`next` has no effect because this step {ways}: remove `next`"));
     }
     if !matches!(kind, StepKind::WaitFor(_)) {
         let beside = [
@@ -166,7 +176,7 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut 
             ("grace", document.grace.is_some()),
         ];
         for (field, _) in beside.into_iter().filter(|(_, present)| *present) {
-            cx.fault(&path.field(field), format!("a step-level `{field}` can only be used with `wait_for`: remove it"));
+            cx.error(&path.field(field), format!("a step-level `{field}` can only be used with `wait_for`: remove it"));
         }
     }
     let fails = matches!(
@@ -189,16 +199,16 @@ fn check_common(document: &StepDocument, kind: &StepKind, path: &Path, cx: &mut 
             _ => "remove it",
         };
         let message = format!("`on_error` does not apply to `{}` steps: {instead}", kind.name());
-        cx.fault(&path.field("on_error"), message);
+        cx.error(&path.field("on_error"), message);
     }
 }
 
-/// `on_error` with `retry`.
-fn on_error(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<OnError> {
+/// Compiles `on_error` together with `retry`.
+fn on_error(document: &StepDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<OnStepError> {
     let retries = matches!(document.on_error, Some(OnErrorDocument::Retry));
     match &document.retry {
         Some(_) if !retries => {
-            cx.fault(
+            cx.error(
                 &path.field("retry"),
                 "`retry` can only be used with `on_error: retry`: add that, or remove `retry`",
             );
@@ -206,29 +216,29 @@ fn on_error(document: &StepDocument, path: &Path, cx: &mut CompileContext<'_>) -
         None if retries => {
             let message = "`on_error: retry` needs retry settings: add a field such as `retry: {max: 3, backoff: 1h}` \
                            to the step";
-            cx.fault(&path.field("on_error"), message);
+            cx.error(&path.field("on_error"), message);
         }
         None | Some(_) => (),
     }
     Some(match document.on_error.clone().unwrap_or_default() {
-        OnErrorDocument::Exit => OnError::Exit,
-        OnErrorDocument::Continue => OnError::Continue,
-        OnErrorDocument::Goto(id) => OnError::Goto(cx.target(&id, &path.field("on_error"))),
-        OnErrorDocument::Retry => OnError::Retry(retry(document.retry.as_ref()?, &path.field("retry"), cx)?),
+        OnErrorDocument::Exit => OnStepError::Exit,
+        OnErrorDocument::Continue => OnStepError::Continue,
+        OnErrorDocument::Goto(id) => OnStepError::Goto(cx.target(&id, &path.field("on_error"))),
+        OnErrorDocument::Retry => OnStepError::Retry(retry(document.retry.as_ref()?, &path.field("retry"), cx)?),
     })
 }
 
-/// `retry`.
-fn retry(document: &RetryDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Retry> {
+/// Compiles `retry`.
+fn retry(document: &RetryDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<StepRetry> {
     let factor = document.factor.unwrap_or(FACTOR_DEFAULT);
     if !(1..=RETRIES_MAX).contains(&document.max) {
-        cx.fault(
+        cx.error(
             &path.field("max"),
             format!("invalid number of retries `{}`: expected 1 to {RETRIES_MAX}", document.max),
         );
     }
     if factor < 1.0 {
-        cx.fault(
+        cx.error(
             &path.field("factor"),
             format!("a factor of `{factor}` would shorten the wait between retries: expected 1 or more"),
         );
@@ -236,19 +246,19 @@ fn retry(document: &RetryDocument, path: &Path, cx: &mut CompileContext<'_>) -> 
     check_positive(Some(document.backoff), &path.field("backoff"), cx);
     check_positive(document.max_backoff, &path.field("max_backoff"), cx);
     let max_backoff = document.max_backoff.or_else(|| MAX_BACKOFF_DEFAULT.parse().ok())?;
-    Some(Retry { max: document.max, backoff: document.backoff, factor, max_backoff })
+    Some(StepRetry { max: document.max, backoff: document.backoff, factor, max_backoff })
 }
 
-/// A step id or a span that stands in one of two places; both are a fault.
-pub(crate) fn one_place<'a, T>(
+/// Returns a field that may be set either inside a step's type key or beside it. Setting both is an error.
+pub(crate) fn inside_or_beside<'a, T>(
     inside: Option<&'a T>,
     beside: Option<&'a T>,
     field: &str,
-    path: &Path,
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) -> Option<&'a T> {
     if inside.is_some() && beside.is_some() {
-        cx.fault(
+        cx.error(
             &path.field(field),
             format!("`{field}` is set both on the step and inside `wait_for`: keep only the one on the step"),
         );

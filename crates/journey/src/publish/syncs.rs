@@ -8,15 +8,15 @@ use baton_model::format::DataFormat;
 use baton_model::span::CalendarSpan;
 use baton_model::sync::ExternalList;
 use baton_model::text_id::{PurposeId, SegmentId, SyncId};
-use baton_rules::{Formula, Names, Referent};
+use baton_rules::{Formula, ReferenceTarget, RuleNames};
 
 use super::reporter;
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 use crate::document::sync::SyncDocument;
-use crate::document::{Body, Document, DocumentKind, WORD_BYTES_MAX};
-use crate::error::{Faults, Reporter};
+use crate::document::{Document, DocumentBody, DocumentKind, WORD_BYTES_MAX};
+use crate::error::{DocumentErrors, DocumentReporter};
 use crate::sync::{EVERY, ListSync, REPEAT_AFTER};
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
 /// Each sync reads every changed profile and computes all fields, so more are refused.
 const SYNCS_MAX: usize = 50;
@@ -24,19 +24,19 @@ const FIELDS_MAX: usize = 50;
 
 pub(super) fn compile(
     documents: &[Document],
-    names: &Names<'_>,
+    names: &RuleNames<'_>,
     syncs: &mut BTreeMap<SyncId, Arc<ListSync>>,
-    faults: &mut Faults,
+    errors: &mut DocumentErrors,
 ) {
     for document in documents {
-        let Body::Sync(body) = &document.body else { continue };
-        let mut reporter = reporter(document, faults);
-        let root = Path::root();
+        let DocumentBody::Sync(body) = &document.body else { continue };
+        let mut reporter = reporter(document, errors);
+        let root = DocumentPath::root();
         check_names(body, names, &mut reporter);
-        reporter.require(DataFormat::FEED, &root, &["brake"]);
+        reporter.require_format(DataFormat::FEED, &root, &["brake"]);
         let sync = ListSync {
             id: body.id.clone(),
-            digest: Digest::of(std::slice::from_ref(document)),
+            digest: DocumentDigest::from_documents(std::slice::from_ref(document)),
             segment: body.segment.clone(),
             target: target(body, &mut reporter),
             every: duration("every", body.every, &mut reporter).unwrap_or(EVERY),
@@ -59,14 +59,14 @@ pub(super) fn compile(
     }
 }
 
-fn check_names(body: &SyncDocument, names: &Names<'_>, reporter: &mut Reporter<'_>) {
-    let root = Path::root();
+fn check_names(body: &SyncDocument, names: &RuleNames<'_>, reporter: &mut DocumentReporter<'_>) {
+    let root = DocumentPath::root();
     let purposes = &names.taxonomy.purposes;
     if !body.id.as_str().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte)) {
         reporter.add(&root.field("id"), "the id appears in metrics: use only letters, digits, `-` and `_`");
     }
 
-    reporter.document(
+    reporter.check_document_reference(
         &root.field("segment"),
         DocumentKind::Segment,
         body.segment.as_str(),
@@ -74,7 +74,7 @@ fn check_names(body: &SyncDocument, names: &Names<'_>, reporter: &mut Reporter<'
     );
 
     if let Some(purpose) = &body.purpose {
-        reporter.document(
+        reporter.check_document_reference(
             &root.field("purpose"),
             DocumentKind::Purpose,
             purpose.as_str(),
@@ -87,25 +87,26 @@ fn check_names(body: &SyncDocument, names: &Names<'_>, reporter: &mut Reporter<'
     }
 }
 
-fn target(body: &SyncDocument, reporter: &mut Reporter<'_>) -> ExternalList {
+fn target(body: &SyncDocument, reporter: &mut DocumentReporter<'_>) -> ExternalList {
     let only = body.fields.keys().next().filter(|_| body.fields.len() == 1);
     let key = body.key.as_ref().or(only).map_or("email", String::as_str);
     if !body.fields.contains_key(key) {
         let message = format!("`fields` has no `{key}`: add it, or set `key` to the field that identifies a member");
-        reporter.add(&Path::root().field("fields"), message);
+        reporter.add(&DocumentPath::root().field("fields"), message);
     }
     let list = body.list.as_deref().unwrap_or(body.id.as_str());
     let [provider, list, key] = [("to", body.to.as_str()), ("list", list), ("key", key)].map(|(field, text)| {
         if !(1..=WORD_BYTES_MAX).contains(&text.len()) || text.contains(char::is_control) {
-            reporter.add(&Path::root().field(field), format!("expected one line of 1 to {WORD_BYTES_MAX} bytes"));
+            reporter
+                .add(&DocumentPath::root().field(field), format!("expected one line of 1 to {WORD_BYTES_MAX} bytes"));
         }
         text.to_owned()
     });
     ExternalList { provider, list, key }
 }
 
-fn fields(body: &SyncDocument, reporter: &mut Reporter<'_>) -> Vec<(String, Formula)> {
-    let path = Path::root().field("fields");
+fn fields(body: &SyncDocument, reporter: &mut DocumentReporter<'_>) -> Vec<(String, Formula)> {
+    let path = DocumentPath::root().field("fields");
     let mut compiled = Vec::new();
     if body.fields.len() > FIELDS_MAX {
         reporter.add(&path, format!("expected at most {FIELDS_MAX} fields"));
@@ -113,7 +114,7 @@ fn fields(body: &SyncDocument, reporter: &mut Reporter<'_>) -> Vec<(String, Form
     for (name, source) in &body.fields {
         let paths = source.split(|letter: char| !letter.is_alphanumeric() && !"_.'\"".contains(letter));
         for read in paths.clone().filter_map(|path| path.strip_prefix("customer.traits.")?.split('.').next()) {
-            reporter.refer(&path.field(name), Referent::Trait(read.to_owned()));
+            reporter.add_reference(&path.field(name), ReferenceTarget::Trait(read.to_owned()));
         }
         let mut read = paths.filter_map(|path| path.strip_prefix("customer.")?.split('.').next());
         if let Some(other) = read.find(|field| !["id", "traits"].contains(field)) {
@@ -130,10 +131,10 @@ fn fields(body: &SyncDocument, reporter: &mut Reporter<'_>) -> Vec<(String, Form
     compiled
 }
 
-fn duration(field: &str, written: Option<CalendarSpan>, reporter: &mut Reporter<'_>) -> Option<Duration> {
+fn duration(field: &str, written: Option<CalendarSpan>, reporter: &mut DocumentReporter<'_>) -> Option<Duration> {
     let seconds = Some(written?.nominal_seconds()).filter(|seconds| (1.0..=86_400.0).contains(seconds));
     if seconds.is_none() {
-        reporter.add(&Path::root().field(field), "expected a duration from `1s` to `1d`");
+        reporter.add(&DocumentPath::root().field(field), "expected a duration from `1s` to `1d`");
     }
     seconds.map(Duration::from_secs_f64)
 }

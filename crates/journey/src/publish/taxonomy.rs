@@ -1,45 +1,47 @@
-//! Topics, purposes and channels.
+//! Validates and compiles topics, purposes and channels, which together form the taxonomy.
 
 use baton_model::format::DataFormat;
 use baton_model::taxonomy::{Channel, ChannelKind, Purpose, Taxonomy, Topic};
 use baton_model::text_id::ChannelId;
 
 use crate::document::channel::{ChannelDocument, CostPer};
-use crate::document::{Body, Document, DocumentKind};
-use crate::error::Faults;
+use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::error::DocumentErrors;
 use crate::publish::reporter;
-use crate::step::call::CALL;
-use crate::text::path::Path;
+use crate::step::call::CALL_CHANNEL;
+use crate::text::path::DocumentPath;
 
 /// Adds the topics, purposes and channels among `documents`.
-pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, faults: &mut Faults) {
-    let root = Path::root();
+pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, errors: &mut DocumentErrors) {
+    let root = DocumentPath::root();
     for document in documents {
-        let mut reporter = reporter(document, faults);
+        let mut reporter = reporter(document, errors);
         match &document.body {
-            Body::Topic(topic) => {
-                reporter.require(DataFormat::TOPIC_TEXTS, &root, &["name", "description"]);
-                reporter.require(DataFormat::RECIPIENT_PAGES, &root, &["languages", "hidden"]);
+            DocumentBody::Topic(topic) => {
+                reporter.require_format(DataFormat::TOPIC_TEXTS, &root, &["name", "description"]);
+                reporter.require_format(DataFormat::RECIPIENT_PAGES, &root, &["languages", "hidden"]);
                 let id = topic.id.clone();
                 let default = topic.default.into();
                 let channels = topic.channels.clone();
                 taxonomy.topics.insert(topic.id.clone(), Topic { id, default, channels });
             }
-            Body::Purpose(purpose) => {
+            DocumentBody::Purpose(purpose) => {
                 let id = purpose.id.clone();
                 let legal_basis = purpose.legal_basis.clone();
                 taxonomy.purposes.insert(purpose.id.clone(), Purpose { id, legal_basis });
             }
-            Body::Channel(channel) => {
-                if let Some(message) = wrong_trait(channel) {
+            DocumentBody::Channel(channel) => {
+                if let Some(message) = chat_trait_error(channel) {
                     reporter.add(&root.field("trait"), message);
                 }
-                reporter.require(DataFormat::ANALYTICS, &root, &["cost"]);
-                reporter.require(DataFormat::MESSAGE_OPTIONS, &root, &["ignore_machines"]);
-                reporter.require(DataFormat::REVENUE, &root, &["cost_per"]);
+                reporter.require_format(DataFormat::ANALYTICS, &root, &["cost"]);
+                reporter.require_format(DataFormat::MESSAGE_OPTIONS, &root, &["ignore_machines"]);
+                reporter.require_format(DataFormat::REVENUE, &root, &["cost_per"]);
                 match channel.address {
-                    ChannelKind::Voice => reporter.require(DataFormat::VOICE, &root, &["type"]),
-                    ChannelKind::Chat | ChannelKind::Inbox => reporter.require(DataFormat::CHATS, &root, &["type"]),
+                    ChannelKind::Voice => reporter.require_format(DataFormat::VOICE, &root, &["type"]),
+                    ChannelKind::Chat | ChannelKind::Inbox => {
+                        reporter.require_format(DataFormat::CHATS, &root, &["type"])
+                    }
                     _ => {}
                 }
                 taxonomy.channels.insert(channel.id.clone(), compile_channel(channel));
@@ -47,18 +49,17 @@ pub(crate) fn compile(documents: &[Document], taxonomy: &mut Taxonomy, faults: &
             _ => (),
         }
     }
-    add_call(taxonomy);
-    check_topics(documents, taxonomy, faults);
+    add_call_channel(taxonomy);
+    check_topics(documents, taxonomy, errors);
 }
 
-/// The channel of calls, if no document says what it is: also without a journey that makes some, as enrolments of an earlier version
-/// may.
-fn add_call(taxonomy: &mut Taxonomy) {
-    let id: ChannelId = CALL.parse().expect("it is an id");
+/// Adds the `call` channel unless a document defines it. It is added even if no journey has a `call` step, because
+/// enrolments of earlier versions may still make calls.
+fn add_call_channel(taxonomy: &mut Taxonomy) {
+    let id: ChannelId = CALL_CHANNEL.parse().expect("it is an id");
     taxonomy.channels.entry(id.clone()).or_insert(Channel::new(id, ChannelKind::Webhook));
 }
 
-/// One channel.
 fn compile_channel(channel: &ChannelDocument) -> Channel {
     let ChannelDocument { id, address, chat_trait, roles, providers, at_most_once, cost, cost_per, ignore_machines } =
         channel.clone();
@@ -75,8 +76,8 @@ fn compile_channel(channel: &ChannelDocument) -> Channel {
     }
 }
 
-/// A chat names the trait with its address, and no other channel does.
-fn wrong_trait(channel: &ChannelDocument) -> Option<&'static str> {
+/// Returns an error message if a chat channel lacks `trait`, or another type of channel has it.
+fn chat_trait_error(channel: &ChannelDocument) -> Option<&'static str> {
     match (channel.address, channel.chat_trait.as_deref()) {
         (ChannelKind::Chat, None | Some("")) => Some(
             "a chat channel needs `trait`: name the trait that contains the customer's id in this chat service, such \
@@ -87,15 +88,15 @@ fn wrong_trait(channel: &ChannelDocument) -> Option<&'static str> {
     }
 }
 
-/// Topics name channels that exist.
-fn check_topics(documents: &[Document], taxonomy: &Taxonomy, faults: &mut Faults) {
+/// Checks that the channels which topics list exist.
+fn check_topics(documents: &[Document], taxonomy: &Taxonomy, errors: &mut DocumentErrors) {
     for document in documents {
-        let Body::Topic(topic) = &document.body else {
+        let DocumentBody::Topic(topic) = &document.body else {
             continue;
         };
         for (index, channel) in topic.channels.iter().enumerate() {
-            let path = Path::root().field("channels").item(index);
-            reporter(document, faults).document(
+            let path = DocumentPath::root().field("channels").item(index);
+            reporter(document, errors).check_document_reference(
                 &path,
                 DocumentKind::Channel,
                 channel.as_str(),

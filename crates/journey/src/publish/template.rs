@@ -1,4 +1,4 @@
-//! Templates.
+//! Validates and compiles `Template` documents.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,47 +8,49 @@ use baton_model::format::DataFormat;
 use baton_model::language::Language;
 use baton_model::taxonomy::Taxonomy;
 use baton_model::text_id::{CatalogId, PurposeId, RecommenderId, TemplateId};
-use baton_rules::Referent;
+use baton_rules::ReferenceTarget;
 
 use super::blocks;
 use crate::definitions::Definitions;
 use crate::document::template::{TemplateDocument, VariableDocument};
-use crate::document::{Body, Document, DocumentKind};
-use crate::error::{Faults, Reporter};
+use crate::document::{Document, DocumentBody, DocumentKind};
+use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
 use crate::recommender::{COUNT_DEFAULT, COUNT_MAX};
 use crate::template::email::{ENTRIES_MAX, EmailOptions};
 use crate::template::markdown::literal;
-use crate::template::{Held, PARAMETERS_MAX, Template, Texts, Variable, Variant};
-use crate::text::path::Path;
+use crate::template::{
+    PARAMETERS_MAX, ProviderTemplateDocument, Template, TemplateContent, TemplateTranslation, TemplateVariable,
+};
+use crate::text::path::DocumentPath;
 
-/// The templates of a set. What their texts say is checked by whoever renders them.
+/// Compiles the templates among `documents`. Their Liquid is checked in `baton-templates`.
 pub(crate) fn compile(
     documents: &[Document],
     set: &Definitions,
-    faults: &mut Faults,
+    errors: &mut DocumentErrors,
 ) -> BTreeMap<TemplateId, Template> {
     let mut templates = BTreeMap::new();
     for document in documents {
-        let Body::Template(body) = &document.body else {
+        let DocumentBody::Template(body) = &document.body else {
             continue;
         };
-        let mut reporter = reporter(document, faults);
-        for name in body.vars.keys().filter(|name| !is_variable(name)) {
+        let mut reporter = reporter(document, errors);
+        for name in body.vars.keys().filter(|name| !is_variable_name(name)) {
             let message =
                 format!("invalid variable name `{name}`: expected a letter followed by letters, digits or `_`");
-            reporter.add(&Path::root().field("vars").field(name), message);
+            reporter.add(&DocumentPath::root().field("vars").field(name), message);
         }
-        let root = Path::root();
-        reporter.require(DataFormat::TEMPLATE_LANGUAGES, &root, &["from", "reply_to", "languages"]);
-        reporter.require(DataFormat::MESSAGE_OPTIONS, &root, &["cc", "bcc", "headers", "attachments", "utm"]);
-        for (path, texts) in body.all_texts() {
-            reporter.require(DataFormat::PROVIDER_TEMPLATES, &path, &["mjml", "held", "track"]);
-            if texts.html.is_some() && texts.mjml.is_some() {
+        let root = DocumentPath::root();
+        reporter.require_format(DataFormat::TEMPLATE_LANGUAGES, &root, &["from", "reply_to", "languages"]);
+        reporter.require_format(DataFormat::MESSAGE_OPTIONS, &root, &["cc", "bcc", "headers", "attachments", "utm"]);
+        for (path, content) in body.all_content() {
+            reporter.require_format(DataFormat::PROVIDER_TEMPLATES, &path, &["mjml", "held", "track"]);
+            if content.html.is_some() && content.mjml.is_some() {
                 reporter.add(&path.field("mjml"), "`mjml` and `html` both define the HTML body: remove one of them");
             }
-            if let Some(held) = &texts.held {
-                check_held(held, &path.field("held"), &mut reporter);
+            if let Some(template) = &content.provider_template {
+                check_provider_template(template, &path.field("held"), &mut reporter);
             }
         }
         check_tracking(body, &set.taxonomy, &mut reporter);
@@ -59,29 +61,37 @@ pub(crate) fn compile(
             .chain(blocks::variables(body))
             .map(|(name, path, written)| (name, variable(&path, written, set, &mut reporter)))
             .collect();
-        let mut texts = body.texts();
-        if texts.from.is_none() && texts.subject.is_some() {
-            texts.from = set.brand.sender.as_deref().map(literal);
+        let mut content = body.default_content();
+        if content.from.is_none() && content.subject.is_some() {
+            content.from = set.brand.sender.as_deref().map(literal);
         }
-        blocks::lay_out(body, None, &set.brand, &mut texts);
+        blocks::lay_out(body, None, &set.brand, &mut content);
         if body.blocks.is_some() && set.brand.name.is_some() {
-            reporter.refer(&root.field("blocks"), Referent::Document(DocumentKind::Brand, super::brand::ID.to_owned()));
+            reporter.add_reference(
+                &root.field("blocks"),
+                ReferenceTarget::Document(DocumentKind::Brand, super::brand::ID.to_owned()),
+            );
         }
-        let texts = Arc::new(texts);
+        let content = Arc::new(content);
         let languages = Arc::new(languages(body, &set.brand, &mut reporter));
-        check_email(&texts.email, &mut reporter);
+        check_email(&content.email, &mut reporter);
         let id = body.id.clone();
         let variables = Arc::new(variables);
         let tracking = body.track.clone();
-        templates.insert(id.clone(), Template { id, texts, languages, variables, tracking });
+        templates.insert(id.clone(), Template { id, content, languages, variables, tracking });
     }
     templates
 }
 
-fn variable(path: &Path, written: VariableDocument, set: &Definitions, reporter: &mut Reporter<'_>) -> Variable {
+fn variable(
+    path: &DocumentPath,
+    written: VariableDocument,
+    set: &Definitions,
+    reporter: &mut DocumentReporter<'_>,
+) -> TemplateVariable {
     let VariableDocument { default, catalog, recommender, count } = written;
     if let Some(id) = &catalog {
-        reporter.document(
+        reporter.check_document_reference(
             &path.field("catalog"),
             DocumentKind::Catalog,
             id.as_str(),
@@ -90,7 +100,7 @@ fn variable(path: &Path, written: VariableDocument, set: &Definitions, reporter:
     }
     if let Some(id) = &recommender {
         let known = set.recommenders.keys().map(RecommenderId::as_str);
-        reporter.document(&path.field("recommender"), DocumentKind::Recommender, id.as_str(), known);
+        reporter.check_document_reference(&path.field("recommender"), DocumentKind::Recommender, id.as_str(), known);
     }
     if recommender.is_some() && (catalog.is_some() || default.is_some()) {
         reporter.add(path, "a recommender has its own `catalog` and `fallback`: remove `catalog` and `default` here");
@@ -98,14 +108,19 @@ fn variable(path: &Path, written: VariableDocument, set: &Definitions, reporter:
     if count.is_some_and(|count| recommender.is_none() || !(1..=COUNT_MAX).contains(&count)) {
         reporter.add(&path.field("count"), format!("expected 1 to {COUNT_MAX} items, together with `recommender`"));
     }
-    Variable { default, catalog, recommender: recommender.map(|id| (id, count.unwrap_or(COUNT_DEFAULT))) }
+    TemplateVariable { default, catalog, recommender: recommender.map(|id| (id, count.unwrap_or(COUNT_DEFAULT))) }
 }
 
-/// The texts by language. A message never mixes two, so each language has every text that there is for everybody.
-fn languages(body: &TemplateDocument, brand: &Brand, reporter: &mut Reporter<'_>) -> BTreeMap<Language, Variant> {
-    let mut languages: BTreeMap<Language, Variant> = BTreeMap::new();
+/// Compiles the translations. A message never mixes languages, so each translation needs every part that the default
+/// content has.
+fn languages(
+    body: &TemplateDocument,
+    brand: &Brand,
+    reporter: &mut DocumentReporter<'_>,
+) -> BTreeMap<Language, TemplateTranslation> {
+    let mut languages: BTreeMap<Language, TemplateTranslation> = BTreeMap::new();
     for (name, document) in &body.languages {
-        let path = Path::root().field("languages").field(name);
+        let path = DocumentPath::root().field("languages").field(name);
         let Some(language) = Language::new(name) else {
             reporter.add(&path, format!("invalid language `{name}`: expected a language code such as `de` or `fr-CA`"));
             continue;
@@ -114,29 +129,29 @@ fn languages(body: &TemplateDocument, brand: &Brand, reporter: &mut Reporter<'_>
             reporter.add(&path, format!("`{name}` is the same language as `{}`: remove one of them", other.name));
             continue;
         }
-        let mut texts = Texts::from(document.clone());
-        blocks::lay_out(body, Some(name), brand, &mut texts);
-        let has_no_html = texts.html.is_none() && texts.mjml.is_none();
+        let mut content = TemplateContent::from(document.clone());
+        blocks::lay_out(body, Some(name), brand, &mut content);
+        let has_no_html = content.html.is_none() && content.mjml.is_none();
         let needed = [
-            ("subject", body.subject.is_some() && texts.subject.is_none()),
+            ("subject", body.subject.is_some() && content.subject.is_none()),
             ("html", body.html.is_some() && has_no_html),
             ("mjml", body.mjml.is_some() && has_no_html),
-            ("held", body.held.is_some() && texts.held.is_none()),
+            ("held", body.held.is_some() && content.provider_template.is_none()),
         ];
         for (field, _) in needed.into_iter().filter(|(_, is_missing)| *is_missing) {
             let message = format!("missing `{field}`: the template has one, so the `{name}` translation needs one too");
             reporter.add(&path, message);
         }
-        languages.insert(language, Variant { name: name.clone(), texts });
+        languages.insert(language, TemplateTranslation { name: name.clone(), content });
     }
     languages
 }
 
-fn check_tracking(body: &TemplateDocument, taxonomy: &Taxonomy, reporter: &mut Reporter<'_>) {
-    let (Some(tracking), path) = (&body.track, Path::root().field("track")) else { return };
+fn check_tracking(body: &TemplateDocument, taxonomy: &Taxonomy, reporter: &mut DocumentReporter<'_>) {
+    let (Some(tracking), path) = (&body.track, DocumentPath::root().field("track")) else { return };
 
     let known = taxonomy.purposes.keys().map(PurposeId::as_str);
-    reporter.document(&path.field("consent"), DocumentKind::Purpose, tracking.consent.as_str(), known);
+    reporter.check_document_reference(&path.field("consent"), DocumentKind::Purpose, tracking.consent.as_str(), known);
 
     if !tracking.opens && !tracking.clicks {
         reporter.add(&path, "nothing is tracked: set `opens: true` or `clicks: true`, or remove `track`");
@@ -145,7 +160,10 @@ fn check_tracking(body: &TemplateDocument, taxonomy: &Taxonomy, reporter: &mut R
     }
 }
 
-fn check_email(EmailOptions { cc, bcc, headers, attachments, utm }: &EmailOptions, reporter: &mut Reporter<'_>) {
+fn check_email(
+    EmailOptions { cc, bcc, headers, attachments, utm }: &EmailOptions,
+    reporter: &mut DocumentReporter<'_>,
+) {
     const RESERVED: &str =
         "bcc cc date dkim-signature from message-id mime-version received reply-to return-path sender subject to";
     const RESERVED_PREFIXES: &str = "content-d content-t list-unsubscribe resent- x-baton-";
@@ -153,12 +171,13 @@ fn check_email(EmailOptions { cc, bcc, headers, attachments, utm }: &EmailOption
         [("cc", cc.len()), ("bcc", bcc.len()), ("headers", headers.len()), ("attachments", attachments.len())]
     {
         if count > ENTRIES_MAX {
-            reporter.add(&Path::root().field(field), format!("too many entries: expected at most {ENTRIES_MAX}"));
+            reporter
+                .add(&DocumentPath::root().field(field), format!("too many entries: expected at most {ENTRIES_MAX}"));
         }
     }
     for name in headers.keys() {
         let lower = name.to_ascii_lowercase();
-        let path = Path::root().field("headers").field(name);
+        let path = DocumentPath::root().field("headers").field(name);
         if !(1..=64).contains(&name.len())
             || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
         {
@@ -176,20 +195,24 @@ fn check_email(EmailOptions { cc, bcc, headers, attachments, utm }: &EmailOption
     }
     for (index, file) in attachments.iter().enumerate() {
         if !["https://", "http://", "{"].iter().any(|start| file.url.trim_start().starts_with(start)) {
-            let path = Path::root().field("attachments").item(index).field("url");
+            let path = DocumentPath::root().field("attachments").item(index).field("url");
             reporter.add(&path, "invalid URL: expected one such as `https://files.shop.example/terms.pdf`");
         }
     }
     for domain in utm.iter().flat_map(|utm| &utm.domains).filter(|domain| domain.contains(['/', '*', ':'])) {
         reporter.add(
-            &Path::root().join("utm.domains"),
+            &DocumentPath::root().join("utm.domains"),
             format!("invalid domain `{domain}`: expected one such as `shop.example`"),
         );
     }
 }
 
-fn check_held(held: &Held, path: &Path, reporter: &mut Reporter<'_>) {
-    let Held { name, language, parameters } = held;
+fn check_provider_template(
+    template: &ProviderTemplateDocument,
+    path: &DocumentPath,
+    reporter: &mut DocumentReporter<'_>,
+) {
+    let ProviderTemplateDocument { name, language, parameters } = template;
     if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte)) {
         let message = format!(
             "invalid provider template name `{name}`: expected the name that the provider uses, such as \
@@ -213,8 +236,8 @@ fn check_held(held: &Held, path: &Path, reporter: &mut Reporter<'_>) {
     }
 }
 
-/// Whether a text can stand for a variable in a template.
-fn is_variable(name: &str) -> bool {
+/// Whether a string is a valid name for a template variable.
+fn is_variable_name(name: &str) -> bool {
     let word = name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
     word && name.bytes().next().is_some_and(|byte| byte.is_ascii_alphabetic())
 }

@@ -1,4 +1,4 @@
-//! How customers read topics, on the page where they choose what they get.
+//! Compiles the names and descriptions of topics, which customers see on the preferences page.
 
 use std::collections::BTreeMap;
 
@@ -7,34 +7,34 @@ use baton_model::language::Language;
 use baton_model::text_id::TopicId;
 
 use crate::document::topic::{DESCRIPTION_MAX, NAME_MAX, TopicDocument};
-use crate::document::{Body, Document};
-use crate::error::{Faults, Reporter};
+use crate::document::{Document, DocumentBody};
+use crate::error::{DocumentErrors, DocumentReporter};
 use crate::publish::reporter;
-use crate::text::path::Path;
+use crate::text::path::DocumentPath;
 
-/// How customers read a topic.
+/// How the preferences page presents a topic.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct TopicTexts {
-    /// Its name, if somebody wrote one.
+    /// The display name.
     pub name: Option<String>,
-    /// What it is.
+    /// The description below the name.
     pub description: Option<String>,
-    /// Both in other languages.
+    /// Translations of the name and the description.
     pub languages: BTreeMap<Language, TopicTranslation>,
-    /// The page does not list it.
+    /// Whether the page omits the topic.
     pub hidden: bool,
 }
 
-/// The texts of the topics.
-pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<TopicId, TopicTexts> {
+/// Compiles the names and descriptions of the topics among `documents`.
+pub(crate) fn compile(documents: &[Document], errors: &mut DocumentErrors) -> BTreeMap<TopicId, TopicTexts> {
     let mut texts = BTreeMap::new();
     for document in documents {
-        let Body::Topic(topic) = &document.body else { continue };
+        let DocumentBody::Topic(topic) = &document.body else { continue };
         let TopicDocument { id, name, description, hidden, .. } = topic.clone();
-        let reporter = &mut reporter(document, faults);
-        check_topic(name.as_ref(), description.as_ref(), &Path::root(), reporter);
+        let reporter = &mut reporter(document, errors);
+        check_topic(name.as_ref(), description.as_ref(), &DocumentPath::root(), reporter);
         let translated = topic.languages.iter().filter_map(|(tag, translation)| {
-            let path = Path::root().field("languages").field(tag);
+            let path = DocumentPath::root().field("languages").field(tag);
             check_topic(Some(&translation.name), translation.description.as_ref(), &path, reporter);
             Some((language(tag, &path, reporter)?, translation.clone()))
         });
@@ -44,11 +44,11 @@ pub(crate) fn compile(documents: &[Document], faults: &mut Faults) -> BTreeMap<T
 }
 
 /// Checks the length of a field that customers see.
-pub(super) fn check_shown(
+pub(super) fn check_display_length(
     text: Option<&String>,
-    (path, field): (&Path, &str),
+    (path, field): (&DocumentPath, &str),
     max: usize,
-    reporter: &mut Reporter<'_>,
+    reporter: &mut DocumentReporter<'_>,
 ) {
     let Some(text) = text else { return };
     let characters = text.chars().count();
@@ -61,7 +61,7 @@ pub(super) fn check_shown(
     }
 }
 
-pub(super) fn language(tag: &str, path: &Path, reporter: &mut Reporter<'_>) -> Option<Language> {
+pub(super) fn language(tag: &str, path: &DocumentPath, reporter: &mut DocumentReporter<'_>) -> Option<Language> {
     let language = Language::new(tag);
     if language.is_none() {
         reporter.add(path, format!("`{tag}` is not a valid language: expected a code such as `de` or `fr-CA`"));
@@ -69,25 +69,30 @@ pub(super) fn language(tag: &str, path: &Path, reporter: &mut Reporter<'_>) -> O
     language
 }
 
-fn check_topic(name: Option<&String>, description: Option<&String>, path: &Path, reporter: &mut Reporter<'_>) {
-    check_shown(name, (path, "name"), NAME_MAX, reporter);
-    check_shown(description, (path, "description"), DESCRIPTION_MAX, reporter);
+fn check_topic(
+    name: Option<&String>,
+    description: Option<&String>,
+    path: &DocumentPath,
+    reporter: &mut DocumentReporter<'_>,
+) {
+    check_display_length(name, (path, "name"), NAME_MAX, reporter);
+    check_display_length(description, (path, "description"), DESCRIPTION_MAX, reporter);
 }
 
 #[cfg(test)]
 mod tests {
-    //! Topics with and without texts.
+    //! Tests topics with and without names and descriptions.
 
     use super::*;
     use crate::error::DocumentError;
     use crate::parse::parse;
-    use crate::text::Source;
+    use crate::text::SourceText;
 
     #[test]
-    fn texts_are_for_customers_to_read() {
+    fn topic_names_and_descriptions_are_validated() {
         let check = |text: &str| {
-            let documents = parse(&Source::new("t.yaml", text)).unwrap();
-            let mut faults = Faults::default();
+            let documents = parse(&SourceText::new("t.yaml", text)).unwrap();
+            let mut faults = DocumentErrors::default();
             let texts = compile(&documents, &mut faults);
             let said = |errors: Vec<DocumentError>| errors.first().map_or_else(String::new, ToString::to_string);
             (texts.into_values().next(), faults.finish(()).err().map(said))
@@ -102,10 +107,10 @@ mod tests {
         assert_eq!(check("{kind: Topic, id: a, default: subscribed}"), (Some(TopicTexts::default()), None));
         let whole = "{kind: Topic, id: a, default: subscribed, name: Offers, description: Each Friday}";
         assert_eq!(check(whole), (texts("Offers", Some("Each Friday")), None));
-        let (_, fault) = check("{kind: Topic, id: a, default: subscribed, name: ' '}");
-        assert!(fault.unwrap().contains("must not be blank or longer than 100 characters"));
-        let (_, fault) =
+        let (_, error) = check("{kind: Topic, id: a, default: subscribed, name: ' '}");
+        assert!(error.unwrap().contains("must not be blank or longer than 100 characters"));
+        let (_, error) =
             check(&format!("{{kind: Topic, id: a, default: subscribed, description: {}}}", "x".repeat(501)));
-        assert!(fault.unwrap().contains("longer than 500 characters (it has 501)"));
+        assert!(error.unwrap().contains("longer than 500 characters (it has 501)"));
     }
 }

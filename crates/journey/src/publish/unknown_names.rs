@@ -8,31 +8,32 @@ use baton_model::event::MESSAGE_RECEIVED;
 use baton_model::event_names::EventNames;
 use baton_model::identity::CUSTOMER_MERGED;
 
-use super::known::absent;
+use super::unknown_ids::missing_document_message;
 use crate::definitions::Definitions;
 use crate::document::Document;
-use crate::error::{DocumentError, Reporter};
+use crate::error::{DocumentError, DocumentReporter};
 use crate::journey::JOURNEY_STARTED;
-use crate::nearest::nearest;
-use crate::references::{Location, Referent};
+use crate::references::{DocumentLocation, ReferenceTarget};
 use crate::step::StepKind;
+use crate::suggestions::closest_name;
 
 /// The most warnings of one validation.
 const WARNINGS_MAX: usize = 50;
 
-/// One warning for each name in `documents` that has not arrived. There are none before the first event.
+/// Returns a warning for each event, property or trait name in `documents` that the cluster has never received. Returns
+/// none before the first event.
 pub fn unseen_names(documents: &[Document], set: &Definitions, arrived: &EventNames) -> Vec<DocumentError> {
     let Some(since) = arrived.complete_since() else { return Vec::new() };
-    let known = Known::of(set, arrived);
+    let known = KnownNames::new(set, arrived);
     let mut warnings = Vec::new();
     for document in documents {
-        let references = set.references.of(&document.name());
+        let references = set.references.for_document(&document.name());
         let mut reported = BTreeSet::new();
         for (location, referent) in references {
             let (sort, name, candidates): (_, _, Vec<&str>) = match referent {
-                Referent::Event(name) => ("event", name, known.events.iter().copied().collect()),
-                Referent::Trait(name) => ("trait", name, known.traits.iter().copied().collect()),
-                Referent::Property(name) => {
+                ReferenceTarget::Event(name) => ("event", name, known.events.iter().copied().collect()),
+                ReferenceTarget::Trait(name) => ("trait", name, known.traits.iter().copied().collect()),
+                ReferenceTarget::Property(name) => {
                     let events = events_around(location, references);
                     // An unknown event has its own warning.
                     if !events.is_subset(&known.events) {
@@ -44,7 +45,7 @@ pub fn unseen_names(documents: &[Document], set: &Definitions, arrived: &EventNa
                 _ => continue,
             };
             if warnings.len() < WARNINGS_MAX && !candidates.contains(&name.as_str()) && reported.insert((sort, name)) {
-                let advice = nearest(name, &candidates)
+                let advice = closest_name(name, &candidates)
                     .map_or_else(|| "check its spelling".to_owned(), |other| format!("did you mean `{other}`?"));
                 let message = format!("no {sort} `{name}` has arrived since {since:.0}: {advice}");
                 warnings.push(location.diagnostic(document, DiagnosticCode::UnseenName, message));
@@ -56,36 +57,43 @@ pub fn unseen_names(documents: &[Document], set: &Definitions, arrived: &EventNa
 }
 
 /// Reports the documents that expressions name, and that do not exist. Anywhere else, that is an error.
-pub(super) fn missing_documents(document: &Document, set: &Definitions, reporter: &mut Reporter<'_>) {
-    for (location, (kind, id)) in set.references.documents_of(&document.name()) {
+pub(super) fn missing_documents(document: &Document, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
+    for (location, (kind, id)) in set.references.referenced_documents(&document.name()) {
         if !set.contains(kind, &id) {
-            reporter.add_coded(DiagnosticCode::UnknownDocument, &location.path, absent(kind, &id, set.ids(kind)));
+            reporter.add_coded(
+                DiagnosticCode::UnknownDocument,
+                &location.path,
+                missing_document_message(kind, &id, set.ids(kind)),
+            );
         }
     }
 }
 
-/// The events that are named by the innermost map around a place that names any.
-fn events_around<'r>(place: &Location, references: &'r [(Location, Referent)]) -> BTreeSet<&'r str> {
+/// Returns the event names in the innermost map that encloses `site` and names any event.
+fn events_around<'r>(
+    site: &DocumentLocation,
+    references: &'r [(DocumentLocation, ReferenceTarget)],
+) -> BTreeSet<&'r str> {
     let events = references.iter().filter_map(|(location, referent)| match referent {
-        Referent::Event(name) => Some((location.path.parent(), name.as_str())),
+        ReferenceTarget::Event(name) => Some((location.path.parent(), name.as_str())),
         _ => None,
     });
-    let around: Vec<_> = events.filter(|(map, _)| place.path.is_within(map)).collect();
+    let around: Vec<_> = events.filter(|(map, _)| site.path.is_within(map)).collect();
     let innermost = around.iter().map(|(map, _)| map).max();
     around.iter().filter(|(map, _)| Some(map) == innermost).map(|(_, name)| *name).collect()
 }
 
-/// The names that have arrived, or that Baton or a journey creates.
+/// The names that the cluster has received, or that Baton or a journey creates.
 #[derive(Default)]
-struct Known<'a> {
+struct KnownNames<'a> {
     events: BTreeSet<&'a str>,
-    /// With their events.
+    /// Pairs of event name and property name.
     properties: BTreeSet<(&'a str, &'a str)>,
     traits: BTreeSet<&'a str>,
 }
 
-impl<'a> Known<'a> {
-    fn of(set: &'a Definitions, arrived: &'a EventNames) -> Self {
+impl<'a> KnownNames<'a> {
+    fn new(set: &'a Definitions, arrived: &'a EventNames) -> Self {
         let mut known = Self::default();
         known.events.extend([CUSTOMER_MERGED, JOURNEY_STARTED, MESSAGE_RECEIVED]);
         known.add(AgentAction::Close.event_name(), ["agent", "team", "reason", "replied", "type"].into_iter());

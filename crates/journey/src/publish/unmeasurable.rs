@@ -3,16 +3,16 @@
 use baton_model::diagnostic::DiagnosticCode;
 use baton_model::send::MessageStatus;
 use baton_model::taxonomy::ChannelKind;
-use baton_rules::Referent;
+use baton_rules::ReferenceTarget;
 
 use crate::definitions::Definitions;
 use crate::document::Document;
-use crate::error::Reporter;
-use crate::step::message::Message;
+use crate::error::DocumentReporter;
+use crate::step::message::MessageStep;
 
-pub(super) fn check(document: &Document, set: &Definitions, reporter: &mut Reporter<'_>) {
-    for (location, referent) in set.references.of(&document.name()) {
-        let Referent::Reports { journey, step, statuses } = referent else { continue };
+pub(super) fn check(document: &Document, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
+    for (location, referent) in set.references.for_document(&document.name()) {
+        let ReferenceTarget::Reports { journey, step, statuses } = referent else { continue };
         let journeys = set.journeys.values().filter(|known| journey.as_ref().is_none_or(|id| *id == known.id));
         let steps = journeys.flat_map(|known| known.messages());
         let mut messages = steps.filter(|(id, _)| step.as_ref().is_none_or(|step| step == *id)).peekable();
@@ -28,8 +28,9 @@ pub(super) fn check(document: &Document, set: &Definitions, reporter: &mut Repor
     }
 }
 
-/// Other statuses, and all statuses of apps and chats, are reported from outside.
-fn is_reported(status: MessageStatus, message: &Message, set: &Definitions) -> bool {
+/// Whether the message can be reported to have `status`. Statuses other than opens and clicks, and all statuses on app
+/// and chat channels, are reported externally and need no tracking.
+fn is_reported(status: MessageStatus, message: &MessageStep, set: &Definitions) -> bool {
     let tracking = set.templates.get(&message.template).and_then(|template| template.tracking.as_ref());
     let is_tracked = match status {
         MessageStatus::Opened => tracking.is_some_and(|tracking| tracking.opens),

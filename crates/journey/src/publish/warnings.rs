@@ -11,16 +11,16 @@ use baton_model::taxonomy::ChannelKind;
 use super::{unknown_names, unmeasurable};
 use crate::definitions::Definitions;
 use crate::document::step::StepDocument;
-use crate::document::{Body, Document};
-use crate::error::{DocumentError, Faults, Reporter};
-use crate::experiment::Obstacle;
+use crate::document::{Document, DocumentBody};
+use crate::error::{DocumentError, DocumentErrors, DocumentReporter};
+use crate::experiment::VerdictObstacle;
 use crate::journey::Journey;
-use crate::publish::graph::{reach, successors};
+use crate::publish::graph::{reachable_steps, successors};
 use crate::publish::reporter;
-use crate::step::{Step, StepKind, Target};
+use crate::step::{JourneyStep, StepKind, StepTarget};
 use crate::text::look_alikes;
-use crate::text::node::{Data, Node};
-use crate::text::path::Path;
+use crate::text::node::{YamlNode, YamlValue};
+use crate::text::path::DocumentPath;
 
 /// Settings of a message step in which the parser ignores unknown fields: the setting, its form, and its only field.
 const LENIENT_SETTINGS: [(&str, &str, &str); 2] =
@@ -28,48 +28,48 @@ const LENIENT_SETTINGS: [(&str, &str, &str); 2] =
 
 /// The warnings about the `changed` documents of the set `next`, by file and position.
 pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<DocumentError> {
-    let mut warnings = Faults::default();
+    let mut warnings = DocumentErrors::default();
     for document in changed {
         let mut reporter = reporter(document, &mut warnings);
         if look_alikes::advice(&document.id).is_some() {
             // The reporter names the curly quote or invisible character, as a word processor adds them.
             let message = format!("the id of this {} is `{}`, exactly as written", document.kind, document.id);
-            reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("id"), message);
+            reporter.add_coded(DiagnosticCode::LikelyMistake, &DocumentPath::root().field("id"), message);
         }
         unknown_names::missing_documents(document, next, &mut reporter);
         unmeasurable::check(document, next, &mut reporter);
         match &document.body {
-            Body::Journey(body) => {
+            DocumentBody::Journey(body) => {
                 ignored_fields(&document.tree, &mut reporter);
                 if let Some(journey) = next.journeys.get(&body.id) {
                     merging_variants(&journey.steps, &body.steps, &mut reporter);
                     experiments_without_verdict(journey, &mut reporter);
                     learning_without_value(journey, next, &mut reporter);
                     existing_without_fit(journey, next, &mut reporter);
-                    bypassed_revenue(journey, next, &Path::root().field("goal"), &mut reporter);
+                    bypassed_revenue(journey, next, &DocumentPath::root().field("goal"), &mut reporter);
                     if body.budget.is_some() {
                         budget_without_effect(journey, next, &mut reporter);
                     }
                 }
             }
-            Body::Score(body) if next.fits.contains_key(body.id.as_str()) && next.is_unfitted(&body.id) => {
+            DocumentBody::Score(body) if next.fits.contains_key(body.id.as_str()) && next.is_unfitted(&body.id) => {
                 let message = "the fit does not apply to these `predicts` and `signals`, so the score's segments are not \
                                updated until you fit it again";
-                reporter.add_coded(DiagnosticCode::UnfittedScore, &Path::root().field("signals"), message);
+                reporter.add_coded(DiagnosticCode::UnfittedScore, &DocumentPath::root().field("signals"), message);
             }
-            Body::Channel(body)
+            DocumentBody::Channel(body)
                 if body.address == ChannelKind::Sms && body.cost > Some(Money::ZERO) && body.cost_per.is_none() =>
             {
                 let message = "a long SMS is costed as one message, but providers usually bill each of its parts: add \
                                `cost_per: part`, or `cost_per: message` if this price covers all parts";
-                reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("cost"), message);
+                reporter.add_coded(DiagnosticCode::LikelyMistake, &DocumentPath::root().field("cost"), message);
             }
-            Body::Revenue(_) => {
+            DocumentBody::Revenue(_) => {
                 for journey in next.journeys.values() {
-                    bypassed_revenue(journey, next, &Path::root(), &mut reporter);
+                    bypassed_revenue(journey, next, &DocumentPath::root(), &mut reporter);
                 }
             }
-            Body::Policy(_) => empty_scopes(&document.tree, &mut reporter),
+            DocumentBody::Policy(_) => empty_scopes(&document.tree, &mut reporter),
             _ => (),
         }
     }
@@ -77,18 +77,18 @@ pub fn likely_mistakes(changed: &[Document], next: &Definitions) -> Vec<Document
 }
 
 /// Reports `existing: enter` for a segment that cannot have members yet.
-fn existing_without_fit(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
+fn existing_without_fit(journey: &Journey, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
     for score in set.unfitted_entry_scores(journey).filter(|_| journey.entry.existing.is_some()) {
         let message = format!(
             "no existing customers enter, because the score `{score}` has no fit yet: publish the journey after \
              its first fit"
         );
-        reporter.add_coded(DiagnosticCode::UnfittedScore, &Path::root().field("entry"), message);
+        reporter.add_coded(DiagnosticCode::UnfittedScore, &DocumentPath::root().field("entry"), message);
     }
 }
 
 /// Reports a goal that values orders by itself, although revenue is defined.
-fn bypassed_revenue(journey: &Journey, set: &Definitions, path: &Path, reporter: &mut Reporter<'_>) {
+fn bypassed_revenue(journey: &Journey, set: &Definitions, path: &DocumentPath, reporter: &mut DocumentReporter<'_>) {
     let Some((goal, revenue)) = journey.goal.as_ref().zip(set.revenue.as_ref()) else { return };
     if goal.revenue.is_none() && goal.value.is_some() && goal.name() == revenue.orders.name.as_str() {
         let problem =
@@ -110,17 +110,17 @@ fn has_cost(journey: &Journey, set: &Definitions) -> bool {
 }
 
 /// Reports a split that learns, but cannot weigh its costs against what it earns.
-fn learning_without_value(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
+fn learning_without_value(journey: &Journey, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
     let learns = journey.splits().any(|(_, split)| split.learn().is_some());
     if learns && journey.goal.as_ref().is_some_and(|goal| goal.value.is_none()) && has_cost(journey, set) {
         let message = "the split ignores the cost of messages as it learns, because the goal has no `value`: add one, \
              such as `event.properties.total`";
-        reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("goal"), message);
+        reporter.add_coded(DiagnosticCode::LikelyMistake, &DocumentPath::root().field("goal"), message);
     }
 }
 
 /// Reports a `budget` that can hold back no message.
-fn budget_without_effect(journey: &Journey, set: &Definitions, reporter: &mut Reporter<'_>) {
+fn budget_without_effect(journey: &Journey, set: &Definitions, reporter: &mut DocumentReporter<'_>) {
     let reason = match (journey.budget, has_cost(journey, set)) {
         (None, _) => "transactional messages are exempt: remove it",
         (Some(_), false) => "the journey's messages cost nothing: add `cost` to their channels or steps",
@@ -128,28 +128,28 @@ fn budget_without_effect(journey: &Journey, set: &Definitions, reporter: &mut Re
     };
     reporter.add_coded(
         DiagnosticCode::Ignored,
-        &Path::root().field("budget"),
+        &DocumentPath::root().field("budget"),
         format!("the budget has no effect, because {reason}"),
     );
 }
 
 /// Reports a hold-out or an A/B test whose arms cannot be compared.
-fn experiments_without_verdict(journey: &Journey, reporter: &mut Reporter<'_>) {
+fn experiments_without_verdict(journey: &Journey, reporter: &mut DocumentReporter<'_>) {
     let no_window = |what: &str| {
         let advice = if journey.goal.is_some() { "add `within` to the `goal`" } else { "add a `goal` with `within`" };
         format!(
             "{what} gets no verdict, because its groups are not observed for the same time: {advice}, such as `within: 14d`"
         )
     };
-    for experiment in journey.experiments().iter().filter(|it| it.obstacle == Some(Obstacle::LateMessages)) {
+    for experiment in journey.experiments().iter().filter(|it| it.obstacle == Some(VerdictObstacle::LateMessages)) {
         let problem = "a group gets its first message after the window has ended: make `within` longer than its delays";
         reporter.add_coded(
             DiagnosticCode::Unmeasurable,
-            &Path::root().field("goal"),
+            &DocumentPath::root().field("goal"),
             format!("the experiment `{}` gets no verdict, because {problem}", experiment.name),
         );
     }
-    let holdout = Path::root().field("holdout");
+    let holdout = DocumentPath::root().field("holdout");
     if journey.holdout.share > 0.0 && journey.goal.is_some() && !journey.has_event_goal() {
         let message = "the hold-out gets no verdict, because its customers get no message whose status could be the \
              goal: use a goal with `event`";
@@ -159,7 +159,7 @@ fn experiments_without_verdict(journey: &Journey, reporter: &mut Reporter<'_>) {
     }
     for (index, step) in journey.steps.iter().enumerate() {
         let StepKind::Split(split) = &step.kind else { continue };
-        let path = Path::root().field("steps").item(index).field("split");
+        let path = DocumentPath::root().field("steps").item(index).field("split");
         let name = &split.experiment;
         if journey.window().is_none() {
             reporter.add_coded(DiagnosticCode::Unmeasurable, &path, no_window(&format!("the experiment `{name}`")));
@@ -175,7 +175,7 @@ fn experiments_without_verdict(journey: &Journey, reporter: &mut Reporter<'_>) {
 
 /// Reports a variant of an A/B test that sends a message and then runs into the messages of another variant, only
 /// because a step has no `next`.
-fn merging_variants(steps: &[Step], documents: &[StepDocument], reporter: &mut Reporter<'_>) {
+fn merging_variants(steps: &[JourneyStep], documents: &[StepDocument], reporter: &mut DocumentReporter<'_>) {
     let edges: Vec<_> = steps.iter().map(successors).collect();
     let sends = |branch: &BTreeSet<usize>| branch.iter().any(|at| matches!(steps[*at].kind, StepKind::Message(_)));
     let falls_through = |at: usize| {
@@ -186,23 +186,28 @@ fn merging_variants(steps: &[Step], documents: &[StepDocument], reporter: &mut R
     for (index, step) in steps.iter().enumerate() {
         let StepKind::Split(split) = &step.kind else { continue };
         let starts = split.variants.iter().filter_map(|variant| match variant.then {
-            Target::Step(start) => Some((&variant.id, usize::from(start.0))),
-            Target::End => None,
+            StepTarget::Step(start) => Some((&variant.id, usize::from(start.0))),
+            StepTarget::End => None,
         });
         let starts: Vec<_> = starts.collect();
         let borders: Vec<_> = starts.iter().map(|(_, start)| *start).chain([index]).collect();
         for &(variant, start) in &starts {
-            let branch = reach(&edges, start, &borders);
+            let branch = reachable_steps(&edges, start, &borders);
             for &(other, first) in starts.iter().filter(|(_, first)| *first != start) {
                 let last = first.checked_sub(1).filter(|last| branch.contains(last) && falls_through(*last));
-                if let Some(last) = last.filter(|_| sends(&branch) && sends(&reach(&edges, first, &[index]))) {
+                if let Some(last) = last.filter(|_| sends(&branch) && sends(&reachable_steps(&edges, first, &[index])))
+                {
                     let id = &steps[first].id;
                     let message = format!(
                         "variant `{variant}` continues at `{id}`, the first step of variant `{other}`, so its \
                          customers get the messages of both: add `next` to skip that branch, or `next: {id}` if this \
                          is intended"
                     );
-                    reporter.add_coded(DiagnosticCode::LikelyMistake, &Path::root().field("steps").item(last), message);
+                    reporter.add_coded(
+                        DiagnosticCode::LikelyMistake,
+                        &DocumentPath::root().field("steps").item(last),
+                        message,
+                    );
                 }
             }
         }
@@ -210,12 +215,12 @@ fn merging_variants(steps: &[Step], documents: &[StepDocument], reporter: &mut R
 }
 
 /// Reports the unknown fields in the [`LENIENT_SETTINGS`] of a journey.
-fn ignored_fields(journey: &Node, reporter: &mut Reporter<'_>) {
-    for (index, step) in journey.get("steps").map(Node::items).unwrap_or_default().iter().enumerate() {
+fn ignored_fields(journey: &YamlNode, reporter: &mut DocumentReporter<'_>) {
+    for (index, step) in journey.get("steps").map(YamlNode::items).unwrap_or_default().iter().enumerate() {
         for (setting, form, known) in LENIENT_SETTINGS {
             let Some(map) = step.get("message").and_then(|message| message.get(setting)?.get(form)) else { continue };
             for name in map.fields().iter().map(|field| field.name.as_str()).filter(|name| *name != known) {
-                let path = Path::root().field("steps").item(index).field("message").field(setting).field(form);
+                let path = DocumentPath::root().field("steps").item(index).field("message").field(setting).field(form);
                 reporter.add_coded(
                     DiagnosticCode::Ignored,
                     &path.field(name),
@@ -227,19 +232,19 @@ fn ignored_fields(journey: &Node, reporter: &mut Reporter<'_>) {
 }
 
 /// Reports the scopes of a policy that lack their id, such as `{topic: }`, which the parser reads as `topic`.
-fn empty_scopes(policy: &Node, reporter: &mut Reporter<'_>) {
-    for (index, item) in policy.get("checks").map(Node::items).unwrap_or_default().iter().enumerate() {
+fn empty_scopes(policy: &YamlNode, reporter: &mut DocumentReporter<'_>) {
+    for (index, item) in policy.get("checks").map(YamlNode::items).unwrap_or_default().iter().enumerate() {
         for check in item.fields() {
-            let Some([scope]) = check.value.get("scope").map(Node::fields) else { continue };
+            let Some([scope]) = check.value.get("scope").map(YamlNode::fields) else { continue };
             let name = scope.name.as_str();
-            if matches!(name, "topic" | "channel") && scope.value.data == Data::Null {
+            if matches!(name, "topic" | "channel") && scope.value.data == YamlValue::Null {
                 let message = format!(
                     "`{name}` has no id, so the check applies to each {name} separately: write `{{{name}: <id>}}` for \
                      one {name}, or `scope: {name}` if this is intended"
                 );
                 reporter.add_coded(
                     DiagnosticCode::LikelyMistake,
-                    &Path::root().field("checks").item(index).field(&check.name).field("scope"),
+                    &DocumentPath::root().field("checks").item(index).field(&check.name).field("scope"),
                     message,
                 );
             }

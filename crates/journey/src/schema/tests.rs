@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 use super::json_schema;
 use crate::document::DocumentKind;
 use crate::parse::parse;
-use crate::text::node::{Data, Node};
-use crate::text::{Source, yaml};
+use crate::text::node::{YamlNode, YamlValue};
+use crate::text::{SourceText, yaml};
 
 fn repository(path: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../..").join(path)
@@ -28,16 +28,16 @@ fn validator(kinds: &[DocumentKind]) -> impl Fn(&Value) -> Result<(), String> + 
 }
 
 /// A YAML value as an editor sees it.
-fn to_json(node: &Node) -> Value {
+fn to_json(node: &YamlNode) -> Value {
     match &node.data {
-        Data::Null => Value::Null,
-        Data::Bool(value) => json!(value),
-        Data::Int(number) => json!(number),
-        Data::Float(number) => json!(number),
-        Data::Digits(digits) => json!(digits.parse::<f64>().unwrap()),
-        Data::Text(text) => json!(text),
-        Data::List(items) => items.iter().map(to_json).collect(),
-        Data::Map(fields) => fields.iter().map(|field| (field.name.clone(), to_json(&field.value))).collect(),
+        YamlValue::Null => Value::Null,
+        YamlValue::Bool(value) => json!(value),
+        YamlValue::Int(number) => json!(number),
+        YamlValue::Float(number) => json!(number),
+        YamlValue::Digits(digits) => json!(digits.parse::<f64>().unwrap()),
+        YamlValue::Text(text) => json!(text),
+        YamlValue::List(items) => items.iter().map(to_json).collect(),
+        YamlValue::Map(fields) => fields.iter().map(|field| (field.name.clone(), to_json(&field.value))).collect(),
     }
 }
 
@@ -53,7 +53,7 @@ fn corpus() -> Vec<(String, DocumentKind, Value)> {
             let text = fs::read_to_string(path).unwrap();
             // In a scenario, the documents come before a line of equals signs.
             let text = text.split("\n====").next().unwrap();
-            let documents = parse(&Source::new(&name, text)).unwrap();
+            let documents = parse(&SourceText::new(&name, text)).unwrap();
             corpus.extend(documents.iter().map(|document| (name.clone(), document.kind, to_json(&document.tree))));
         }
         assert!(corpus.len() > before, "{directory} has no documents");
@@ -113,7 +113,7 @@ fn the_schema_and_the_parser_agree_on_missing_unknown_and_mistyped_fields() {
                     let map = changed.pointer_mut(&pointer).unwrap().as_object_mut().unwrap();
                     map.remove(field);
                     map.extend(value.clone().map(|value| (field.to_owned(), value)));
-                    let parsed = parse(&Source::new("changed.json", &changed.to_string()));
+                    let parsed = parse(&SourceText::new("changed.json", &changed.to_string()));
                     if parsed.is_ok() != validate(&changed).is_ok() {
                         disagreements.push(format!("{kind}{pointer}/{field} = {value:?}: {:?}", parsed.err()));
                     }
@@ -128,7 +128,7 @@ fn the_schema_and_the_parser_agree_on_missing_unknown_and_mistyped_fields() {
 fn short_forms_are_valid_and_mistakes_are_not() {
     let validate = validator(&DocumentKind::ALL);
     let check = |text: &str, is_valid: bool| {
-        let source = Source::new("test.yaml", text);
+        let source = SourceText::new("test.yaml", text);
         assert_eq!(parse(&source).is_ok(), is_valid, "the parser: {text}");
         assert_eq!(validate(&to_json(&yaml::parse(&source).unwrap())).is_ok(), is_valid, "the schema: {text}");
     };

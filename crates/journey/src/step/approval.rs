@@ -1,31 +1,31 @@
-//! An approval step: a person decides how the enrolment goes on.
+//! A compiled `approval` or `escalate` step, in which a person decides how the enrolment continues.
 
 use std::collections::BTreeMap;
 
 use baton_model::span::CalendarSpan;
 
-use crate::binding::Binding;
-use crate::step::Target;
+use crate::binding::ValueBinding;
+use crate::step::StepTarget;
 
-/// Asks a person.
+/// Waits for a person's decision.
 #[derive(Debug, Clone)]
-pub struct Approval {
-    /// Whom: a person or a team.
-    pub who: String,
-    /// What they are shown, by name.
-    pub show: BTreeMap<String, Binding>,
-    /// The longest wait for an answer.
+pub struct ApprovalStep {
+    /// The person or team that the request is assigned to.
+    pub assignee: String,
+    /// The values to show with the request, by name.
+    pub show: BTreeMap<String, ValueBinding>,
+    /// The longest wait for a decision.
     pub timeout: Option<CalendarSpan>,
-    /// Where it goes after a yes.
-    pub on_approve: Target,
-    /// Where it goes after a no; `None` ends it: `rejected`.
-    pub on_reject: Option<Target>,
-    /// Where it goes without an answer; `None` ends it: `not_approved`.
-    pub on_timeout: Option<Target>,
-    /// Nothing else happens to the customer meanwhile.
+    /// The target after an approval.
+    pub on_approve: StepTarget,
+    /// The target after a rejection. `None` ends the enrolment with the reason `rejected`.
+    pub on_reject: Option<StepTarget>,
+    /// The target after the timeout. `None` ends the enrolment with the reason `not_approved`.
+    pub on_timeout: Option<StepTarget>,
+    /// Whether all of the customer's journeys and messages are paused while the request is open.
     pub pauses_customer: bool,
     /// It is an `escalate` step, which opens the customer's conversation.
     pub is_escalation: bool,
-    /// Only transactional messages go out until that is closed.
+    /// Whether only transactional messages are sent until the conversation is closed.
     pub pauses_messages: bool,
 }

@@ -1,23 +1,23 @@
-//! A branch step: the first case whose rule holds, at once.
+//! A compiled `branch` step.
 
 use baton_rules::Rule;
 
-use crate::step::Target;
+use crate::step::StepTarget;
 
-/// Chooses by rules.
+/// Immediately takes the first case whose rule is true.
 #[derive(Debug, Clone)]
-pub struct Branch {
+pub struct BranchStep {
     /// The cases in order; never empty.
-    pub cases: Vec<Case>,
-    /// Where an enrolment goes for whom no case holds.
-    pub otherwise: Target,
+    pub cases: Vec<BranchCase>,
+    /// The target if no rule is true.
+    pub otherwise: StepTarget,
 }
 
 /// One case of a branch.
 #[derive(Debug, Clone)]
-pub struct Case {
-    /// When it is taken.
+pub struct BranchCase {
+    /// The rule that selects this case.
     pub when: Rule,
-    /// Where an enrolment goes then.
-    pub then: Target,
+    /// Where the enrolment continues.
+    pub then: StepTarget,
 }

@@ -1,50 +1,50 @@
-//! A call step: a service is asked over HTTP, and its answer decides how the enrolment goes on.
+//! A compiled `call` step: an HTTP request whose response decides how the enrolment continues.
 
 use std::collections::BTreeMap;
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{ChannelId, TemplateId};
 
-use crate::binding::Binding;
-use crate::step::Target;
+use crate::binding::ValueBinding;
+use crate::step::StepTarget;
 
-/// The channel of all calls. A document may say which providers it has.
-pub const CALL: &str = "call";
+/// The id of the channel that all calls use. A `Channel` document can set its providers.
+pub const CALL_CHANNEL: &str = "call";
 
-/// Asks a service.
+/// Makes an HTTP request, and waits for the response.
 #[derive(Debug, Clone)]
-pub struct Call {
-    /// Such as `POST`.
+pub struct CallStep {
+    /// The HTTP method, such as `POST`.
     pub method: &'static str,
-    /// Where, in pieces.
+    /// The URL, as literal text and placeholders.
     pub url: Vec<UrlPart>,
-    /// What stands in the URL, by name.
-    pub params: BTreeMap<String, Binding>,
-    /// Headers of its own.
+    /// The values of the URL's placeholders, by name.
+    pub params: BTreeMap<String, ValueBinding>,
+    /// Additional request headers.
     pub headers: BTreeMap<String, String>,
-    /// Fields of the JSON that it gets; no body without any.
-    pub body: BTreeMap<String, Binding>,
-    /// How long to wait for an answer, with all tries.
+    /// The fields of the JSON body. If empty, the request has no body.
+    pub body: BTreeMap<String, ValueBinding>,
+    /// How long to wait for a response, including retries.
     pub timeout: CalendarSpan,
-    /// Where in the context the answer is kept.
+    /// The field of the enrolment's context in which the response is stored.
     pub output: Option<String>,
-    /// Where it goes after an answer of 200 to 299.
-    pub on_success: Target,
-    /// Where it goes after any other answer.
-    pub on_refusal: Target,
-    /// Where it goes without an answer.
-    pub on_timeout: Target,
-    /// [`CALL`], as a message has its channels.
+    /// The target after a status from 200 to 299.
+    pub on_success: StepTarget,
+    /// The target after any other final response.
+    pub on_refusal: StepTarget,
+    /// The target if there is no such response in time.
+    pub on_timeout: StepTarget,
+    /// Always [`CALL_CHANNEL`]. A call is delivered like a message, which has channels.
     pub channels: Vec<ChannelId>,
-    /// [`CALL`], as a message has its template.
+    /// Always [`CALL_CHANNEL`]. A call is delivered like a message, which has a template id.
     pub template: TemplateId,
 }
 
 /// A piece of a URL.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UrlPart {
-    /// As it is.
+    /// Literal text.
     Text(String),
-    /// The value of that name.
+    /// A placeholder for the parameter with this name.
     Param(String),
 }

@@ -1,53 +1,57 @@
-//! A delay step: one absolute deadline, computed when the step is entered, and again when what it follows from changes.
+//! A compiled `delay` step. Its absolute deadline is computed on arrival, and again when the data that it depends on
+//! changes.
+//!
+//! The *base time* of a step is the deadline that ended the previous step, or else the time of arrival.
 
 use baton_model::span::CalendarSpan;
 use baton_model::weekdays::Weekdays;
 use jiff::civil::Time;
 
 use crate::due_date::DueDate;
-use crate::step::Target;
+use crate::step::StepTarget;
 
 /// Waits for an instant.
 #[derive(Debug, Clone)]
-pub struct Delay {
-    /// Which instant.
-    pub deadline: Deadline,
-    /// What happens when it has passed already.
-    pub past: Past,
+pub struct DelayStep {
+    /// When the delay ends.
+    pub deadline: DelayDeadline,
+    /// What happens if the deadline has already passed.
+    pub past: OnPastDeadline,
 }
 
 /// Which instant a delay waits for.
 #[derive(Debug, Clone)]
-pub enum Deadline {
-    /// That long after the base of the step.
+pub enum DelayDeadline {
+    /// This long after the step's base time.
     For(CalendarSpan),
     /// That long after the entry into the journey.
     SinceEntry(CalendarSpan),
-    /// An instant that follows from a date.
+    /// An instant that is computed from a date.
     At(DueDate),
-    /// The first such local time not before the base, on one of the days.
+    /// The first matching local time at or after the step's base time.
     LocalTime {
-        /// The time on the customer's clock.
+        /// The time of day in the customer's time zone.
         time: Time,
         /// The days on which it counts; never empty.
         days: Weekdays,
     },
-    /// A length between the two, by a hash of enrolment, step and visit, so that it is the same whenever it is computed.
+    /// A pseudo-random duration. It is derived from a hash of the enrolment, step and visit, so recomputing it gives
+    /// the same result.
     Random {
-        /// The shortest.
+        /// The shortest duration.
         min: CalendarSpan,
-        /// The longest; not shorter than `min`.
+        /// The longest duration, which is at least `min`.
         max: CalendarSpan,
     },
 }
 
 /// What happens when the instant of a delay has passed already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Past {
-    /// The enrolment goes on to `next`.
+pub enum OnPastDeadline {
+    /// The enrolment continues at `next`.
     Continue,
-    /// The enrolment goes there.
-    Goto(Target),
-    /// The enrolment exits `past`.
+    /// The enrolment continues at this target.
+    Goto(StepTarget),
+    /// The enrolment ends with the reason `past`.
     Exit,
 }

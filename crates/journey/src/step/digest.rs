@@ -1,39 +1,40 @@
-//! A digest step: one enrolment gathers what others bring, and goes on with all of it.
+//! A compiled `digest` step: the first enrolment to arrive collects the contexts of later ones as items, and continues
+//! with all of them.
 
 use baton_model::span::CalendarSpan;
 use baton_model::weekdays::Weekdays;
 use baton_rules::Expression;
 use jiff::civil::Time;
 
-/// Under this name the context of an enrolment that leaves a digest has `count`, `items` and `key`.
-pub const DIGEST: &str = "digest";
+/// The context field that has `count`, `items` and `key` after an enrolment leaves a digest.
+pub const DIGEST_FIELD: &str = "digest";
 
-/// Gathers what several enrolments carry.
+/// Combines several of a customer's enrolments into one.
 #[derive(Debug, Clone)]
-pub struct Digest {
-    /// What belongs together; `None`: everything that comes to the step.
+pub struct DigestStep {
+    /// Groups enrolments into separate digests. With `None`, all enrolments at the step share one.
     pub key: Option<Expression>,
-    /// How long it gathers.
-    pub window: Window,
+    /// How long the digest collects items.
+    pub window: DigestWindow,
     /// The most items that are kept; all are counted.
     pub max_items: u32,
-    /// Which come first, and are kept when there are too many.
-    pub order: Order,
+    /// Which items come first, and are kept if there are too many.
+    pub order: DigestOrder,
 }
 
-/// How long a digest gathers.
+/// How long a digest collects items.
 #[derive(Debug, Clone, Copy)]
-pub enum Window {
+pub enum DigestWindow {
     /// That long from the first item on.
     Fixed(CalendarSpan),
-    /// Until nothing came for that long, or until it has been open for `longest`.
+    /// Until no item has arrived for `silence`, or the window has been open for `longest`.
     Sliding {
-        /// The silence that ends it.
+        /// The time without a new item after which the window closes.
         silence: CalendarSpan,
-        /// The longest time in all.
+        /// The maximum total duration.
         longest: Option<CalendarSpan>,
     },
-    /// Until the next such time on the customer's clock.
+    /// Until the next occurrence of a time of day in the customer's time zone.
     LocalTime {
         /// The time of day.
         time: Time,
@@ -46,7 +47,7 @@ pub enum Window {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "DigestOrder")]
-pub enum Order {
+pub enum DigestOrder {
     /// The oldest items come first.
     #[default]
     Oldest,

@@ -1,16 +1,16 @@
-//! An event of the same customer, taken after the step in the same decision.
+//! A compiled `emit` step.
 
 use std::collections::BTreeMap;
 
 use baton_model::text_id::EventName;
 
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 
-/// The event.
+/// Records an event for the same customer. It is processed after the step, within the same decision.
 #[derive(Debug, Clone)]
-pub struct Emit {
-    /// Its name.
+pub struct EmitStep {
+    /// The name of the event.
     pub event: EventName,
-    /// What it carries.
-    pub properties: BTreeMap<String, Binding>,
+    /// The properties of the event.
+    pub properties: BTreeMap<String, ValueBinding>,
 }

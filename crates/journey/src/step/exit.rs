@@ -2,9 +2,9 @@
 
 /// Ends the enrolment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Exit {
-    /// What the end is called.
+pub struct ExitStep {
+    /// The exit reason.
     pub reason: String,
-    /// Ending here is the goal.
+    /// Whether the exit counts as a conversion.
     pub goal: bool,
 }

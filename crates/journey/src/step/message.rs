@@ -1,4 +1,4 @@
-//! A message step: what it asks governance for, and what becomes of the enrolment.
+//! A compiled `message` step: the message to send, and how the enrolment continues after each outcome.
 
 use std::collections::BTreeMap;
 
@@ -11,79 +11,79 @@ use baton_model::survey::SurveyQuestion;
 use baton_model::text_id::{ChannelId, TemplateId, TopicId};
 use baton_rules::Rule;
 
-use crate::binding::Binding;
-use crate::step::Target;
+use crate::binding::ValueBinding;
+use crate::step::StepTarget;
 
-/// Asks for one message, or for one on each of several channels.
+/// Requests one message, or one on each of several channels.
 #[derive(Debug, Clone)]
-pub struct Message {
+pub struct MessageStep {
     /// The channels, in the order of preference; never empty.
     pub channels: Vec<ChannelId>,
-    /// Which of the channels.
+    /// How to choose among the channels.
     pub strategy: ChannelStrategy,
     /// Which devices get it on a push channel.
     pub devices: Devices,
     /// The recipient's address, if that is not the customer.
-    pub to: Option<Binding>,
+    pub to: Option<ValueBinding>,
     /// How long it stays in an inbox.
     pub expires_after: Option<CalendarSpan>,
-    /// What it is rendered from.
+    /// The template to render.
     pub template: TemplateId,
-    /// The template's variables; computed when a sender is permitted to send.
-    pub vars: BTreeMap<String, Binding>,
-    /// Such as `urgent`; a channel may refuse it.
+    /// The template's variables. They are evaluated when a delivery attempt is permitted.
+    pub vars: BTreeMap<String, ValueBinding>,
+    /// A label such as `urgent`, which channels can require.
     pub role: Option<String>,
     /// The step's topic, else the journey's.
     pub topic: Option<TopicId>,
-    /// Tested when it would be rendered; false → it is not sent.
+    /// A rule that is evaluated just before rendering. If it is false, the message is not sent.
     pub guard: Option<Rule>,
-    /// It goes out at the hour, within this time, at which the customer reacts most often.
+    /// If set, the message waits up to this long for the hour at which the customer engages most often.
     pub send_within: Option<CalendarSpan>,
-    /// Whom to ask for delivery; those of the channel if there is none.
+    /// The providers to try. If empty, the channel's providers are used.
     pub providers: Vec<String>,
     /// What it costs beyond the price of its channels.
     pub cost: Money,
     /// The survey question that it asks.
-    pub ask: Option<SurveyQuestion>,
+    pub question: Option<SurveyQuestion>,
     /// The consent that it asks the customer to confirm.
     pub confirm: Option<Confirmation>,
-    /// When the enrolment goes on.
-    pub advance: Advance,
-    /// When a cap, spacing, quiet hours or a message of higher priority refuses.
-    pub on_capped: OnRefusal,
-    /// When a suppression policy refuses.
-    pub on_suppressed: OnRefusal,
-    /// When no channel reaches the customer.
-    pub on_unreachable: OnRefusal,
-    /// When it failed, could not be rendered, expired, or was dropped by an operator.
-    pub on_failed: OnRefusal,
+    /// When the enrolment continues.
+    pub advance: MessageAdvance,
+    /// Applies if a frequency cap, spacing, quiet hours or a message of higher priority blocks the message.
+    pub on_capped: OnNotSent,
+    /// Applies if a suppression policy blocks the message.
+    pub on_suppressed: OnNotSent,
+    /// Applies if no channel reaches the customer.
+    pub on_unreachable: OnNotSent,
+    /// Applies if the message fails, cannot be rendered, expires, or is dropped by an operator.
+    pub on_failed: OnNotSent,
 }
 
-/// When an enrolment goes on from a message.
+/// When an enrolment continues after a message step.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Advance {
-    /// When it was decided.
+pub enum MessageAdvance {
+    /// As soon as Baton has decided about the message.
     OnDecision,
-    /// When a provider took it.
+    /// When a provider has accepted the message.
     OnAccepted,
-    /// When it arrived.
+    /// When the provider reports the delivery.
     OnDelivered {
-        /// The longest wait for it, from its acceptance; then the enrolment goes on all the same.
+        /// How long after acceptance the enrolment continues even without a report.
         timeout: CalendarSpan,
     },
 }
 
-/// What a "no" means to the message and its enrolment.
+/// What happens to a message that cannot be sent, and to its enrolment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OnRefusal {
-    /// It waits until it may go.
+pub enum OnNotSent {
+    /// The message waits until it can be sent.
     Defer,
-    /// It is not sent; the enrolment goes on.
+    /// The message is dropped, and the enrolment continues.
     Drop,
-    /// The next channel is tried; after the last it is dropped.
+    /// The next channel is tried. After the last one, the message is dropped.
     Alternate,
-    /// It is not sent; the enrolment exits with the refusal as its reason.
+    /// The message is dropped, and the enrolment ends with the cause as its exit reason.
     Exit,
-    /// It is not sent; the enrolment goes there.
-    Goto(Target),
+    /// The message is dropped, and the enrolment continues at this target.
+    Goto(StepTarget),
 }

@@ -1,29 +1,29 @@
-//! A recommendation step: something outside chooses, and its choice is kept.
+//! A compiled `recommend` step.
 
 use std::collections::BTreeMap;
 
 use baton_model::span::CalendarSpan;
 
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 
-/// Has a model choose.
+/// Lets an external model choose a candidate, and stores the choice in the enrolment's context.
 #[derive(Debug, Clone)]
-pub struct Recommend {
-    /// Which.
+pub struct RecommendStep {
+    /// The name of the model.
     pub model: String,
-    /// Of what it chooses one; never empty.
+    /// The values to choose from. Never empty.
     pub candidates: Vec<String>,
-    /// What else it is shown, by name.
-    pub show: BTreeMap<String, Binding>,
-    /// Where in the context the choice is kept.
+    /// Additional values to pass to the model, by name.
+    pub show: BTreeMap<String, ValueBinding>,
+    /// The context field in which the choice is stored.
     pub output: String,
-    /// The least confidence that counts, in thousandths.
+    /// The minimum confidence at which a choice is used, in thousandths.
     pub confidence_min: u32,
-    /// The candidate that is taken without a choice that counts.
+    /// The candidate to use if there is no usable choice.
     pub fallback: String,
-    /// Who has to approve a choice that counts; never called as the model is.
+    /// The person or team that must approve the choice. Never equal to `model`.
     pub requires_approval: Option<String>,
-    /// How long to wait for both.
+    /// How long to wait for both the choice and its approval.
     pub timeout: CalendarSpan,
 }
 

@@ -1,30 +1,31 @@
-//! A throttle step: only so many enrolments of a customer pass within a window.
+//! A compiled `throttle` step.
 
 use baton_model::span::CalendarSpan;
 use baton_rules::Expression;
 
-use crate::step::Target;
+use crate::step::StepTarget;
 
-/// Lets only so many through.
+/// Limits how many of a customer's enrolments pass within a rolling window.
 #[derive(Debug, Clone)]
-pub struct Throttle {
-    /// What is counted together, also by other steps and journeys; `None` counts this step by itself.
+pub struct ThrottleStep {
+    /// Passes with the same key are counted together, even across steps and journeys. With `None`, this step has its
+    /// own count.
     pub key: Option<Expression>,
-    /// How many pass within the window.
+    /// The maximum number of passes within the window.
     pub limit: u32,
-    /// How long one that passed counts.
+    /// How long a pass counts towards the limit.
     pub window: CalendarSpan,
-    /// What happens to further ones.
-    pub over: Over,
+    /// What happens to an enrolment that exceeds the limit.
+    pub over: OverLimit,
 }
 
-/// What happens to an enrolment for which there is no room.
+/// What happens to an enrolment that exceeds the limit of a throttle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Over {
-    /// It goes there: behind the step that follows.
-    Skip(Target),
+pub enum OverLimit {
+    /// It skips the next step, and continues at this target.
+    Skip(StepTarget),
     /// It waits until there is room.
     Defer,
-    /// It ends: `throttled`.
+    /// It ends with the reason `throttled`.
     Exit,
 }

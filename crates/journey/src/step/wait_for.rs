@@ -1,4 +1,4 @@
-//! A wait step: the first branch that something satisfies, else the timeout.
+//! A compiled `wait_for` step.
 
 use std::collections::BTreeMap;
 
@@ -8,39 +8,39 @@ use baton_model::text_id::SegmentId;
 use baton_rules::{Expression, Rule};
 
 use crate::journey::EventPattern;
-use crate::step::{StepIndex, Target};
+use crate::step::{StepIndex, StepTarget};
 
-/// Waits for something to happen.
+/// Waits until the condition of a branch is met, or until the timeout.
 #[derive(Debug, Clone)]
-pub struct WaitFor {
+pub struct WaitForStep {
     /// What it waits for; the first that is satisfied, in this order, wins. Never empty.
     pub branches: Vec<WaitBranch>,
-    /// The longest wait, from the base of the step.
+    /// The longest wait, counted from the deadline that ended the previous step, or else from arrival.
     pub timeout: Option<CalendarSpan>,
-    /// Where an enrolment goes then.
-    pub on_timeout: Target,
+    /// The target after the timeout.
+    pub on_timeout: StepTarget,
     /// How long the wait stays open after its timeout, for events that happened in time and arrive late.
     pub grace: Option<CalendarSpan>,
 }
 
-/// One thing a step waits for.
+/// One condition that a step waits for, with its target.
 #[derive(Debug, Clone)]
 pub struct WaitBranch {
-    /// What must happen.
-    pub condition: Condition,
-    /// Where an enrolment goes then.
-    pub then: Target,
-    /// What is kept in the enrolment's context under these names, computed from the event.
+    /// The condition to wait for.
+    pub condition: WaitCondition,
+    /// Where the enrolment continues when the condition is met.
+    pub then: StepTarget,
+    /// Values that are computed from the event and stored in the enrolment's context, by name.
     pub capture: BTreeMap<String, Expression>,
-    /// What the event does.
+    /// Whether a matching event ends the wait or restarts its timeout.
     pub on_repeat: OnRepeat,
-    /// Whether what already holds counts.
-    pub edge: Edge,
+    /// Whether a condition that is already true on arrival counts.
+    pub edge: WaitEdge,
 }
 
-/// What must happen.
+/// A condition that ends a wait.
 #[derive(Debug, Clone)]
-pub enum Condition {
+pub enum WaitCondition {
     /// An event arrives.
     Event(EventPattern),
     /// A rule holds.
@@ -72,7 +72,8 @@ pub enum OnRepeat {
 /// Whether a condition that is already true on arrival ends a wait.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Edge {
+#[schemars(rename = "Edge")]
+pub enum WaitEdge {
     /// It ends the wait immediately.
     #[default]
     Level,

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-/// The most entries of `cc`, `bcc`, `headers` and `attachments`, each. Amazon SES allows 15 headers, of which Baton needs two.
+/// The most entries of `cc`, `bcc`, `headers` and `attachments`, each. Amazon SES allows 15 headers, of which Baton
+/// needs two.
 pub(crate) const ENTRIES_MAX: usize = 10;
 
-/// Each text is Liquid.
+/// The language-independent parts of an email. Each string is Liquid.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct EmailOptions {
     /// Recipients of visible copies.
@@ -15,13 +16,13 @@ pub struct EmailOptions {
     /// Custom headers by name.
     pub headers: BTreeMap<String, String>,
     /// Files to download and attach.
-    pub attachments: Vec<Attachment>,
+    pub attachments: Vec<AttachmentDocument>,
     /// Parameters to add to links.
-    pub utm: Option<Utm>,
+    pub utm: Option<UtmDocument>,
 }
 
 impl EmailOptions {
-    /// The texts that decide who gets the email and which files it has.
+    /// Returns the Liquid sources of the copy recipients and the attachment URLs.
     pub fn addresses(&self) -> impl Iterator<Item = &str> {
         self.cc.iter().chain(&self.bcc).chain(self.attachments.iter().map(|file| &file.url)).map(String::as_str)
     }
@@ -30,8 +31,10 @@ impl EmailOptions {
 /// A file that Baton downloads and attaches to an email.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Attachment {
-    /// The URL of the file, in Liquid. Values are percent-encoded, except at the start. If it renders as empty, nothing is attached.
+#[schemars(rename = "Attachment")]
+pub struct AttachmentDocument {
+    /// The URL of the file, in Liquid. Values are percent-encoded, except at the start. If it renders as empty, nothing
+    /// is attached.
     pub url: String,
     /// The file name that the recipient sees, in Liquid. Its extension determines the media type.
     pub name: String,
@@ -42,7 +45,8 @@ pub struct Attachment {
 /// UTM parameters for the links of an email. Each value is Liquid, and an empty one is left out.
 #[derive(Debug, Clone, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
-pub struct Utm {
+#[schemars(rename = "Utm")]
+pub struct UtmDocument {
     /// `utm_source`. Defaults to `baton`.
     pub source: Option<String>,
     /// `utm_medium`. Defaults to `email`.
@@ -58,7 +62,7 @@ pub struct Utm {
     pub domains: Vec<String>,
 }
 
-impl Utm {
+impl UtmDocument {
     /// The names of the parameters, without `utm_`.
     pub const NAMES: [&str; 5] = ["source", "medium", "campaign", "content", "term"];
 

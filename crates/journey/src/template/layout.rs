@@ -3,9 +3,9 @@
 use baton_model::brand::{Brand, Palette, Text, Typeface};
 use baton_model::language::Language;
 
-use super::markdown::{self, escape_words, literal};
-use super::{Origin, Texts};
-use crate::document::block::{Block, Products, products_variable};
+use super::markdown::{self, escape_plain_text, literal};
+use super::{BlockOrigin, TemplateContent};
+use crate::document::block::{EmailBlock, ProductsBlock, products_variable};
 
 const SANS_SERIF: &str = "Helvetica, Arial, sans-serif";
 const SERIF: &str = "Georgia, serif";
@@ -13,25 +13,25 @@ const SERIF: &str = "Georgia, serif";
 /// Has a contrast of 4.5 on every background of a [`Palette`].
 const FOOTER_COLOUR: &str = "#55555c";
 
-/// An email that is being written.
-pub(crate) struct Layout<'b> {
+/// Builds the MJML and the plain text of an email, block by block.
+pub(crate) struct EmailLayout<'b> {
     brand: &'b Brand,
     palette: Palette,
     language: Language,
     mjml: String,
     text: String,
-    origins: Vec<Origin>,
+    origins: Vec<BlockOrigin>,
 }
 
-impl<'b> Layout<'b> {
+impl<'b> EmailLayout<'b> {
     /// Begins with the header. `field` is that of the preview text.
     pub(crate) fn new(brand: &'b Brand, language: Language, field: String, preview_text: Option<&str>) -> Self {
         let palette = brand.palette();
         let mjml = format!(
             include_str!("layout.mjml"),
             language = language,
-            title = escape_words(&literal(brand.name.as_deref().unwrap_or(brand.text(Text::Email, &language)))),
-            preview = escape_words(preview_text.unwrap_or_default()),
+            title = escape_plain_text(&literal(brand.name.as_deref().unwrap_or(brand.text(Text::Email, &language)))),
+            preview = escape_plain_text(preview_text.unwrap_or_default()),
             body_font = SANS_SERIF,
             heading_font = if brand.typeface == Typeface::Serif { SERIF } else { SANS_SERIF },
             accent = palette.accent,
@@ -44,23 +44,23 @@ impl<'b> Layout<'b> {
             language,
             mjml,
             text: String::new(),
-            origins: vec![Origin { field, text_start: 0, mjml_start: 0 }],
+            origins: vec![BlockOrigin { field, text_start: 0, mjml_start: 0 }],
         }
     }
 
-    /// Adds a block that has no problems.
-    pub(crate) fn add(&mut self, index: usize, field: String, block: &Block) {
+    /// Appends a block, which must be valid.
+    pub(crate) fn add(&mut self, index: usize, field: String, block: &EmailBlock) {
         self.begin(field);
         let condition = block.condition.as_ref().map(|condition| format!("{{% if {condition} %}}")).unwrap_or_default();
         self.push(&condition, &condition);
         self.push(&format!("<mj-section background-color=\"#ffffff\" css-class=\"block-{index}\">"), "");
         let link = block.link.as_deref().unwrap_or_default().trim();
-        let href = if link.is_empty() { String::new() } else { format!(" href=\"{}\"", escape_words(link)) };
+        let href = if link.is_empty() { String::new() } else { format!(" href=\"{}\"", escape_plain_text(link)) };
         if let Some(heading) = &block.heading {
             self.column(
                 &format!(
                     "<mj-text mj-class=\"heading\"><h1 style=\"margin:0;font-size:26px\">{}</h1></mj-text>",
-                    escape_words(heading)
+                    escape_plain_text(heading)
                 ),
                 heading,
             );
@@ -68,7 +68,11 @@ impl<'b> Layout<'b> {
         if let Some(image) = &block.image {
             let description = block.description.as_deref().unwrap_or_default();
             self.column(
-                &format!("<mj-image src=\"{}\" alt=\"{}\"{href} />", escape_words(image), escape_words(description)),
+                &format!(
+                    "<mj-image src=\"{}\" alt=\"{}\"{href} />",
+                    escape_plain_text(image),
+                    escape_plain_text(description)
+                ),
                 &format!("{description} {link}"),
             );
         }
@@ -76,7 +80,10 @@ impl<'b> Layout<'b> {
             self.column(&format!("<mj-text padding-bottom=\"0\">{}</mj-text>", text.html), &text.plain);
         }
         if let Some(label) = &block.button {
-            self.column(&format!("<mj-button{href}>{}</mj-button>", escape_words(label)), &format!("{label}: {link}"));
+            self.column(
+                &format!("<mj-button{href}>{}</mj-button>", escape_plain_text(label)),
+                &format!("{label}: {link}"),
+            );
         }
         if let Some(products) = &block.products {
             self.products(index, products);
@@ -94,12 +101,12 @@ impl<'b> Layout<'b> {
     }
 
     /// Ends with the footer, and sets the bodies of `texts`.
-    pub(crate) fn finish(mut self, texts: &mut Texts) {
+    pub(crate) fn finish(mut self, content: &mut TemplateContent) {
         self.begin("blocks".to_owned());
         self.push("<mj-section background-color=\"#ffffff\" padding=\"8px\"></mj-section>\n", "");
         self.push(&format!("<mj-section padding=\"8px 0\"><mj-column><mj-text align=\"center\" font-size=\"13px\" color=\"{FOOTER_COLOUR}\">"), "");
         for line in self.brand.address.iter().flat_map(|address| address.lines()).map(literal) {
-            self.push(&(escape_words(&line) + "<br />"), &(line + "\n"));
+            self.push(&(escape_plain_text(&line) + "<br />"), &(line + "\n"));
         }
         for (label, url) in &self.brand.links {
             self.footer_link(*label, &literal(url));
@@ -107,12 +114,12 @@ impl<'b> Layout<'b> {
         self.push("{% if unsubscribe_url %}", "{% if unsubscribe_url %}");
         self.footer_link(Text::FooterLink, "{{ unsubscribe_url }}");
         self.push("{% endif %}</mj-text></mj-column></mj-section></mj-body></mjml>", "{% endif %}");
-        texts.text = self.text;
-        texts.mjml = Some(self.mjml);
-        texts.origins = self.origins;
+        content.text = self.text;
+        content.mjml = Some(self.mjml);
+        content.origins = self.origins;
     }
 
-    fn products(&mut self, index: usize, products: &Products) {
+    fn products(&mut self, index: usize, products: &ProductsBlock) {
         let money = products.currency.as_ref().map(|code| format!(" | money: '{code}'")).unwrap_or_default();
         let fill = |pattern: &str| pattern.replace("ITEMS", &products_variable(index)).replace(" MONEY", &money);
         self.push(&fill(include_str!("products.mjml")), &fill(include_str!("products.txt")));
@@ -123,15 +130,15 @@ impl<'b> Layout<'b> {
         self.push(
             &format!(
                 "<a href=\"{}\" style=\"color:{FOOTER_COLOUR}\">{}</a><br />",
-                escape_words(url),
-                escape_words(&label)
+                escape_plain_text(url),
+                escape_plain_text(&label)
             ),
             &format!("{label}: {url}\n"),
         );
     }
 
     fn begin(&mut self, field: String) {
-        self.origins.push(Origin { field, text_start: self.text.len(), mjml_start: self.mjml.len() });
+        self.origins.push(BlockOrigin { field, text_start: self.text.len(), mjml_start: self.mjml.len() });
     }
 
     fn column(&mut self, mjml: &str, text: &str) {
@@ -147,13 +154,13 @@ impl<'b> Layout<'b> {
     }
 }
 
-/// Many email programs do not show `data:` URLs.
+/// Returns the brand's header. It omits a logo with a `data:` URL, which many email clients do not show.
 fn header(brand: &Brand) -> String {
-    let name = escape_words(&literal(brand.name.as_deref().unwrap_or_default()));
+    let name = escape_plain_text(&literal(brand.name.as_deref().unwrap_or_default()));
     match brand.logo.as_ref().filter(|url| !url.starts_with("data:")) {
         Some(url) => format!(
             "<img src=\"{}\" alt=\"\" height=\"48\" style=\"height:48px;max-width:100%\" /><br />{name}",
-            escape_words(&literal(url))
+            escape_plain_text(&literal(url))
         ),
         None => name,
     }

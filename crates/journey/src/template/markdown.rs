@@ -1,5 +1,5 @@
-//! The words of a block as HTML and as plain text. Liquid values pass through untouched, so a customer's data is never
-//! read as Markdown.
+//! Converts the Markdown of an email block to HTML and plain text. Liquid values pass through untouched, so a
+//! customer's data is never read as Markdown.
 
 use pulldown_cmark::{Event, LinkType, Parser, Tag, TagEnd};
 
@@ -10,22 +10,22 @@ const UNSUPPORTED: &str = "a text can have paragraphs, bold, italic, links and l
 /// Surrounds the index of a value while the rest is parsed. Markdown treats this private-use character like a letter.
 const MARK: char = '\u{f8f0}';
 
-/// Both are Liquid.
+/// The result of a conversion. Both strings are Liquid.
 #[derive(Default)]
-pub(crate) struct Converted {
+pub(crate) struct ConvertedMarkdown {
     pub(crate) html: String,
     pub(crate) plain: String,
 }
 
-/// A string whose values are replaced by marks.
-struct Masked<'t> {
+/// A string whose Liquid values are replaced by numbered placeholders.
+struct MaskedText<'t> {
     text: String,
     values: Vec<&'t str>,
 }
 
-pub(crate) fn convert(markdown: &str, link_colour: &str) -> Result<Converted, &'static str> {
-    let masked = Masked::new(markdown);
-    let mut out = Converted::default();
+pub(crate) fn convert(markdown: &str, link_colour: &str) -> Result<ConvertedMarkdown, &'static str> {
+    let masked = MaskedText::new(markdown);
+    let mut out = ConvertedMarkdown::default();
     // Mailchimp's merge tags must stay recognisable for their warning.
     let source = masked.text.replace("*|", "\\*|").replace("|*", "|\\*");
     let mut list_depth = 0;
@@ -68,7 +68,7 @@ pub(crate) fn convert(markdown: &str, link_colour: &str) -> Result<Converted, &'
             _ => return Err(UNSUPPORTED),
         }
     }
-    Ok(Converted { html: masked.restore(&out.html), plain: masked.restore(out.plain.trim_end()) })
+    Ok(ConvertedMarkdown { html: masked.restore(&out.html), plain: masked.restore(out.plain.trim_end()) })
 }
 
 pub(crate) fn is_link(link: &str) -> bool {
@@ -77,9 +77,9 @@ pub(crate) fn is_link(link: &str) -> bool {
         .any(|start| link.trim().strip_prefix(start).is_some_and(|rest| !rest.is_empty()))
 }
 
-/// Words without Markdown, as HTML.
-pub(crate) fn escape_words(words: &str) -> String {
-    let masked = Masked::new(words.trim());
+/// Escapes plain text for HTML, and leaves its Liquid values untouched.
+pub(crate) fn escape_plain_text(words: &str) -> String {
+    let masked = MaskedText::new(words.trim());
     masked.restore(&escape(&masked.text))
 }
 
@@ -92,14 +92,14 @@ fn escape(text: &str) -> String {
     text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
 }
 
-impl Converted {
+impl ConvertedMarkdown {
     fn push(&mut self, html: &str, plain: &str) {
         self.html.push_str(html);
         self.plain.push_str(plain);
     }
 }
 
-impl<'t> Masked<'t> {
+impl<'t> MaskedText<'t> {
     fn new(source: &'t str) -> Self {
         let mut masked = Self { text: String::new(), values: Vec::new() };
         for piece in source.split_inclusive("}}") {

@@ -1,29 +1,29 @@
-//! Trees to typed documents, with errors that carry their path and say what to write.
+//! A serde `Deserializer` over a parsed YAML tree ([`YamlNode`]).
 //!
-//! A serde format over [`Node`]: every type that a derive or a hand-written visitor describes can be read from a document,
-//! also those of other crates, and each of their errors finds its place.
+//! It can read any `Deserialize` type, including those of other crates. Every error carries its path and position, and
+//! suggests a fix.
 
 use serde::de::value::{BorrowedStrDeserializer, StrDeserializer};
 use serde::de::{
     self, DeserializeSeed, Deserializer, EnumAccess, MapAccess, SeqAccess, Unexpected, VariantAccess, Visitor,
 };
 
-use crate::text::Position;
-use crate::text::node::{Data, Field, Node};
-use crate::text::path::Part;
+use crate::text::SourcePosition;
+use crate::text::node::{YamlField, YamlNode, YamlValue};
+use crate::text::path::PathSegment;
 
 mod error;
 
-pub use error::{ReadError, WrongField};
+pub use error::{DeserializeError, FieldMismatch};
 
 /// Reads a typed value from a tree.
-pub fn read<'de, T: de::Deserialize<'de>>(node: &'de Node) -> Result<T, ReadError> {
-    T::deserialize(Reader { node })
+pub fn read<'de, T: de::Deserialize<'de>>(node: &'de YamlNode) -> Result<T, DeserializeError> {
+    T::deserialize(NodeDeserializer { node })
 }
 
-/// Reads a typed value from a map, or says what is wrong with each of its fields: a field with an error is taken out, and
-/// the rest is read again.
-pub fn read_fields<T: de::DeserializeOwned>(map: &Node) -> Result<T, Vec<ReadError>> {
+/// Deserialises a map, and returns the errors of all its fields. After an error, it removes that field and tries the
+/// rest again.
+pub fn read_fields<T: de::DeserializeOwned>(map: &YamlNode) -> Result<T, Vec<DeserializeError>> {
     let mut map = map.clone();
     let mut out = Vec::new();
     let mut errors = Vec::new();
@@ -34,9 +34,9 @@ pub fn read_fields<T: de::DeserializeOwned>(map: &Node) -> Result<T, Vec<ReadErr
             Err(error) => error,
         };
         let field = match (error.path.parts().next(), &error.field) {
-            (Some(Part::Field(name)), _) => Some(name.to_owned()),
-            (None, Some(WrongField::Unknown(name))) => Some(name.clone()),
-            (None, Some(WrongField::Missing(name))) if out.iter().any(|gone| gone == name) => return Err(errors),
+            (Some(PathSegment::Field(name)), _) => Some(name.to_owned()),
+            (None, Some(FieldMismatch::Unknown(name))) => Some(name.clone()),
+            (None, Some(FieldMismatch::Missing(name))) if out.iter().any(|gone| gone == name) => return Err(errors),
             _ => None,
         };
         errors.push(error);
@@ -50,23 +50,23 @@ pub fn read_fields<T: de::DeserializeOwned>(map: &Node) -> Result<T, Vec<ReadErr
 
 /// Reads one node.
 #[derive(Clone, Copy)]
-struct Reader<'de> {
-    node: &'de Node,
+struct NodeDeserializer<'de> {
+    node: &'de YamlNode,
 }
 
-impl Reader<'_> {
-    /// Places an error of this node here, unless a part of the node has placed it already.
-    fn here<T>(self, result: Result<T, ReadError>) -> Result<T, ReadError> {
-        result.map_err(|error| error.placed(self.node.at))
+impl NodeDeserializer<'_> {
+    /// Gives an error this node's position, unless it already has that of a child node.
+    fn here<T>(self, result: Result<T, DeserializeError>) -> Result<T, DeserializeError> {
+        result.map_err(|error| error.or_position(self.node.at))
     }
 }
 
-/// Where only a number is wanted, digits are one.
+/// Implements the numeric methods. Digits such as `007` are read as a number where only a number is valid.
 macro_rules! numbers {
     ($($deserialize:ident)*) => {$(
-        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
+        fn $deserialize<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
             match &self.node.data {
-                Data::Digits(digits) => self.here(match digits.parse() {
+                YamlValue::Digits(digits) => self.here(match digits.parse() {
                     Ok(number) => visitor.visit_i64(number),
                     Err(_) => visitor.visit_f64(digits.parse().unwrap_or(f64::MAX)),
                 }),
@@ -76,31 +76,35 @@ macro_rules! numbers {
     )*};
 }
 
-impl<'de> Deserializer<'de> for Reader<'de> {
-    type Error = ReadError;
+impl<'de> Deserializer<'de> for NodeDeserializer<'de> {
+    type Error = DeserializeError;
 
-    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
+    fn deserialize_any<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
         let result = match &self.node.data {
-            Data::Null => visitor.visit_unit(),
-            Data::Bool(value) => visitor.visit_bool(*value),
-            Data::Int(number) => visitor.visit_i64(*number),
-            Data::Float(number) => visitor.visit_f64(*number),
-            Data::Text(text) | Data::Digits(text) => visitor.visit_borrowed_str(text),
-            Data::List(items) => visitor.visit_seq(Items { items, next: 0 }),
-            Data::Map(fields) => visitor.visit_map(Entries { fields, next: 0 }),
+            YamlValue::Null => visitor.visit_unit(),
+            YamlValue::Bool(value) => visitor.visit_bool(*value),
+            YamlValue::Int(number) => visitor.visit_i64(*number),
+            YamlValue::Float(number) => visitor.visit_f64(*number),
+            YamlValue::Text(text) | YamlValue::Digits(text) => visitor.visit_borrowed_str(text),
+            YamlValue::List(items) => visitor.visit_seq(ListAccess { items, next: 0 }),
+            YamlValue::Map(fields) => visitor.visit_map(FieldAccess { fields, next: 0 }),
         };
         self.here(result)
     }
 
-    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
+    fn deserialize_option<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
         let result = match self.node.data {
-            Data::Null => visitor.visit_none(),
+            YamlValue::Null => visitor.visit_none(),
             _ => visitor.visit_some(self),
         };
         self.here(result)
     }
 
-    fn deserialize_newtype_struct<V: Visitor<'de>>(self, _: &'static str, visitor: V) -> Result<V::Value, ReadError> {
+    fn deserialize_newtype_struct<V: Visitor<'de>>(
+        self,
+        _: &'static str,
+        visitor: V,
+    ) -> Result<V::Value, DeserializeError> {
         let result = visitor.visit_newtype_struct(self);
         self.here(result)
     }
@@ -110,20 +114,20 @@ impl<'de> Deserializer<'de> for Reader<'de> {
         _: &'static str,
         variants: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, ReadError> {
+    ) -> Result<V::Value, DeserializeError> {
         let result = match &self.node.data {
-            Data::Text(text) => {
+            YamlValue::Text(text) => {
                 let (name, content) = match text.split_once(' ') {
-                    Some((name, word)) if variants.contains(&name) => (name, Content::Word(word.trim_start())),
-                    _ => (text.as_str(), Content::None),
+                    Some((name, word)) if variants.contains(&name) => (name, VariantContent::Word(word.trim_start())),
+                    _ => (text.as_str(), VariantContent::None),
                 };
-                visitor.visit_enum(Variant { name, at: self.node.at, content })
+                visitor.visit_enum(VariantDeserializer { name, at: self.node.at, content })
             }
-            Data::Map(fields) if fields.len() == 1 => {
-                let Field { at, name, value } = &fields[0];
-                visitor.visit_enum(Variant { name, at: *at, content: Content::Node(value) })
+            YamlValue::Map(fields) if fields.len() == 1 => {
+                let YamlField { at, name, value } = &fields[0];
+                visitor.visit_enum(VariantDeserializer { name, at: *at, content: VariantContent::Node(value) })
             }
-            _ => Err(ReadError::none_of(variants)),
+            _ => Err(DeserializeError::expected_one_of(variants)),
         };
         self.here(result)
     }
@@ -134,18 +138,18 @@ impl<'de> Deserializer<'de> for Reader<'de> {
         _: &'static str,
         fields: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, ReadError> {
+    ) -> Result<V::Value, DeserializeError> {
         // `deserialize_any` would also compile the visitor's `visit_seq` for every struct, which is never called.
-        let error: ReadError = match &self.node.data {
-            Data::Map(fields) => return self.here(visitor.visit_map(Entries { fields, next: 0 })),
-            Data::List(_) => de::Error::invalid_type(Unexpected::Seq, &"a map of fields"),
-            Data::Null => de::Error::invalid_type(Unexpected::Unit, &visitor),
-            Data::Bool(value) => de::Error::invalid_type(Unexpected::Bool(*value), &visitor),
-            Data::Int(number) => de::Error::invalid_type(Unexpected::Signed(*number), &visitor),
-            Data::Float(number) => de::Error::invalid_type(Unexpected::Float(*number), &visitor),
-            Data::Text(text) | Data::Digits(text) => de::Error::invalid_type(Unexpected::Str(text), &visitor),
+        let error: DeserializeError = match &self.node.data {
+            YamlValue::Map(fields) => return self.here(visitor.visit_map(FieldAccess { fields, next: 0 })),
+            YamlValue::List(_) => de::Error::invalid_type(Unexpected::Seq, &"a map of fields"),
+            YamlValue::Null => de::Error::invalid_type(Unexpected::Unit, &visitor),
+            YamlValue::Bool(value) => de::Error::invalid_type(Unexpected::Bool(*value), &visitor),
+            YamlValue::Int(number) => de::Error::invalid_type(Unexpected::Signed(*number), &visitor),
+            YamlValue::Float(number) => de::Error::invalid_type(Unexpected::Float(*number), &visitor),
+            YamlValue::Text(text) | YamlValue::Digits(text) => de::Error::invalid_type(Unexpected::Str(text), &visitor),
         };
-        Err(error.placed(self.node.at).showing_map(fields))
+        Err(error.or_position(self.node.at).with_map_hint(fields))
     }
 
     numbers! {
@@ -153,18 +157,18 @@ impl<'de> Deserializer<'de> for Reader<'de> {
         deserialize_u8 deserialize_u16 deserialize_u32 deserialize_u64 deserialize_u128 deserialize_f32 deserialize_f64
     }
 
-    /// A text that is written without quotes may be none: `0x1F`, `1.50`. So those that look like numbers need them.
-    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
+    /// Rejects unquoted values that look like numbers, such as `0x1F` or `1.50`: a string like that needs quotes.
+    fn deserialize_str<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
         match &self.node.data {
-            Data::Digits(digits) => {
+            YamlValue::Digits(digits) => {
                 let message = format!("expected a string, found the number `{digits}`: put it in quotes");
-                self.here(Err(ReadError::new(message)))
+                self.here(Err(DeserializeError::new(message)))
             }
             _ => self.deserialize_any(visitor),
         }
     }
 
-    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
+    fn deserialize_string<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, DeserializeError> {
         self.deserialize_str(visitor)
     }
 
@@ -174,21 +178,21 @@ impl<'de> Deserializer<'de> for Reader<'de> {
 }
 
 /// The items of a list.
-struct Items<'de> {
-    items: &'de [Node],
+struct ListAccess<'de> {
+    items: &'de [YamlNode],
     next: usize,
 }
 
-impl<'de> SeqAccess<'de> for Items<'de> {
-    type Error = ReadError;
+impl<'de> SeqAccess<'de> for ListAccess<'de> {
+    type Error = DeserializeError;
 
-    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, ReadError> {
+    fn next_element_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<Option<T::Value>, DeserializeError> {
         let Some(node) = self.items.get(self.next) else {
             return Ok(None);
         };
         let index = self.next;
         self.next += 1;
-        seed.deserialize(Reader { node }).map(Some).map_err(|error| error.in_item(index))
+        seed.deserialize(NodeDeserializer { node }).map(Some).map_err(|error| error.in_item(index))
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -197,26 +201,26 @@ impl<'de> SeqAccess<'de> for Items<'de> {
 }
 
 /// The fields of a map. `next` is the field whose value has not been read yet.
-struct Entries<'de> {
-    fields: &'de [Field],
+struct FieldAccess<'de> {
+    fields: &'de [YamlField],
     next: usize,
 }
 
-impl<'de> MapAccess<'de> for Entries<'de> {
-    type Error = ReadError;
+impl<'de> MapAccess<'de> for FieldAccess<'de> {
+    type Error = DeserializeError;
 
-    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, ReadError> {
+    fn next_key_seed<K: DeserializeSeed<'de>>(&mut self, seed: K) -> Result<Option<K::Value>, DeserializeError> {
         let Some(field) = self.fields.get(self.next) else {
             return Ok(None);
         };
-        let name = StrDeserializer::<ReadError>::new(&field.name);
-        seed.deserialize(name).map(Some).map_err(|error| error.placed(field.at))
+        let name = StrDeserializer::<DeserializeError>::new(&field.name);
+        seed.deserialize(name).map(Some).map_err(|error| error.or_position(field.at))
     }
 
-    fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, ReadError> {
+    fn next_value_seed<T: DeserializeSeed<'de>>(&mut self, seed: T) -> Result<T::Value, DeserializeError> {
         let field = &self.fields[self.next];
         self.next += 1;
-        seed.deserialize(Reader { node: &field.value }).map_err(|error| error.in_field(&field.name))
+        seed.deserialize(NodeDeserializer { node: &field.value }).map_err(|error| error.in_field(&field.name))
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -225,63 +229,70 @@ impl<'de> MapAccess<'de> for Entries<'de> {
 }
 
 /// One variant: `name`, `name word`, or `{name: content}`.
-struct Variant<'de> {
+struct VariantDeserializer<'de> {
     name: &'de str,
-    at: Position,
-    content: Content<'de>,
+    at: SourcePosition,
+    content: VariantContent<'de>,
 }
 
-/// What stands behind the name of a variant.
-enum Content<'de> {
+/// The content that follows the name of a variant.
+enum VariantContent<'de> {
     None,
     Word(&'de str),
-    Node(&'de Node),
+    Node(&'de YamlNode),
 }
 
-impl<'de> EnumAccess<'de> for Variant<'de> {
-    type Error = ReadError;
+impl<'de> EnumAccess<'de> for VariantDeserializer<'de> {
+    type Error = DeserializeError;
     type Variant = Self;
 
-    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), ReadError> {
-        let name = StrDeserializer::<ReadError>::new(self.name);
-        let value = seed.deserialize(name).map_err(|error| error.placed(self.at))?;
+    fn variant_seed<V: DeserializeSeed<'de>>(self, seed: V) -> Result<(V::Value, Self), DeserializeError> {
+        let name = StrDeserializer::<DeserializeError>::new(self.name);
+        let value = seed.deserialize(name).map_err(|error| error.or_position(self.at))?;
         Ok((value, self))
     }
 }
 
-impl Variant<'_> {
-    /// The variant has content that it must not have, or the other way round; right is its name between the other two.
-    fn wrong(&self, what: &str, before: &str, after: &str) -> ReadError {
+impl VariantDeserializer<'_> {
+    /// Creates the error for missing or unexpected content. It suggests writing the variant's name between `before` and
+    /// `after`.
+    fn shape_error(&self, what: &str, before: &str, after: &str) -> DeserializeError {
         let name = self.name;
-        ReadError::new(format!("`{name}` {what}: write {before}{name}{after}")).placed(self.at)
+        DeserializeError::new(format!("`{name}` {what}: write {before}{name}{after}")).or_position(self.at)
     }
 }
 
-impl<'de> VariantAccess<'de> for Variant<'de> {
-    type Error = ReadError;
+impl<'de> VariantAccess<'de> for VariantDeserializer<'de> {
+    type Error = DeserializeError;
 
-    fn unit_variant(self) -> Result<(), ReadError> {
+    fn unit_variant(self) -> Result<(), DeserializeError> {
         match self.content {
-            Content::None => Ok(()),
-            Content::Word(_) | Content::Node(_) => Err(self.wrong("does not take a value", "`", "` alone")),
-        }
-    }
-
-    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, ReadError> {
-        match self.content {
-            Content::None => Err(self.wrong("needs a value", "`{", ": ...}`")),
-            Content::Word(word) => {
-                let word = BorrowedStrDeserializer::<ReadError>::new(word);
-                seed.deserialize(word).map_err(|error| error.placed(self.at))
+            VariantContent::None => Ok(()),
+            VariantContent::Word(_) | VariantContent::Node(_) => {
+                Err(self.shape_error("does not take a value", "`", "` alone"))
             }
-            Content::Node(node) => seed.deserialize(Reader { node }).map_err(|error| error.in_field(self.name)),
         }
     }
 
-    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, ReadError> {
+    fn newtype_variant_seed<T: DeserializeSeed<'de>>(self, seed: T) -> Result<T::Value, DeserializeError> {
         match self.content {
-            Content::Node(node) => Reader { node }.deserialize_any(visitor).map_err(|error| error.in_field(self.name)),
-            Content::None | Content::Word(_) => Err(self.wrong("needs a list", "`{", ": [...]}`")),
+            VariantContent::None => Err(self.shape_error("needs a value", "`{", ": ...}`")),
+            VariantContent::Word(word) => {
+                let word = BorrowedStrDeserializer::<DeserializeError>::new(word);
+                seed.deserialize(word).map_err(|error| error.or_position(self.at))
+            }
+            VariantContent::Node(node) => {
+                seed.deserialize(NodeDeserializer { node }).map_err(|error| error.in_field(self.name))
+            }
+        }
+    }
+
+    fn tuple_variant<V: Visitor<'de>>(self, _: usize, visitor: V) -> Result<V::Value, DeserializeError> {
+        match self.content {
+            VariantContent::Node(node) => {
+                NodeDeserializer { node }.deserialize_any(visitor).map_err(|error| error.in_field(self.name))
+            }
+            VariantContent::None | VariantContent::Word(_) => Err(self.shape_error("needs a list", "`{", ": [...]}`")),
         }
     }
 
@@ -289,13 +300,15 @@ impl<'de> VariantAccess<'de> for Variant<'de> {
         self,
         fields: &'static [&'static str],
         visitor: V,
-    ) -> Result<V::Value, ReadError> {
+    ) -> Result<V::Value, DeserializeError> {
         match self.content {
-            Content::Node(node) => {
-                let result = Reader { node }.deserialize_struct("", fields, visitor);
+            VariantContent::Node(node) => {
+                let result = NodeDeserializer { node }.deserialize_struct("", fields, visitor);
                 result.map_err(|error| error.in_field(self.name))
             }
-            Content::None | Content::Word(_) => Err(self.wrong("needs a map of fields", "`{", ": {...}}`")),
+            VariantContent::None | VariantContent::Word(_) => {
+                Err(self.shape_error("needs a map of fields", "`{", ": {...}}`"))
+            }
         }
     }
 }

@@ -1,16 +1,17 @@
-//! Digits that name something, and count nothing: `01067` is a postcode, `+493012345` a phone number.
+//! Recognises digits that are identifiers rather than quantities, such as the postcode `01067` or the phone number
+//! `+493012345`.
 //!
-//! YAML takes both for numbers, and a number has neither a zero in front nor a plus. They keep their digits wherever any value is taken, and so
-//! do digits for which a number has no room.
+//! YAML reads both as numbers, which loses the leading zero or plus sign. Wherever a value of any type is allowed, they
+//! stay strings, as do integers that are too large for 64 bits.
 
-/// Between a plus that somebody writes before a number and that of a country: no phone number with it has fewer digits.
+/// The minimum length of an international phone number. With fewer digits, a leading `+` is the sign of a number.
 const PHONE_DIGITS_MIN: usize = 7;
 
-/// So many digits fit a whole number of 64 bits, whichever they are.
+/// Any number with this many digits fits an `i64`.
 const I64_DIGITS_MIN: usize = 18;
 
-/// Whether a text is digits that name something.
-pub(crate) fn names_something(text: &str) -> bool {
+/// Whether a string consists of digits that must keep their exact spelling.
+pub(crate) fn is_numeric_identifier(text: &str) -> bool {
     let phone = text.strip_prefix('+').filter(|digits| digits.len() >= PHONE_DIGITS_MIN);
     let code = text.strip_prefix('0').filter(|digits| !digits.is_empty());
     let long = (text.len() > I64_DIGITS_MIN && text.parse::<i64>().is_err()).then(|| text.trim_start_matches('-'));
@@ -19,10 +20,10 @@ pub(crate) fn names_something(text: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::names_something;
+    use super::is_numeric_identifier;
 
     #[test]
-    fn postcodes_and_phone_numbers_name_something() {
+    fn postcodes_and_phone_numbers_are_identifiers() {
         let names =
             ["01067", "007", "00", "+493012345", "0049301234567", "9223372036854775808", "-9223372036854775809"];
         let numbers = [
@@ -40,7 +41,7 @@ mod tests {
             "9223372036854775807",
             "1.2345678901234567890",
         ];
-        assert!(names.into_iter().all(names_something));
-        assert!(!numbers.into_iter().any(names_something));
+        assert!(names.into_iter().all(is_numeric_identifier));
+        assert!(!numbers.into_iter().any(is_numeric_identifier));
     }
 }

@@ -1,48 +1,48 @@
 //! Changes one value in the text of a document, and keeps its comments, order and style.
 //!
-//! An edit replaces as few bytes as it can. It is refused unless the new text parses to exactly the intended tree, so a way of writing
-//! YAML that this module does not know can never change another value.
+//! An edit replaces as few bytes as it can. It is refused unless the new text parses to exactly the intended tree, so a
+//! way of writing YAML that this module does not know can never change another value.
 
+mod formatting;
 mod spans;
-mod spelling;
 
 use std::ops::Range;
 
 use serde_json::Value;
 
-use self::spans::{Entry, Spans};
-use self::spelling::Style;
-use crate::text::node::{Data, Node};
-use crate::text::path::{Part, Path};
-use crate::text::{Source, yaml};
+use self::formatting::YamlStyle;
+use self::spans::{EntrySpan, SourceSpans};
+use crate::text::node::{YamlNode, YamlValue};
+use crate::text::path::{DocumentPath, PathSegment};
+use crate::text::{SourceText, yaml};
 
 /// A document is written in a way that [`set`] cannot change, such as with an anchor.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{path}` cannot be changed automatically in the way the document is written: edit the document and publish it"
 )]
-pub struct NotEditable {
+pub struct NotEditableError {
     /// The field.
-    pub path: Path,
+    pub path: DocumentPath,
 }
 
 /// The value at `path` in the text of one document.
-pub fn get(text: &str, path: &Path) -> Option<Value> {
-    find(&json(&yaml::parse(&Source::new("", text)).ok()?), path).cloned()
+pub fn get(text: &str, path: &DocumentPath) -> Option<Value> {
+    find(&json(&yaml::parse(&SourceText::new("", text)).ok()?), path).cloned()
 }
 
 /// The value at `path` in a document that [`get`] has read.
-pub fn find<'v>(document: &'v Value, path: &Path) -> Option<&'v Value> {
+pub fn find<'v>(document: &'v Value, path: &DocumentPath) -> Option<&'v Value> {
     path.parts().try_fold(document, |value, part| match part {
-        Part::Field(name) => value.get(name),
-        Part::Item(index) => value.get(index),
+        PathSegment::Field(name) => value.get(name),
+        PathSegment::Item(index) => value.get(index),
     })
 }
 
 /// The text of one document with `value` at `path`. Adds the maps that are missing on the way.
-pub fn set(text: &str, path: &Path, value: &Value) -> Result<String, NotEditable> {
+pub fn set(text: &str, path: &DocumentPath, value: &Value) -> Result<String, NotEditableError> {
     edit(text, path, |editor, tree, parts| {
-        let slot = at(tree, parts)?;
+        let slot = get_or_insert_at(tree, parts)?;
         if slot == value && !value.is_null() {
             return Some(text.to_owned());
         }
@@ -50,99 +50,99 @@ pub fn set(text: &str, path: &Path, value: &Value) -> Result<String, NotEditable
         let (found, entry) = (0..=parts.len()).rev().find_map(|found| Some((found, editor.entry(&parts[..found])?)))?;
         match (parts.get(found), entry.children.len().checked_sub(1)) {
             // A new field goes before the last one, such as `steps` or `variants`.
-            (Some(Part::Field(name)), Some(last)) => {
-                editor.add(entry, last.max(1), Some(name), at(tree, &parts[..=found])?)
+            (Some(PathSegment::Field(name)), Some(last)) => {
+                editor.add(entry, last.max(1), Some(name), get_or_insert_at(tree, &parts[..=found])?)
             }
-            _ => editor.replace(entry, at(tree, &parts[..found])?),
+            _ => editor.replace(entry, get_or_insert_at(tree, &parts[..found])?),
         }
     })
 }
 
 /// The text of one document with a new item in an existing list. `path` is the position that the item gets.
-pub fn insert(text: &str, path: &Path, value: &Value) -> Result<String, NotEditable> {
+pub fn insert(text: &str, path: &DocumentPath, value: &Value) -> Result<String, NotEditableError> {
     edit(text, path, |editor, tree, parts| {
-        let (Part::Item(index), above) = parts.split_last()? else { return None };
+        let (PathSegment::Item(index), above) = parts.split_last()? else { return None };
         let entry = editor.entry(above)?;
-        let list = at(tree, above)?;
+        let list = get_or_insert_at(tree, above)?;
         list.as_array_mut().filter(|items| *index <= items.len())?.insert(*index, value.clone());
         if entry.children.is_empty() { editor.replace(entry, list) } else { editor.add(entry, *index, None, value) }
     })
 }
 
 /// The text of one document without a field or an item. The comments above it stay.
-pub fn remove(text: &str, path: &Path) -> Result<String, NotEditable> {
+pub fn remove(text: &str, path: &DocumentPath) -> Result<String, NotEditableError> {
     edit(text, path, |editor, tree, parts| {
         let (last, above) = parts.split_last()?;
         let parent = editor.entry(above)?;
-        let rest = at(tree, above)?;
+        let rest = get_or_insert_at(tree, above)?;
         let index = parent.position(*last)?;
         match last {
-            Part::Field(name) => rest.as_object_mut()?.remove(*name)?,
-            Part::Item(_) => rest.as_array_mut()?.remove(index),
+            PathSegment::Field(name) => rest.as_object_mut()?.remove(*name)?,
+            PathSegment::Item(_) => rest.as_array_mut()?.remove(index),
         };
         if parent.children.len() == 1 { editor.replace(parent, rest) } else { editor.delete(parent, index) }
     })
 }
 
 /// The text of one document in which the field at `path` has another name.
-pub fn rename(text: &str, path: &Path, name: &str) -> Result<String, NotEditable> {
+pub fn rename(text: &str, path: &DocumentPath, name: &str) -> Result<String, NotEditableError> {
     edit(text, path, |editor, tree, parts| {
-        let (Part::Field(old), above) = parts.split_last()? else { return None };
+        let (PathSegment::Field(old), above) = parts.split_last()? else { return None };
         let entry = editor.entry(parts)?;
-        let fields = at(tree, above)?.as_object_mut()?;
+        let fields = get_or_insert_at(tree, above)?.as_object_mut()?;
         let value = fields.remove(*old)?;
         fields.insert(name.to_owned(), value);
         editor.splice(entry.start..entry.marker_end, &format!("{}:", editor.style(true).inline(&name.into())))
     })
 }
 
-/// `change` turns the tree into the intended one, and returns its text.
+/// Performs an edit and verifies it. `change` turns the tree into the intended one, and returns the new text.
 fn edit(
     text: &str,
-    path: &Path,
-    change: impl FnOnce(&Editor<'_>, &mut Value, &[Part<'_>]) -> Option<String>,
-) -> Result<String, NotEditable> {
+    path: &DocumentPath,
+    change: impl FnOnce(&Editor<'_>, &mut Value, &[PathSegment<'_>]) -> Option<String>,
+) -> Result<String, NotEditableError> {
     let edited = || {
-        let tree = yaml::parse(&Source::new("", text)).ok()?;
-        let editor = Editor { text, spans: Spans::of(text, &tree)? };
+        let tree = yaml::parse(&SourceText::new("", text)).ok()?;
+        let editor = Editor { text, spans: SourceSpans::scan(text, &tree)? };
         let mut intended = json(&tree);
         let edited = change(&editor, &mut intended, &path.parts().collect::<Vec<_>>())?;
-        (get(&edited, &Path::root())? == intended).then_some(edited)
+        (get(&edited, &DocumentPath::root())? == intended).then_some(edited)
     };
-    edited().ok_or_else(|| NotEditable { path: path.clone() })
+    edited().ok_or_else(|| NotEditableError { path: path.clone() })
 }
 
 struct Editor<'t> {
     text: &'t str,
-    spans: Spans,
+    spans: SourceSpans,
 }
 
 impl Editor<'_> {
-    fn entry(&self, parts: &[Part<'_>]) -> Option<&Entry> {
+    fn entry(&self, parts: &[PathSegment<'_>]) -> Option<&EntrySpan> {
         parts.iter().try_fold(&self.spans.root, |entry, part| entry.children.get(entry.position(*part)?))
     }
 
     /// Replaces the value of an entry. Comments within the old value move above the entry.
-    fn replace(&self, entry: &Entry, value: &Value) -> Option<String> {
+    fn replace(&self, entry: &EntrySpan, value: &Value) -> Option<String> {
         let indent = self.indent(entry.start);
         let line = self.line_start(entry.start);
         let gap = self.text.get(entry.marker_end..entry.value.start)?;
         let keeps_gap = !gap.contains('\n') && !entry.value.is_empty();
-        let mut spelled = self.style(entry.in_flow).after_marker(value, &indent, entry.name.is_none());
-        if keeps_gap && spelled.starts_with(' ') {
-            spelled.replace_range(..1, gap);
+        let mut formatted = self.style(entry.in_flow).after_marker(value, &indent, entry.name.is_none());
+        if keeps_gap && formatted.starts_with(' ') {
+            formatted.replace_range(..1, gap);
         }
         // A comment after a block scalar would become a part of it.
-        let end = if spelled.contains('\n') { self.line_end(entry.value.end) } else { entry.value.end };
+        let end = if formatted.contains('\n') { self.line_end(entry.value.end) } else { entry.value.end };
         let lost = self.spans.comments.iter().filter(|comment| (entry.marker_end..end).contains(&comment.start));
         let head = self.text.get(line..entry.marker_end)?;
         let margin = &head[..head.len() - head.trim_start().len()];
         let comments: String = lost.flat_map(|comment| [margin, &self.text[comment.clone()], "\n"]).collect();
-        self.splice(line..end, &format!("{comments}{head}{spelled}"))
+        self.splice(line..end, &format!("{comments}{head}{formatted}"))
     }
 
     /// Adds a field or an item to a collection that is not empty.
-    fn add(&self, parent: &Entry, index: usize, name: Option<&str>, value: &Value) -> Option<String> {
+    fn add(&self, parent: &EntrySpan, index: usize, name: Option<&str>, value: &Value) -> Option<String> {
         let neighbour = parent.children.get(index).or(parent.children.last())?;
         let indent = self.indent(neighbour.start);
         let in_flow = neighbour.in_flow;
@@ -165,7 +165,7 @@ impl Editor<'_> {
     }
 
     /// Deletes one of several entries.
-    fn delete(&self, parent: &Entry, index: usize) -> Option<String> {
+    fn delete(&self, parent: &EntrySpan, index: usize) -> Option<String> {
         let entry = &parent.children[index];
         if !entry.in_flow && self.begins_line(entry.start) {
             let rest = self.text[entry.value.end..].split_inclusive('\n').next().unwrap_or_default();
@@ -187,13 +187,13 @@ impl Editor<'_> {
         Some([self.text.get(..range.start)?, &new, after].concat())
     }
 
-    fn style(&self, in_flow: bool) -> Style {
+    fn style(&self, in_flow: bool) -> YamlStyle {
         if serde_json::from_str::<serde::de::IgnoredAny>(self.text).is_ok() {
-            Style::Json
+            YamlStyle::Json
         } else if in_flow {
-            Style::Flow
+            YamlStyle::Flow
         } else {
-            Style::Block
+            YamlStyle::Block
         }
     }
 
@@ -214,24 +214,24 @@ impl Editor<'_> {
     }
 }
 
-/// Adds the fields that are missing on the way.
-fn at<'v>(tree: &'v mut Value, parts: &[Part<'_>]) -> Option<&'v mut Value> {
+/// Returns the value at a path, and creates any missing fields along it.
+fn get_or_insert_at<'v>(tree: &'v mut Value, parts: &[PathSegment<'_>]) -> Option<&'v mut Value> {
     parts.iter().try_fold(tree, |value, part| match *part {
-        Part::Field(name) if value.is_object() || value.is_null() => Some(&mut value[name]),
-        Part::Field(_) => None,
-        Part::Item(index) => value.get_mut(index),
+        PathSegment::Field(name) if value.is_object() || value.is_null() => Some(&mut value[name]),
+        PathSegment::Field(_) => None,
+        PathSegment::Item(index) => value.get_mut(index),
     })
 }
 
-fn json(node: &Node) -> Value {
+fn json(node: &YamlNode) -> Value {
     match &node.data {
-        Data::Null => Value::Null,
-        Data::Bool(value) => (*value).into(),
-        Data::Int(number) => (*number).into(),
-        Data::Float(number) => (*number).into(),
-        Data::Digits(text) | Data::Text(text) => text.as_str().into(),
-        Data::List(items) => items.iter().map(json).collect(),
-        Data::Map(fields) => fields.iter().map(|field| (field.name.as_str(), json(&field.value))).collect(),
+        YamlValue::Null => Value::Null,
+        YamlValue::Bool(value) => (*value).into(),
+        YamlValue::Int(number) => (*number).into(),
+        YamlValue::Float(number) => (*number).into(),
+        YamlValue::Digits(text) | YamlValue::Text(text) => text.as_str().into(),
+        YamlValue::List(items) => items.iter().map(json).collect(),
+        YamlValue::Map(fields) => fields.iter().map(|field| (field.name.as_str(), json(&field.value))).collect(),
     }
 }
 

@@ -1,6 +1,6 @@
-//! Characters that look like others in an editor and are none of them to YAML: no-break spaces, curly quotes.
+//! Detects characters that look like YAML syntax in an editor but are not, such as no-break spaces and curly quotes.
 
-/// What is wrong with the first such character of a text that an error repeats, and what to write instead.
+/// Returns advice about the first look-alike character in the text that an error quotes.
 pub(crate) fn advice(text: &str) -> Option<String> {
     text.chars().find_map(|character| match character {
         _ if is_odd_space(character) => Some(odd_space(character)),
@@ -9,20 +9,21 @@ pub(crate) fn advice(text: &str) -> Option<String> {
     })
 }
 
-/// The same for a line that is no YAML, with the byte at which it stands: only where such a character is in place of a space or a quote.
+/// Returns a byte offset and advice for a line of invalid YAML, if it has a look-alike where a space or a quote
+/// belongs.
 pub(crate) fn advice_for_line(line: &str) -> Option<(usize, String)> {
     let is_in_place_of_space = |at: usize| {
         let before = line[..at].trim_end();
         before.ends_with(':') || before.chars().all(|character| character == '-')
     };
     let space = line.char_indices().find(|(at, character)| is_odd_space(*character) && is_in_place_of_space(*at));
-    let quote = || values(line).find(|(_, value)| value.starts_with(is_curly_quote));
+    let quote = || value_starts(line).find(|(_, value)| value.starts_with(is_curly_quote));
     let quote = || quote().and_then(|(at, value)| Some((at, curly_quote(value.chars().next()?))));
     space.map(|(at, character)| (at, odd_space(character))).or_else(quote)
 }
 
-/// What stands where a value may begin, with its first byte: behind a colon, a dash, a comma or a bracket.
-pub(crate) fn values(line: &str) -> impl Iterator<Item = (usize, &str)> {
+/// Returns the byte offset and the text at each point where a value may start: after a colon, dash, comma or bracket.
+pub(crate) fn value_starts(line: &str) -> impl Iterator<Item = (usize, &str)> {
     let opens = |(at, sign): (usize, char)| match sign {
         ':' | '-' | ',' => line[at + 1..].starts_with(' ').then_some(at + 1),
         '[' | '{' => Some(at + 1),
@@ -32,12 +33,12 @@ pub(crate) fn values(line: &str) -> impl Iterator<Item = (usize, &str)> {
     line.char_indices().filter_map(opens).map(value)
 }
 
-/// White space, or nothing to see, that YAML takes for a letter.
+/// Whether a character is blank or invisible, but is not white space to YAML.
 fn is_odd_space(character: char) -> bool {
-    is_unseen(character) || character.is_whitespace() && !character.is_ascii_whitespace()
+    is_invisible(character) || character.is_whitespace() && !character.is_ascii_whitespace()
 }
 
-fn is_unseen(character: char) -> bool {
+fn is_invisible(character: char) -> bool {
     matches!(character, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}' | '\u{ad}')
 }
 
@@ -51,7 +52,7 @@ fn odd_space(character: char) -> String {
         '\u{a0}' | '\u{202f}' | '\u{2007}' => {
             format!("found a no-break space, U+{code:04X}: replace it with a regular space")
         }
-        _ if is_unseen(character) => format!("found an invisible character, U+{code:04X}: remove it"),
+        _ if is_invisible(character) => format!("found an invisible character, U+{code:04X}: remove it"),
         _ => format!("found a non-standard space, U+{code:04X}: replace it with a regular space"),
     }
 }

@@ -1,21 +1,21 @@
-//! A document as a tree of values, each with its place in the text.
+//! A document as a tree of values, each with its position in the source.
 
-use crate::text::Position;
-use crate::text::path::{Part, Path};
+use crate::text::SourcePosition;
+use crate::text::path::{DocumentPath, PathSegment};
 
-/// One value and where it stands.
+/// A value with its position.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Node {
+pub struct YamlNode {
     /// Where it starts.
-    pub at: Position,
-    /// What it is.
-    pub data: Data,
+    pub at: SourcePosition,
+    /// The value.
+    pub data: YamlValue,
 }
 
-/// What a node is.
+/// The value of a node.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Data {
-    /// Nothing.
+pub enum YamlValue {
+    /// Null, or an omitted value.
     Null,
     /// True or false.
     Bool(bool),
@@ -23,30 +23,30 @@ pub enum Data {
     Int(i64),
     /// A number with a fraction, or one beyond 64 bits.
     Float(f64),
-    /// Digits that [name something](super::digits): text, and a number where only that is wanted.
+    /// A [numeric identifier](super::digits) such as `01067`. It is a string, except where only a number is valid.
     Digits(String),
-    /// Text.
+    /// A string.
     Text(String),
     /// A list.
-    List(Vec<Node>),
-    /// Fields, as they were written; no name stands twice.
-    Map(Vec<Field>),
+    List(Vec<YamlNode>),
+    /// A map, with its fields in source order. Their names are unique.
+    Map(Vec<YamlField>),
 }
 
 /// One field of a map.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Field {
+pub struct YamlField {
     /// Where its name starts.
-    pub at: Position,
+    pub at: SourcePosition,
     /// Its name.
     pub name: String,
     /// Its value.
-    pub value: Node,
+    pub value: YamlNode,
 }
 
-impl Node {
-    /// A field of this map, if this is one and has it.
-    pub fn field(&self, name: &str) -> Option<&Field> {
+impl YamlNode {
+    /// Returns the named field, if this node is a map that has it.
+    pub fn field(&self, name: &str) -> Option<&YamlField> {
         self.fields().iter().find(|field| field.name == name)
     }
 
@@ -55,26 +55,26 @@ impl Node {
         self.field(name).map(|field| &field.value)
     }
 
-    /// The fields of this map; none of anything else.
-    pub fn fields(&self) -> &[Field] {
+    /// Returns the fields of a map, or an empty slice for any other value.
+    pub fn fields(&self) -> &[YamlField] {
         match &self.data {
-            Data::Map(fields) => fields,
+            YamlValue::Map(fields) => fields,
             _ => &[],
         }
     }
 
-    /// The items of this list; none of anything else.
+    /// Returns the items of a list, or an empty slice for any other value.
     pub fn items(&self) -> &[Self] {
         match &self.data {
-            Data::List(items) => items,
+            YamlValue::List(items) => items,
             _ => &[],
         }
     }
 
-    /// The text, if this is one.
+    /// Returns the string, if this node is one.
     pub fn as_str(&self) -> Option<&str> {
         match &self.data {
-            Data::Text(text) => Some(text),
+            YamlValue::Text(text) => Some(text),
             _ => None,
         }
     }
@@ -83,24 +83,24 @@ impl Node {
     #[must_use]
     pub fn without(&self, names: &[&str]) -> Self {
         let fields = self.fields().iter().filter(|field| !names.contains(&field.name.as_str()));
-        Self { at: self.at, data: Data::Map(fields.cloned().collect()) }
+        Self { at: self.at, data: YamlValue::Map(fields.cloned().collect()) }
     }
 
     /// The value at a path.
-    pub fn find(&self, path: &Path) -> Option<&Self> {
+    pub fn find(&self, path: &DocumentPath) -> Option<&Self> {
         path.parts().try_fold(self, |node, part| match part {
-            Part::Field(name) => node.get(name),
-            Part::Item(index) => node.items().get(index),
+            PathSegment::Field(name) => node.get(name),
+            PathSegment::Item(index) => node.items().get(index),
         })
     }
 
-    /// The place that a path names: the value of its last part; where the path leaves the tree, the last place on it.
-    pub fn locate(&self, path: &Path) -> Position {
+    /// Returns the position of the value at `path`, or of its deepest existing ancestor.
+    pub fn locate(&self, path: &DocumentPath) -> SourcePosition {
         let mut node = self;
         for part in path.parts() {
             let next = match part {
-                Part::Field(name) => node.get(name),
-                Part::Item(index) => node.items().get(index),
+                PathSegment::Field(name) => node.get(name),
+                PathSegment::Item(index) => node.items().get(index),
             };
             match next {
                 Some(next) => node = next,

@@ -1,40 +1,40 @@
-//! Where in a document something is: `steps[2].message.template`.
+//! The path of a value within a document, such as `steps[2].message.template`.
 
 use std::fmt;
 
 /// A path of fields and list items from the root of a document; empty is the document itself.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Default)]
-pub struct Path(String);
+pub struct DocumentPath(String);
 
 /// One part of a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part<'a> {
+pub enum PathSegment<'a> {
     /// A field of a map.
     Field(&'a str),
     /// An item of a list, from 0.
     Item(usize),
 }
 
-impl Path {
-    /// The document itself.
+impl DocumentPath {
+    /// Returns the path of the document itself.
     pub fn root() -> Self {
         Self::default()
     }
 
-    /// A field of what this path names.
+    /// Returns this path with a field name appended.
     #[must_use]
     pub fn field(&self, name: &str) -> Self {
         let dot = if self.0.is_empty() { "" } else { "." };
         Self(format!("{}{dot}{name}", self.0))
     }
 
-    /// An item of what this path names, from 0.
+    /// Returns this path with a 0-based list index appended.
     #[must_use]
     pub fn item(&self, index: usize) -> Self {
         Self(format!("{}[{index}]", self.0))
     }
 
-    /// The path that `rest` names from here; `rest` is written as a path.
+    /// Returns this path with the relative path `rest` appended.
     #[must_use]
     pub fn join(&self, rest: &str) -> Self {
         match rest {
@@ -45,10 +45,10 @@ impl Path {
     }
 
     /// Its parts, from the root.
-    pub fn parts(&self) -> impl Iterator<Item = Part<'_>> {
+    pub fn parts(&self) -> impl Iterator<Item = PathSegment<'_>> {
         self.0.split(['.', '[']).filter(|text| !text.is_empty()).map(|text| {
             let index = text.strip_suffix(']').and_then(|digits| digits.parse().ok());
-            index.map_or(Part::Field(text), Part::Item)
+            index.map_or(PathSegment::Field(text), PathSegment::Item)
         })
     }
 
@@ -70,7 +70,7 @@ impl Path {
     }
 }
 
-impl fmt::Display for Path {
+impl fmt::Display for DocumentPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.0)
     }

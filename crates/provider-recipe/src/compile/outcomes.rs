@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use baton_journey::text::deserializer::read;
-use baton_journey::text::node::{Data, Node};
-use baton_journey::text::path::Path;
+use baton_journey::text::node::{YamlNode, YamlValue};
+use baton_journey::text::path::DocumentPath;
 use baton_model::address::AddressKind;
 use baton_model::send::MessageStatus;
 use baton_model::taxonomy::ChannelKind;
@@ -27,9 +27,9 @@ impl Compiler<'_> {
         channel: ChannelKind,
         keys: &BTreeMap<String, Key>,
     ) -> Option<Outcomes> {
-        let path = Path::root().field("outcomes");
+        let path = DocumentPath::root().field("outcomes");
         let verify = self.tree.get("outcomes")?.get("verify")?;
-        let written = if let Data::List(items) = &verify.data { items } else { std::slice::from_ref(verify) };
+        let written = if let YamlValue::List(items) = &verify.data { items } else { std::slice::from_ref(verify) };
         let proofs: Vec<Proof> =
             written.iter().filter_map(|node| self.take(&path.field("verify"), proof(node))).collect();
         self.require(
@@ -57,7 +57,7 @@ impl Compiler<'_> {
     }
 
     fn event(&mut self, line: &EventDocument, all: &OutcomesDocument, at: usize) -> Option<EventLine> {
-        let outer = Path::root().field("outcomes");
+        let outer = DocumentPath::root().field("outcomes");
         let path = outer.field("events").item(at);
         let place = |is_own: bool, field: &str| if is_own { path.field(field) } else { outer.field(field) };
         if matches!(line.is, MessageStatus::Decided | MessageStatus::Failed | MessageStatus::NotSent) {
@@ -81,7 +81,7 @@ impl Compiler<'_> {
     }
 
     fn replies(&mut self, document: &RepliesDocument, channel: ChannelKind) -> Option<Replies> {
-        let path = Path::root().field("outcomes").field("replies");
+        let path = DocumentPath::root().field("outcomes").field("replies");
         let kind = match channel {
             ChannelKind::Email => AddressKind::Email,
             ChannelKind::Sms | ChannelKind::Whatsapp | ChannelKind::Voice => AddressKind::Phone,
@@ -114,7 +114,7 @@ impl Compiler<'_> {
         })
     }
 
-    fn each(&mut self, written: Option<&str>, within: &Path) -> Option<Each> {
+    fn each(&mut self, written: Option<&str>, within: &DocumentPath) -> Option<Each> {
         let mut names = written.unwrap_or("body").trim().split('.').map(str::to_owned);
         let root = names.next();
         let names: Vec<String> = names.collect();
@@ -125,16 +125,16 @@ impl Compiler<'_> {
         self.refuse(&within.field("each"), "is not a field path: expected a path such as `body.entry.changes`")
     }
 
-    fn optional(&mut self, source: Option<&String>, path: &Path) -> Option<Expression> {
+    fn optional(&mut self, source: Option<&String>, path: &DocumentPath) -> Option<Expression> {
         self.expression(source?, path, &OF_WEBHOOKS)
     }
 
-    fn several(&mut self, sources: &[String], path: &Path) -> Vec<Expression> {
+    fn several(&mut self, sources: &[String], path: &DocumentPath) -> Vec<Expression> {
         sources.iter().filter_map(|source| self.expression(source, path, &OF_WEBHOOKS)).collect()
     }
 }
 
-fn proof(node: &Node) -> Result<Proof, String> {
+fn proof(node: &YamlNode) -> Result<Proof, String> {
     if let Some(name) = node.as_str() {
         return Proof::named(name);
     }

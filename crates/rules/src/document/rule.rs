@@ -1,4 +1,5 @@
-//! Reads one node: a text is an expression, an object has exactly one word.
+//! Deserialises one node of a rule: a string is an expression, and a map has exactly one key that selects the
+//! condition.
 
 use std::fmt;
 
@@ -7,7 +8,7 @@ use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 
 use super::RuleDocument;
 
-/// The words of this version, as errors list them.
+/// The valid keys, as error messages list them.
 const WORDS: &str = "all, any, not, expr, did, aggregate, segment, subscribed, consent, reachable, ticket, message, \
                      in_journey, sequence, random, score";
 
@@ -28,7 +29,7 @@ pub(super) fn allow_expression(schema: &mut Schema) {
     }
 }
 
-/// Takes a text, a truth value or an object with one word.
+/// Deserialises a string, a boolean, or a map with one key.
 struct RuleVisitor;
 
 impl<'de> Visitor<'de> for RuleVisitor {
@@ -47,23 +48,23 @@ impl<'de> Visitor<'de> for RuleVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<RuleDocument, A::Error> {
-        let Some(word) = map.next_key::<String>()? else {
+        let Some(key) = map.next_key::<String>()? else {
             return Err(A::Error::custom(format!("empty rule: expected one of {WORDS}")));
         };
-        let rule = node(&word, &mut map)?;
+        let rule = deserialize_node(&key, &mut map)?;
         match map.next_key::<String>()? {
             None => Ok(rule),
             Some(second) => Err(A::Error::custom(format!(
-                "a rule cannot have both `{word}` and `{second}`: combine them with `all: [{{{word}: ..}}, \
+                "a rule cannot have both `{key}` and `{second}`: combine them with `all: [{{{key}: ..}}, \
                  {{{second}: ..}}]` or with `any`"
             ))),
         }
     }
 }
 
-/// The node of that word, with its value still to be read from `map`.
-fn node<'de, A: MapAccess<'de>>(word: &str, map: &mut A) -> Result<RuleDocument, A::Error> {
-    match word {
+/// Reads the value of `key` from `map`, as the condition that the key selects.
+fn deserialize_node<'de, A: MapAccess<'de>>(key: &str, map: &mut A) -> Result<RuleDocument, A::Error> {
+    match key {
         "all" => map.next_value().map(RuleDocument::All),
         "any" => map.next_value().map(RuleDocument::Any),
         "not" => map.next_value().map(RuleDocument::Not),
@@ -80,6 +81,6 @@ fn node<'de, A: MapAccess<'de>>(word: &str, map: &mut A) -> Result<RuleDocument,
         "sequence" => map.next_value().map(RuleDocument::Sequence),
         "random" => map.next_value().map(RuleDocument::Random),
         "score" => map.next_value().map(RuleDocument::Score),
-        _ => Err(A::Error::custom(format!("unknown rule `{word}`: expected one of {WORDS}"))),
+        _ => Err(A::Error::custom(format!("unknown rule `{key}`: expected one of {WORDS}"))),
     }
 }

@@ -1,4 +1,4 @@
-//! Documents in, trees or error texts out.
+//! Tests deserialising rules from JSON, and the error messages for invalid ones.
 
 use super::{OneOrMany, RuleDocument};
 
@@ -7,7 +7,7 @@ fn parse(json: &str) -> Result<RuleDocument, String> {
 }
 
 #[test]
-fn a_bare_text_is_an_expression() {
+fn bare_string_is_an_expression() {
     assert_eq!(parse(r#""1 < 2""#).unwrap(), RuleDocument::Expr("1 < 2".to_owned()));
     assert_eq!(parse("true").unwrap(), RuleDocument::Expr("true".to_owned()));
     assert_eq!(parse(r#"{"expr": "1 < 2"}"#).unwrap(), RuleDocument::Expr("1 < 2".to_owned()));
@@ -25,7 +25,7 @@ fn one_severity_needs_no_list() {
 }
 
 #[test]
-fn an_error_says_what_to_write() {
+fn errors_suggest_a_fix() {
     let cases = [
         (r#"{"sequence": {}}"#, "missing field `steps`"),
         (r#"{"random": {"seed": "a"}}"#, "missing field `below`"),

@@ -1,51 +1,53 @@
-//! Names that stand in brackets: `customer.traits['imported-segment']`.
+//! Finds field names that need bracket notation, such as `customer.traits['imported-segment']`.
 //!
-//! For CEL `customer.traits.imported-segment` is a subtraction, and `customer.traits.first name` two things side by side. What does not
-//! compile is searched for such names, so that the error shows how they are written.
+//! In CEL, `customer.traits.imported-segment` is a subtraction, and `customer.traits.first name` is a syntax error. An
+//! expression that does not compile is searched for such names, so that the error can show the correct form.
 
-/// A path with a name that has to stand in brackets.
+/// A path with a name that needs brackets.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Bracketed<'s> {
-    /// As it stands there.
-    pub(super) found: &'s str,
-    /// As it has to be written.
-    pub(super) written: String,
+pub(super) struct BracketSuggestion<'s> {
+    /// The path as the author wrote it.
+    pub(super) original: &'s str,
+    /// The path in bracket notation.
+    pub(super) corrected: String,
 }
 
-impl Bracketed<'_> {
-    /// Whether CEL can read it, as a subtraction.
+impl BracketSuggestion<'_> {
+    /// Whether the original is valid CEL that means a subtraction.
     pub(super) fn is_subtraction(&self) -> bool {
-        self.found.split(['.', '-']).all(is_plain)
+        self.original.split(['.', '-']).all(is_identifier)
     }
 
-    /// Whether a name has several words.
-    pub(super) fn has_words(&self) -> bool {
-        self.found.contains(' ')
+    /// Whether a name in the path contains a space.
+    pub(super) fn has_spaces(&self) -> bool {
+        self.original.contains(' ')
     }
 }
 
-/// Words behind a path that are no part of its last name: operators, of CEL and of other languages.
-const WORDS: [&str; 14] =
+/// Words that may follow a path without being part of its last name. Most are operators of CEL or other languages.
+const TERMINATING_WORDS: [&str; 14] =
     ["in", "and", "or", "not", "is", "as", "eq", "like", "equals", "contains", "between", "then", "else", "customer"];
 
-/// What CEL does not take as the name of a field, though it has only letters.
+/// Reserved words, which CEL does not accept as field names.
 const KEYWORDS: [&str; 4] = ["in", "true", "false", "null"];
 
-/// The fields of `customer` and of `event`; other names are meant below `traits` and `properties`.
-const CUSTOMER: [&str; 5] = ["id", "traits", "consents", "segments", "timezone"];
-const EVENT: [&str; 4] = ["name", "timestamp", "properties", "context"];
+/// The built-in fields of `customer` and, below, of `event`. Other names are assumed to be traits or properties.
+const CUSTOMER_FIELDS: [&str; 5] = ["id", "traits", "consents", "segments", "timezone"];
+const EVENT_FIELDS: [&str; 4] = ["name", "timestamp", "properties", "context"];
 
 /// The paths of an expression that need brackets.
-pub(super) fn bracketed(source: &str) -> Vec<Bracketed<'_>> {
+pub(super) fn suggest_brackets(source: &str) -> Vec<BracketSuggestion<'_>> {
     let mut found = Vec::new();
     let mut at = 0;
     while let Some(next) = source[at..].chars().next() {
         let rest = &source[at..];
         at += match next {
-            '\'' | '"' => quoted(rest, next),
-            next if is_part(next) => {
-                let path = path(rest);
-                found.extend(written(path).map(|written| Bracketed { found: path, written }));
+            '\'' | '"' => quoted_len(rest, next),
+            next if is_name_char(next) => {
+                let path = leading_path(rest);
+                found.extend(
+                    with_brackets(path).map(|written| BracketSuggestion { original: path, corrected: written }),
+                );
                 path.len()
             }
             next => next.len_utf8(),
@@ -54,8 +56,8 @@ pub(super) fn bracketed(source: &str) -> Vec<Bracketed<'_>> {
     found
 }
 
-/// The length of the text in quotes that begins here.
-pub(super) fn quoted(text: &str, quote: char) -> usize {
+/// Returns the length of the quoted string at the start of `text`.
+pub(super) fn quoted_len(text: &str, quote: char) -> usize {
     let mut escaped = false;
     let end = text.char_indices().skip(1).find(|(_, c)| {
         let ends = *c == quote && !escaped;
@@ -65,15 +67,16 @@ pub(super) fn quoted(text: &str, quote: char) -> usize {
     end.map_or(text.len(), |(end, _)| end + 1)
 }
 
-/// The path that begins here, with whatever may belong to its names. Of a call, that is what it is made on.
-fn path(text: &str) -> &str {
+/// Returns the path at the start of `text`, including all characters that may belong to its names. For a method call,
+/// returns the receiver.
+fn leading_path(text: &str) -> &str {
     let mut end = 0;
     for (at, c) in text.char_indices() {
         let rest = &text[at + c.len_utf8()..];
         let joins = match c {
-            '.' | '-' => rest.starts_with(is_part),
-            ' ' => rest.starts_with(is_part) && text[..at].contains('.') && !begins_anew(rest),
-            c => is_part(c),
+            '.' | '-' => rest.starts_with(is_name_char),
+            ' ' => rest.starts_with(is_name_char) && text[..at].contains('.') && !starts_new_term(rest),
+            c => is_name_char(c),
         };
         if !joins {
             break;
@@ -85,36 +88,36 @@ fn path(text: &str) -> &str {
     if is_call { path.rsplit_once(['.', '-']).map_or(path, |(path, _)| path) } else { path }
 }
 
-/// Whether it may be in a name. CEL itself takes letters without accents, digits and `_`.
-fn is_part(c: char) -> bool {
+/// Whether a character may be meant as part of a name. CEL itself allows only ASCII letters, digits and `_`.
+fn is_name_char(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '_' | '$' | '@' | '#')
 }
 
 /// Whether the next word is an operator, or the beginning of another path or of a call.
-fn begins_anew(text: &str) -> bool {
-    let (word, rest) = text.split_at(text.find(|c| !is_part(c)).unwrap_or(text.len()));
-    WORDS.contains(&word) || rest.starts_with(['.', '('])
+fn starts_new_term(text: &str) -> bool {
+    let (word, rest) = text.split_at(text.find(|c| !is_name_char(c)).unwrap_or(text.len()));
+    TERMINATING_WORDS.contains(&word) || rest.starts_with(['.', '('])
 }
 
-/// How a path is written; `None` if as it is.
-fn written(path: &str) -> Option<String> {
+/// Rewrites a path in bracket notation. Returns `None` if there is nothing to correct.
+fn with_brackets(path: &str) -> Option<String> {
     let mut names = path.split('.');
-    let first = names.next().filter(|name| is_plain(name))?;
+    let first = names.next().filter(|name| is_identifier(name))?;
     let names: Vec<&str> = names.collect();
-    if names.iter().all(|name| is_plain(name)) {
+    if names.iter().all(|name| is_identifier(name)) {
         return None;
     }
     let below = match first {
-        "customer" if !CUSTOMER.contains(&names[0]) => ".traits",
-        "event" if !EVENT.contains(&names[0]) => ".properties",
+        "customer" if !CUSTOMER_FIELDS.contains(&names[0]) => ".traits",
+        "event" if !EVENT_FIELDS.contains(&names[0]) => ".properties",
         _ => "",
     };
-    let fields = names.iter().map(|name| if is_plain(name) { format!(".{name}") } else { format!("['{name}']") });
+    let fields = names.iter().map(|name| if is_identifier(name) { format!(".{name}") } else { format!("['{name}']") });
     Some(format!("{first}{below}{}", fields.collect::<String>()))
 }
 
-/// Whether CEL takes it as a name.
-fn is_plain(name: &str) -> bool {
+/// Whether `name` is a valid CEL identifier.
+fn is_identifier(name: &str) -> bool {
     name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
         && !name.starts_with(|c: char| c.is_ascii_digit())
         && !KEYWORDS.contains(&name)
@@ -122,12 +125,12 @@ fn is_plain(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::bracketed;
+    use super::suggest_brackets;
 
     #[test]
-    fn names_with_signs_are_found_and_written_in_brackets() {
+    fn names_with_special_characters_get_brackets() {
         let check = |source: &str, expected: &[&str]| {
-            let written: Vec<String> = bracketed(source).into_iter().map(|path| path.written).collect();
+            let written: Vec<String> = suggest_brackets(source).into_iter().map(|path| path.corrected).collect();
             assert_eq!(written, expected, "{source}");
         };
         check("customer.traits.imported-segment == '4'", &["customer.traits['imported-segment']"]);

@@ -1,4 +1,4 @@
-//! Calls in CEL's syntax tree: functions with their arguments, loops, and patterns.
+//! Compiles the calls in CEL's syntax tree: functions, loops and regular expressions.
 
 use baton_model::plural::counted;
 use baton_model::value::Value;
@@ -6,17 +6,17 @@ use cel::common::ast::{CallExpr, Expr, IdedExpr};
 use regex::RegexBuilder;
 
 use super::datum::Datum;
-use super::function::{Function, SIGNATURES, Signature, duration, timestamp};
+use super::function::{CelFunction, FunctionSignature, SIGNATURES, duration, timestamp};
 use super::kind::ValueKind;
-use super::lower::Lowering;
-use super::node::{Loop, LoopKind, Node, Pattern};
+use super::lower::ExpressionCompiler;
+use super::node::{Comprehension, ExpressionNode, LoopKind, RegexPattern};
 
 /// The largest compiled pattern, in bytes: about a hundred states, so that searching a byte stays a few steps.
 const PATTERN_BYTES_MAX: usize = 32 * 1024;
 
-impl Lowering<'_> {
-    /// The node of a call that is no operator.
-    pub(super) fn function(&mut self, call: &CallExpr) -> Option<Node> {
+impl ExpressionCompiler<'_> {
+    /// Compiles a call that is not an operator.
+    pub(super) fn function(&mut self, call: &CallExpr) -> Option<ExpressionNode> {
         let name = call.func_name.as_str();
         if let Some(range) = &call.target {
             let kind = match name {
@@ -28,7 +28,7 @@ impl Lowering<'_> {
                 _ => None,
             };
             if let Some(kind) = kind {
-                return self.each(kind, name, range, &call.args);
+                return self.comprehension(kind, name, range, &call.args);
             }
             if name == "matches" {
                 return self.matches(range, &call.args);
@@ -40,85 +40,93 @@ impl Lowering<'_> {
         let fits = if call.target.is_some() { signature.method } else { signature.global };
         if !fits {
             let form = if signature.method { format!("x.{name}(..)") } else { format!("{name}(x)") };
-            return self.fault(format!("`{name}` must be called as `{form}`"));
+            return self.error(format!("`{name}` must be called as `{form}`"));
         }
         let arguments: Vec<_> = call.target.iter().map(AsRef::as_ref).chain(&call.args).cloned().collect();
         let arguments = self.nodes(&arguments)?;
-        self.check(signature, &arguments)?;
+        self.check_arguments(signature, &arguments)?;
         self.fold(signature.function, arguments)
     }
 
-    fn unknown(&mut self, name: &str) -> Option<Node> {
+    fn unknown(&mut self, name: &str) -> Option<ExpressionNode> {
         let known: Vec<_> = SIGNATURES.iter().map(|signature| signature.name).collect();
         let known = known.join(", ");
-        self.fault(format!(
+        self.error(format!(
             "unknown function `{name}`: expected one of has, all, exists, exists_one, map, filter, matches, {known}"
         ))
     }
 
     /// Checks how many arguments there are and their kinds as far as they are known.
-    fn check(&mut self, signature: &Signature, arguments: &[Node]) -> Option<()> {
-        let Signature { name, takes, further: (least, most), .. } = signature;
+    fn check_arguments(&mut self, signature: &FunctionSignature, arguments: &[ExpressionNode]) -> Option<()> {
+        let FunctionSignature { name, first_argument: takes, extra_arguments: (least, most), .. } = signature;
         let Some((first, rest)) = arguments.split_first() else {
-            return self.fault(format!("`{name}` requires an argument"));
+            return self.error(format!("`{name}` requires an argument"));
         };
         if rest.len() < *least || rest.len() > *most {
             let found = counted(rest.len(), "argument");
-            return self.fault(format!("`{name}` cannot be called with {found} besides the value it applies to"));
+            return self.error(format!("`{name}` cannot be called with {found} besides the value it applies to"));
         }
         let unfit = first.kind().filter(|kind| !takes.is_empty() && !takes.contains(kind));
-        let unfit = unfit.or(rest.iter().filter_map(Node::kind).find(|kind| *kind != ValueKind::Text));
+        let unfit = unfit.or(rest.iter().filter_map(ExpressionNode::kind).find(|kind| *kind != ValueKind::Text));
         match unfit {
-            Some(kind) => self.fault(format!("`{name}` cannot be applied to {}", kind.name())),
+            Some(kind) => self.error(format!("`{name}` cannot be applied to {}", kind.name())),
             None => Some(()),
         }
     }
 
-    /// The call, or its value if that is known already.
-    fn fold(&mut self, function: Function, arguments: Vec<Node>) -> Option<Node> {
+    /// Returns the node of a call, folded to a constant where possible.
+    fn fold(&mut self, function: CelFunction, arguments: Vec<ExpressionNode>) -> Option<ExpressionNode> {
         match (function, arguments.as_slice()) {
-            (Function::Timestamp, [Node::Literal(value)]) => match timestamp(&Datum::borrowed(value)) {
-                Some(instant) => Some(Node::Instant(instant)),
+            (CelFunction::Timestamp, [ExpressionNode::Literal(value)]) => match timestamp(&Datum::borrowed(value)) {
+                Some(instant) => Some(ExpressionNode::Instant(instant)),
                 None if Datum::borrowed(value).local().is_some() => {
                     self.reads.zone = true;
-                    Some(Node::Call { function, arguments })
+                    Some(ExpressionNode::Call { function, arguments })
                 }
-                None => self.fault(format!(
+                None => self.error(format!(
                     "invalid timestamp {value}: expected an RFC 3339 timestamp such as `2026-01-31T09:00:00Z`, or a \
                      date such as `2026-01-31`"
                 )),
             },
-            (Function::Duration, [Node::Literal(value)]) => match value.as_str().and_then(duration) {
-                Some(duration) => Some(Node::Duration(duration)),
-                None => self.fault(format!(
+            (CelFunction::Duration, [ExpressionNode::Literal(value)]) => match value.as_str().and_then(duration) {
+                Some(duration) => Some(ExpressionNode::Duration(duration)),
+                None => self.error(format!(
                     "invalid duration {value}: expected hours, minutes and seconds, such as `36h` or `1h30m`"
                 )),
             },
-            (Function::Get(_), [_, Node::Literal(Value::String(zone))]) if baton_model::time::zone(zone).is_none() => {
-                self.fault(format!("unknown time zone `{zone}`: expected an IANA name such as `Europe/Berlin`"))
+            (CelFunction::Get(_), [_, ExpressionNode::Literal(Value::String(zone))])
+                if baton_model::time::zone(zone).is_none() =>
+            {
+                self.error(format!("unknown time zone `{zone}`: expected an IANA name such as `Europe/Berlin`"))
             }
             _ => {
-                self.reads.zone |= function == Function::Timestamp;
-                Some(Node::Call { function, arguments })
+                self.reads.zone |= function == CelFunction::Timestamp;
+                Some(ExpressionNode::Call { function, arguments })
             }
         }
     }
 
-    /// The node of `range.name(item, body)`.
-    fn each(&mut self, kind: LoopKind, name: &str, range: &IdedExpr, arguments: &[IdedExpr]) -> Option<Node> {
+    /// Compiles the loop `range.name(item, body)`.
+    fn comprehension(
+        &mut self,
+        kind: LoopKind,
+        name: &str,
+        range: &IdedExpr,
+        arguments: &[IdedExpr],
+    ) -> Option<ExpressionNode> {
         let (item, filter, body) = match arguments {
             [item, body] => (item, None, body),
             [item, filter, body] if kind == LoopKind::Map => (item, Some(filter), body),
-            _ => return self.fault(format!("`{name}` must be called as `list.{name}(item, expression)`")),
+            _ => return self.error(format!("`{name}` must be called as `list.{name}(item, expression)`")),
         };
         let Expr::Ident(item) = &item.expr else {
             return self
-                .fault(format!("the first argument of `{name}` must be a variable name, as in `list.{name}(x, ..)`"));
+                .error(format!("the first argument of `{name}` must be a variable name, as in `list.{name}(x, ..)`"));
         };
         let range = self.node(range);
         self.items.push(item.clone());
-        let filter = filter.map(|filter| self.truth(name, filter));
-        let body = if kind == LoopKind::Map { self.node(body) } else { self.truth(name, body) };
+        let filter = filter.map(|filter| self.boolean(name, filter));
+        let body = if kind == LoopKind::Map { self.node(body) } else { self.boolean(name, body) };
         self.items.pop();
         let filter = match filter {
             Some(filter) => Some(filter?),
@@ -127,30 +135,30 @@ impl Lowering<'_> {
         let range = range?;
         match range.kind() {
             None | Some(ValueKind::List | ValueKind::Map) => {
-                Some(Node::Each(Box::new(Loop { kind, range, filter, body: body? })))
+                Some(ExpressionNode::Loop(Box::new(Comprehension { kind, range, filter, body: body? })))
             }
-            Some(other) => self.fault(format!("`{name}` requires a list or an object, not {}", other.name())),
+            Some(other) => self.error(format!("`{name}` requires a list or an object, not {}", other.name())),
         }
     }
 
-    fn matches(&mut self, text: &IdedExpr, arguments: &[IdedExpr]) -> Option<Node> {
+    fn matches(&mut self, text: &IdedExpr, arguments: &[IdedExpr]) -> Option<ExpressionNode> {
         let text = self.node(text);
         let [IdedExpr { expr: Expr::Literal(literal), .. }] = arguments else {
-            return self.fault("`matches` requires a constant pattern, as in `x.matches('^[a-z]+$')`");
+            return self.error("`matches` requires a constant pattern, as in `x.matches('^[a-z]+$')`");
         };
         let cel::common::ast::LiteralValue::String(pattern) = literal else {
-            return self.fault("`matches` requires a pattern in quotes, as in `x.matches('^[a-z]+$')`");
+            return self.error("`matches` requires a pattern in quotes, as in `x.matches('^[a-z]+$')`");
         };
         let compile = |size| {
             let regex = RegexBuilder::new(pattern).size_limit(size).dfa_size_limit(PATTERN_BYTES_MAX * 8).build();
-            regex.map(|regex| Pattern { regex, size })
+            regex.map(|regex| RegexPattern { regex, size })
         };
         match compile(PATTERN_BYTES_MAX / 16)
             .or_else(|_| compile(PATTERN_BYTES_MAX / 4))
             .or_else(|_| compile(PATTERN_BYTES_MAX))
         {
-            Ok(pattern) => Some(Node::Matches { text: Box::new(text?), pattern }),
-            Err(error) => self.fault(format!("invalid pattern `{}` (RE2 syntax): {error}", &**pattern)),
+            Ok(pattern) => Some(ExpressionNode::Matches { text: Box::new(text?), pattern }),
+            Err(error) => self.error(format!("invalid pattern `{}` (RE2 syntax): {error}", &**pattern)),
         }
     }
 }

@@ -1,6 +1,7 @@
-//! What an expression works on: the values of JSON, and instants and durations, which JSON has not.
+//! The runtime values of expressions: JSON values, instants and durations.
 //!
-//! JSON writes instants as text, so where an instant meets a text, the text is read as one: RFC 3339, or a date on the customer's clock.
+//! JSON represents instants as strings, so a string that is combined with an instant is parsed as one: as RFC 3339, or
+//! as a date in the customer's time zone.
 
 use std::borrow::Cow;
 
@@ -10,12 +11,12 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
 use super::kind::ValueKind;
-use crate::moment::Moment;
+use crate::moment::DateOrInstant;
 
-/// A value during an evaluation. What comes from the facts is borrowed.
+/// A value during an evaluation. Customer data is borrowed.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) enum Datum<'a> {
-    /// What JSON can say.
+    /// A JSON value.
     Value(Cow<'a, Value>),
     /// A point in time.
     Instant(Timestamp),
@@ -25,20 +26,20 @@ pub(crate) enum Datum<'a> {
 
 /// Why an expression has no value.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Fault<'a> {
+pub(crate) enum EvaluationError<'a> {
     /// The field of that path is missing.
     Missing(&'a str),
-    /// A type does not fit, a number is out of range, a text cannot be read.
-    Unfit(String),
+    /// A type mismatch, a number out of range, or a string that cannot be parsed.
+    InvalidOperand(String),
     /// The budget is exhausted.
     Exhausted,
 }
 
-/// What one step of an evaluation comes to.
-pub(crate) type Evaluated<'a> = Result<Datum<'a>, Fault<'a>>;
+/// The result of evaluating one node.
+pub(crate) type EvaluationResult<'a> = Result<Datum<'a>, EvaluationError<'a>>;
 
 impl<'a> Datum<'a> {
-    /// A value of the facts.
+    /// Wraps a value from the customer's data.
     pub(crate) fn borrowed(value: &'a Value) -> Self {
         Self::Value(Cow::Borrowed(value))
     }
@@ -48,7 +49,7 @@ impl<'a> Datum<'a> {
         Self::Value(Cow::Owned(value.into()))
     }
 
-    /// The value to hand out: an instant as RFC 3339, a duration as ISO 8601.
+    /// Converts to a JSON value: an instant as RFC 3339, and a duration as ISO 8601.
     pub(crate) fn into_value(self) -> Value {
         match self {
             Self::Value(value) => value.into_owned(),
@@ -57,7 +58,7 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// Its value if it is one that JSON can say.
+    /// Returns the JSON value, or `None` for an instant or a duration.
     pub(crate) fn value(&self) -> Option<&Value> {
         match self {
             Self::Value(value) => Some(value),
@@ -65,7 +66,7 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// The value of a field; `None` if there is none, or this is no object.
+    /// Returns the value of a field, or `None` if it is missing or this is not an object.
     pub(crate) fn field(self, name: &str) -> Option<Self> {
         match self {
             Self::Value(Cow::Borrowed(Value::Map(fields))) => fields.get(name).map(Self::borrowed),
@@ -74,12 +75,12 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// Its text, if it is one.
+    /// Returns the string, if this is one.
     pub(crate) fn text(&self) -> Option<&str> {
         self.value().and_then(Value::as_str)
     }
 
-    /// The instant it is or writes.
+    /// Returns the instant, which may be parsed from a string.
     pub(crate) fn instant(&self) -> Option<Timestamp> {
         match self {
             Self::Instant(instant) => Some(*instant),
@@ -88,17 +89,18 @@ impl<'a> Datum<'a> {
         }
     }
 
-    /// The date and time that it writes, if it is a text without an offset.
+    /// Returns the local date and time, if this is a date string without a UTC offset.
     pub(crate) fn local(&self) -> Option<DateTime> {
         match self.text()?.parse() {
-            Ok(Moment::Local(local)) => Some(local),
+            Ok(DateOrInstant::Local(local)) => Some(local),
             _ => None,
         }
     }
 
-    /// The same, where an instant is needed: a text that writes one is that instant, be it on the clock of that zone.
-    pub(crate) fn placed(self, zone: &TimeZone) -> Self {
-        let instant = || self.instant().or_else(|| Some(Moment::Local(self.local()?).instant(zone)));
+    /// Converts a date string into an instant, and resolves a local time in `zone`. Other values are returned
+    /// unchanged.
+    pub(crate) fn resolve_instant(self, zone: &TimeZone) -> Self {
+        let instant = || self.instant().or_else(|| Some(DateOrInstant::Local(self.local()?).instant(zone)));
         match &self {
             Self::Value(value) if value.as_str().is_some() => instant().map_or(self, Self::Instant),
             _ => self,
@@ -119,7 +121,8 @@ impl<'a> Datum<'a> {
         self.value().map_or(1, |value| steps(value.weight()))
     }
 
-    /// The steps it costs to copy it into a list or an object: at least one for each value, which takes memory however little it weighs.
+    /// Returns the steps that copying into a list or object costs: at least one per value, because even a small value
+    /// takes memory.
     pub(crate) fn copy_steps(&self) -> u64 {
         fn count(value: &Value) -> u64 {
             1 + match value {
@@ -137,11 +140,11 @@ pub(crate) fn steps(bytes: usize) -> u64 {
     1 + bytes as u64 / 64
 }
 
-impl std::fmt::Display for Fault<'_> {
+impl std::fmt::Display for EvaluationError<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Missing(path) => write!(f, "{path} is missing"),
-            Self::Unfit(message) => f.write_str(message),
+            Self::InvalidOperand(message) => f.write_str(message),
             Self::Exhausted => f.write_str("the evaluation budget is exhausted"),
         }
     }

@@ -3,16 +3,17 @@
 use baton_model::value::Value;
 
 use super::Expression;
-use super::node::Node;
-use super::operator::Operator;
-use super::path::Root;
+use super::node::ExpressionNode;
+use super::operator::BinaryOperator;
+use super::path::PathRoot;
 
 impl Expression {
-    /// The conjuncts that read only the event. They keep the source text of the whole expression, which is false if they are.
+    /// The conjuncts that read only the event. They keep the source text of the whole expression, which is false if
+    /// they are.
     pub(crate) fn event_part(&self) -> Option<Self> {
         let conjuncts = self.node.conjuncts().into_iter().filter(|node| node.reads_only_event()).cloned();
         let mut part = self.clone();
-        part.node = conjuncts.reduce(|left, right| Node::And(Box::new(left), Box::new(right)))?;
+        part.node = conjuncts.reduce(|left, right| ExpressionNode::And(Box::new(left), Box::new(right)))?;
         Some(part)
     }
 
@@ -24,11 +25,11 @@ impl Expression {
     /// The path and the string of the first conjunct of the form `event.properties.path == 'string'`.
     pub(crate) fn required_property(&self) -> Option<(&[String], &str)> {
         self.node.conjuncts().into_iter().find_map(|node| {
-            let Node::Binary { operator: Operator::Equal, left, right } = node else { return None };
+            let ExpressionNode::Binary { operator: BinaryOperator::Equal, left, right } = node else { return None };
             match (&**left, &**right) {
-                (Node::Path(path), Node::Literal(Value::String(text)))
-                | (Node::Literal(Value::String(text)), Node::Path(path))
-                    if path.root == Root::EventProperties && !path.fields.is_empty() =>
+                (ExpressionNode::Path(path), ExpressionNode::Literal(Value::String(text)))
+                | (ExpressionNode::Literal(Value::String(text)), ExpressionNode::Path(path))
+                    if path.root == PathRoot::EventProperties && !path.fields.is_empty() =>
                 {
                     Some((path.fields.as_slice(), text.as_str()))
                 }
@@ -38,7 +39,7 @@ impl Expression {
     }
 }
 
-impl Node {
+impl ExpressionNode {
     fn conjuncts(&self) -> Vec<&Self> {
         match self {
             Self::And(left, right) => [left.conjuncts(), right.conjuncts()].concat(),
@@ -52,7 +53,11 @@ impl Node {
             Self::Literal(_) | Self::Instant(_) | Self::Duration(_) => true,
             Self::Path(path) | Self::Has(path) => matches!(
                 path.root,
-                Root::EventName | Root::EventTimestamp | Root::EventProperties | Root::EventContext | Root::Item(_)
+                PathRoot::EventName
+                    | PathRoot::EventTimestamp
+                    | PathRoot::EventProperties
+                    | PathRoot::EventContext
+                    | PathRoot::Item(_)
             ),
             Self::Field { operand, .. }
             | Self::HasField { operand, .. }
@@ -67,7 +72,7 @@ impl Node {
             Self::Now(_) => false,
             Self::Call { arguments: nodes, .. } | Self::List(nodes) => nodes.iter().all(Self::reads_only_event),
             Self::Map(entries) => entries.iter().all(|(name, value)| all(&[name, value])),
-            Self::Each(each) => all(&[&each.range, &each.body]) && each.filter.iter().all(Self::reads_only_event),
+            Self::Loop(each) => all(&[&each.range, &each.body]) && each.filter.iter().all(Self::reads_only_event),
         }
     }
 }

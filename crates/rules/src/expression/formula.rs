@@ -1,5 +1,5 @@
-//! An expression about something else than a customer, such as a payload: it has the variables that it is given, and no others. There is no
-//! `now`, so the same values give the same result at any time. Dates are those of UTC.
+//! A *formula* is an expression over data other than a customer, such as a payload. It has only the variables that it
+//! is given. There is no `now`, so its result does not depend on the time. Dates are in UTC.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,52 +15,61 @@ use baton_model::value::Value;
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
-use super::datum::{Datum, Fault};
-use super::evaluate::Evaluation;
+use super::datum::{Datum, EvaluationError};
+use super::evaluate::ExpressionEvaluator;
 use super::kind::ValueKind;
-use super::lower::Lowering;
-use super::node::Node;
+use super::lower::ExpressionCompiler;
+use super::node::ExpressionNode;
 use super::parse::parse;
-use crate::budget::Budget;
-use crate::error::{Faults, RuleError};
-use crate::facts::{Facts, Scope};
-use crate::place::RulePlace;
-use crate::reads::Reads;
-use crate::trace::Silent;
+use crate::budget::EvaluationBudget;
+use crate::error::{RuleError, RuleErrors};
+use crate::facts::{CustomerFacts, RuleScope};
+use crate::reads::RuleReads;
+use crate::site::RuleSite;
+use crate::trace::NoopTrace;
 
 /// A compiled CEL expression over named values.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Formula {
     source: String,
-    node: Node,
+    node: ExpressionNode,
 }
 
 /// Why a formula has no value.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NoValue<'a> {
+pub enum FormulaError<'a> {
     /// The field of that path is missing.
     Missing(&'a str),
-    /// A type does not fit, a number is out of range, a text cannot be read.
-    Unfit(String),
+    /// A type mismatch, a number out of range, or a string that cannot be parsed.
+    InvalidOperand(String),
     /// The budget is exhausted.
     Exhausted,
 }
 
 impl Formula {
-    /// Checks and compiles an expression with these variables, of which there is at least one; every fault is listed.
+    /// Validates and compiles an expression, or returns all its errors. `variables` must not be empty.
     pub fn compile(source: &str, variables: &[&str]) -> Result<Self, Vec<RuleError>> {
-        let mut faults = Faults::default();
+        let mut errors = RuleErrors::default();
         let items = variables.iter().map(|&name| name.to_owned()).collect();
-        let node = parse(source, &mut faults).and_then(|tree| {
-            let faults = &mut faults;
-            let reads = &mut Reads::default();
+        let node = parse(source, &mut errors).and_then(|tree| {
+            let errors = &mut errors;
+            let reads = &mut RuleReads::default();
             let given = variables.len();
-            Lowering { source, place: RulePlace::STEP, faults, reads, items, given, depth: 0 }.node(&tree)
+            ExpressionCompiler {
+                source,
+                site: RuleSite::STEP,
+                errors,
+                reads,
+                items,
+                formula_variables: given,
+                depth: 0,
+            }
+            .node(&tree)
         });
-        faults.finish(node.map(|node| Self { source: source.to_owned(), node }))
+        errors.finish(node.map(|node| Self { source: source.to_owned(), node }))
     }
 
-    /// The kind of its values; `None` if only an evaluation can tell.
+    /// Returns the type of the result, or `None` if it is known only at runtime.
     pub fn kind(&self) -> Option<ValueKind> {
         self.node.kind()
     }
@@ -70,33 +79,39 @@ impl Formula {
         &self.source
     }
 
-    /// Its value, where `values` are those of the variables in their order. An instant is its RFC 3339 text.
-    pub fn evaluate<'a>(&'a self, values: &[&'a Value], budget: &mut Budget) -> Result<Cow<'a, Value>, NoValue<'a>> {
+    /// Evaluates the formula. `values` has the variables in their declared order. An instant is returned as an RFC 3339
+    /// string.
+    pub fn evaluate<'a>(
+        &'a self,
+        values: &[&'a Value],
+        budget: &mut EvaluationBudget,
+    ) -> Result<Cow<'a, Value>, FormulaError<'a>> {
         let items = values.iter().copied().map(Datum::borrowed).collect();
-        let facts = NOBODY.facts();
-        let scope = Scope::at(Timestamp::UNIX_EPOCH);
-        match (Evaluation { facts, scope, budget, trace: &mut Silent, items, flip: None }).node(&self.node) {
+        let facts = EMPTY_CUSTOMER.facts();
+        let scope = RuleScope::at(Timestamp::UNIX_EPOCH);
+        match (ExpressionEvaluator { facts, scope, budget, trace: &mut NoopTrace, items, flip: None }).node(&self.node)
+        {
             Ok(Datum::Value(value)) => Ok(value),
             Ok(time) => Ok(Cow::Owned(time.into_value())),
-            Err(Fault::Missing(path)) => Err(NoValue::Missing(path)),
-            Err(Fault::Unfit(reason)) => Err(NoValue::Unfit(reason)),
-            Err(Fault::Exhausted) => Err(NoValue::Exhausted),
+            Err(EvaluationError::Missing(path)) => Err(FormulaError::Missing(path)),
+            Err(EvaluationError::InvalidOperand(reason)) => Err(FormulaError::InvalidOperand(reason)),
+            Err(EvaluationError::Exhausted) => Err(FormulaError::Exhausted),
         }
     }
 }
 
-impl fmt::Display for NoValue<'_> {
+impl fmt::Display for FormulaError<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Missing(path) => write!(f, "{path} is missing"),
-            Self::Unfit(reason) => f.write_str(reason),
+            Self::InvalidOperand(reason) => f.write_str(reason),
             Self::Exhausted => f.write_str("the expression is too expensive to evaluate"),
         }
     }
 }
 
-/// An evaluation has a customer at hand. A formula cannot name it.
-static NOBODY: LazyLock<Nobody> = LazyLock::new(|| Nobody {
+/// A placeholder for the customer that the evaluator requires. A formula cannot refer to it.
+static EMPTY_CUSTOMER: LazyLock<EmptyCustomer> = LazyLock::new(|| EmptyCustomer {
     id: CustomerId::new("nobody").expect("it is an id"),
     profile: Profile::default(),
     history: EventHistory::default(),
@@ -107,7 +122,7 @@ static NOBODY: LazyLock<Nobody> = LazyLock::new(|| Nobody {
     zone: TimeZone::UTC,
 });
 
-struct Nobody {
+struct EmptyCustomer {
     id: CustomerId,
     profile: Profile,
     history: EventHistory,
@@ -118,9 +133,9 @@ struct Nobody {
     zone: TimeZone,
 }
 
-impl Nobody {
-    fn facts(&self) -> Facts<'_> {
+impl EmptyCustomer {
+    fn facts(&self) -> CustomerFacts<'_> {
         let Self { id, profile, history, sends, segments, live_journeys, taxonomy, zone } = self;
-        Facts { customer: id, profile, history, sends, segments, undecided: &[], live_journeys, taxonomy, zone }
+        CustomerFacts { customer: id, profile, history, sends, segments, undecided: &[], live_journeys, taxonomy, zone }
     }
 }

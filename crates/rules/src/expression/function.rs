@@ -1,16 +1,16 @@
-//! The functions of an expression: CEL's own. None reads a clock or anything else but its arguments.
+//! CEL's standard functions. Each depends only on its arguments, and none reads a clock.
 
 use baton_model::value::Value;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp, Zoned};
 
-use super::datum::{Datum, Evaluated, Fault};
+use super::datum::{Datum, EvaluationError, EvaluationResult};
 use super::kind::ValueKind;
-use crate::moment::since_1970;
+use crate::moment::from_unix_time;
 
-/// What can be called.
+/// A built-in function. Error messages print the names of the variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Function {
+pub(crate) enum CelFunction {
     Size,
     Contains,
     StartsWith,
@@ -21,12 +21,12 @@ pub(crate) enum Function {
     Bool,
     Timestamp,
     Duration,
-    Get(Part),
+    Get(TimeComponent),
 }
 
 /// A part of an instant or duration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Part {
+pub(crate) enum TimeComponent {
     FullYear,
     Month,
     Date,
@@ -40,126 +40,137 @@ pub(crate) enum Part {
 }
 
 /// How a function is called.
-pub(super) struct Signature {
+pub(super) struct FunctionSignature {
     pub(super) name: &'static str,
-    pub(super) function: Function,
+    pub(super) function: CelFunction,
     /// It may be written `f(x)`.
     pub(super) global: bool,
     /// It may be written `x.f()`.
     pub(super) method: bool,
-    /// The kinds of its first argument; empty: any.
-    pub(super) takes: &'static [ValueKind],
-    /// Further arguments: at least, at most, all texts.
-    pub(super) further: (usize, usize),
-    pub(super) gives: ValueKind,
+    /// The allowed types of the first argument. If empty, any type is allowed.
+    pub(super) first_argument: &'static [ValueKind],
+    /// The minimum and maximum number of further arguments, which are all strings.
+    pub(super) extra_arguments: (usize, usize),
+    pub(super) result: ValueKind,
 }
 
 const TIMES: &[ValueKind] = &[ValueKind::Instant, ValueKind::Duration, ValueKind::Text];
 const INSTANTS: &[ValueKind] = &[ValueKind::Instant, ValueKind::Text];
 
-const fn method(name: &'static str, function: Function) -> Signature {
-    Signature {
+const fn method(name: &'static str, function: CelFunction) -> FunctionSignature {
+    FunctionSignature {
         name,
         function,
         global: false,
         method: true,
-        takes: &[ValueKind::Text],
-        further: (1, 1),
-        gives: ValueKind::Bool,
+        first_argument: &[ValueKind::Text],
+        extra_arguments: (1, 1),
+        result: ValueKind::Bool,
     }
 }
 
 const fn conversion(
     name: &'static str,
-    function: Function,
-    takes: &'static [ValueKind],
-    gives: ValueKind,
-) -> Signature {
-    Signature { name, function, global: true, method: false, takes, further: (0, 0), gives }
+    function: CelFunction,
+    first_argument: &'static [ValueKind],
+    result: ValueKind,
+) -> FunctionSignature {
+    FunctionSignature { name, function, global: true, method: false, first_argument, extra_arguments: (0, 0), result }
 }
 
-const fn part(name: &'static str, part: Part, takes: &'static [ValueKind]) -> Signature {
-    let function = Function::Get(part);
-    Signature { name, function, global: false, method: true, takes, further: (0, 1), gives: ValueKind::Number }
+const fn part(name: &'static str, part: TimeComponent, first_argument: &'static [ValueKind]) -> FunctionSignature {
+    let function = CelFunction::Get(part);
+    FunctionSignature {
+        name,
+        function,
+        global: false,
+        method: true,
+        first_argument,
+        extra_arguments: (0, 1),
+        result: ValueKind::Number,
+    }
 }
 
 /// Every function.
-pub(super) const SIGNATURES: &[Signature] = &[
-    Signature {
+pub(super) const SIGNATURES: &[FunctionSignature] = &[
+    FunctionSignature {
         name: "size",
-        function: Function::Size,
+        function: CelFunction::Size,
         global: true,
         method: true,
-        takes: &[ValueKind::Text, ValueKind::List, ValueKind::Map],
-        further: (0, 0),
-        gives: ValueKind::Number,
+        first_argument: &[ValueKind::Text, ValueKind::List, ValueKind::Map],
+        extra_arguments: (0, 0),
+        result: ValueKind::Number,
     },
-    method("contains", Function::Contains),
-    method("startsWith", Function::StartsWith),
-    method("endsWith", Function::EndsWith),
-    conversion("int", Function::Int, &[ValueKind::Number, ValueKind::Text, ValueKind::Instant], ValueKind::Number),
-    conversion("double", Function::Double, &[ValueKind::Number, ValueKind::Text], ValueKind::Number),
-    conversion("string", Function::Text, &[], ValueKind::Text),
-    conversion("bool", Function::Bool, &[ValueKind::Bool, ValueKind::Text], ValueKind::Bool),
+    method("contains", CelFunction::Contains),
+    method("startsWith", CelFunction::StartsWith),
+    method("endsWith", CelFunction::EndsWith),
+    conversion("int", CelFunction::Int, &[ValueKind::Number, ValueKind::Text, ValueKind::Instant], ValueKind::Number),
+    conversion("double", CelFunction::Double, &[ValueKind::Number, ValueKind::Text], ValueKind::Number),
+    conversion("string", CelFunction::Text, &[], ValueKind::Text),
+    conversion("bool", CelFunction::Bool, &[ValueKind::Bool, ValueKind::Text], ValueKind::Bool),
     conversion(
         "timestamp",
-        Function::Timestamp,
+        CelFunction::Timestamp,
         &[ValueKind::Text, ValueKind::Number, ValueKind::Instant],
         ValueKind::Instant,
     ),
-    conversion("duration", Function::Duration, &[ValueKind::Text, ValueKind::Duration], ValueKind::Duration),
-    part("getFullYear", Part::FullYear, INSTANTS),
-    part("getMonth", Part::Month, INSTANTS),
-    part("getDate", Part::Date, INSTANTS),
-    part("getDayOfMonth", Part::DayOfMonth, INSTANTS),
-    part("getDayOfWeek", Part::DayOfWeek, INSTANTS),
-    part("getDayOfYear", Part::DayOfYear, INSTANTS),
-    part("getHours", Part::Hours, TIMES),
-    part("getMinutes", Part::Minutes, TIMES),
-    part("getSeconds", Part::Seconds, TIMES),
-    part("getMilliseconds", Part::Milliseconds, TIMES),
+    conversion("duration", CelFunction::Duration, &[ValueKind::Text, ValueKind::Duration], ValueKind::Duration),
+    part("getFullYear", TimeComponent::FullYear, INSTANTS),
+    part("getMonth", TimeComponent::Month, INSTANTS),
+    part("getDate", TimeComponent::Date, INSTANTS),
+    part("getDayOfMonth", TimeComponent::DayOfMonth, INSTANTS),
+    part("getDayOfWeek", TimeComponent::DayOfWeek, INSTANTS),
+    part("getDayOfYear", TimeComponent::DayOfYear, INSTANTS),
+    part("getHours", TimeComponent::Hours, TIMES),
+    part("getMinutes", TimeComponent::Minutes, TIMES),
+    part("getSeconds", TimeComponent::Seconds, TIMES),
+    part("getMilliseconds", TimeComponent::Milliseconds, TIMES),
 ];
 
-impl Function {
-    /// Its value of these arguments, for a customer in that zone. Their sizes have been charged.
-    pub(super) fn call<'a>(self, arguments: &[Datum<'a>], zone: &TimeZone) -> Evaluated<'a> {
-        let unfit = || Fault::Unfit(format!("{self:?} cannot be applied to {}", describe(arguments)));
+impl CelFunction {
+    /// Calls the function for a customer in `zone`. The caller has already charged for the size of the arguments.
+    pub(super) fn call<'a>(self, arguments: &[Datum<'a>], zone: &TimeZone) -> EvaluationResult<'a> {
+        let invalid =
+            || EvaluationError::InvalidOperand(format!("{self:?} cannot be applied to {}", describe(arguments)));
         match (self, arguments) {
-            (Self::Size, [of]) => size(of).ok_or_else(unfit),
+            (Self::Size, [operand]) => size(operand).ok_or_else(invalid),
             (Self::Contains | Self::StartsWith | Self::EndsWith, [text, part]) => {
-                let (text, part) = text.text().zip(part.text()).ok_or_else(unfit)?;
+                let (text, part) = text.text().zip(part.text()).ok_or_else(invalid)?;
                 Ok(Datum::owned(match self {
                     Self::Contains => text.contains(part),
                     Self::StartsWith => text.starts_with(part),
                     _ => text.ends_with(part),
                 }))
             }
-            (Self::Int, [of]) => int(of).map(Datum::owned).ok_or_else(unfit),
-            (Self::Double, [of]) => double(of).map(Datum::owned).ok_or_else(unfit),
-            (Self::Text, [of]) => text(of).map(|text| Datum::owned(Value::String(text))).ok_or_else(unfit),
-            (Self::Bool, [of]) => boolean(of).map(Datum::owned).ok_or_else(unfit),
-            (Self::Timestamp, [of]) => {
-                let instant = timestamp(of).or_else(|| of.clone().placed(zone).instant());
-                instant.map(Datum::Instant).ok_or_else(unfit)
+            (Self::Int, [operand]) => int(operand).map(Datum::owned).ok_or_else(invalid),
+            (Self::Double, [operand]) => double(operand).map(Datum::owned).ok_or_else(invalid),
+            (Self::Text, [operand]) => text(operand).map(|text| Datum::owned(Value::String(text))).ok_or_else(invalid),
+            (Self::Bool, [operand]) => boolean(operand).map(Datum::owned).ok_or_else(invalid),
+            (Self::Timestamp, [operand]) => {
+                let instant = timestamp(operand).or_else(|| operand.clone().resolve_instant(zone).instant());
+                instant.map(Datum::Instant).ok_or_else(invalid)
             }
-            (Self::Duration, [Datum::Duration(of)]) => Ok(Datum::Duration(*of)),
-            (Self::Duration, [of]) => of.text().and_then(duration).map(Datum::Duration).ok_or_else(unfit),
-            (Self::Get(part), [Datum::Duration(of)]) => part.of_duration(*of).map(Datum::owned).ok_or_else(unfit),
-            (Self::Get(part), [of, named @ ..]) => {
+            (Self::Duration, [Datum::Duration(operand)]) => Ok(Datum::Duration(*operand)),
+            (Self::Duration, [operand]) => operand.text().and_then(duration).map(Datum::Duration).ok_or_else(invalid),
+            (Self::Get(part), [Datum::Duration(operand)]) => {
+                part.extract_from_duration(*operand).map(Datum::owned).ok_or_else(invalid)
+            }
+            (Self::Get(part), [operand, named @ ..]) => {
                 let named =
                     named.first().map_or(Some(TimeZone::UTC), |name| name.text().and_then(baton_model::time::zone));
-                let instant = of.instant().zip(named).map(|(instant, zone)| instant.to_zoned(zone));
-                // A date is that day everywhere.
-                let date = || of.local()?.to_zoned(TimeZone::UTC).ok();
-                let zoned = instant.or_else(date).ok_or_else(unfit)?;
-                Ok(Datum::owned(part.of_zoned(&zoned)))
+                let instant = operand.instant().zip(named).map(|(instant, zone)| instant.to_zoned(zone));
+                // A date without an offset has the same components in every time zone.
+                let date = || operand.local()?.to_zoned(TimeZone::UTC).ok();
+                let zoned = instant.or_else(date).ok_or_else(invalid)?;
+                Ok(Datum::owned(part.extract_from_zoned(&zoned)))
             }
-            _ => Err(unfit()),
+            _ => Err(invalid()),
         }
     }
 
-    /// What its first argument has to be, or to be readable as. Further ones are texts.
-    pub(super) fn meant(self) -> ValueKind {
+    /// Returns the type that the first argument must have, or be convertible to. Further arguments are strings.
+    pub(super) fn expected_kind(self) -> ValueKind {
         match self {
             Self::Int | Self::Double => ValueKind::Number,
             Self::Bool => ValueKind::Bool,
@@ -170,9 +181,9 @@ impl Function {
     }
 }
 
-impl Part {
-    /// The part as CEL counts: months and days of the month or year from 0, except `getDate`; Sunday is 0.
-    fn of_zoned(self, zoned: &Zoned) -> i64 {
+impl TimeComponent {
+    /// Returns the component as CEL numbers it: months and days start at 0, except in `getDate`, and Sunday is 0.
+    fn extract_from_zoned(self, zoned: &Zoned) -> i64 {
         match self {
             Self::FullYear => zoned.year().into(),
             Self::Month => i64::from(zoned.month()) - 1,
@@ -187,8 +198,8 @@ impl Part {
         }
     }
 
-    /// The whole duration in that unit; of milliseconds those beyond the last whole second.
-    fn of_duration(self, duration: SignedDuration) -> Option<i64> {
+    /// Returns the whole duration in this unit. For milliseconds, returns only the sub-second part.
+    fn extract_from_duration(self, duration: SignedDuration) -> Option<i64> {
         match self {
             Self::Hours => Some(duration.as_hours()),
             Self::Minutes => Some(duration.as_mins()),
@@ -199,21 +210,22 @@ impl Part {
     }
 }
 
-/// The instant that `timestamp(..)` gives wherever the customer is: of RFC 3339, or of seconds or milliseconds since 1970.
-pub(super) fn timestamp(of: &Datum<'_>) -> Option<Timestamp> {
-    match of.value() {
-        Some(Value::Int(number)) => since_1970(*number),
-        _ => of.instant(),
+/// Evaluates `timestamp(..)` for arguments that need no time zone: RFC 3339, or a Unix time in seconds or milliseconds.
+pub(super) fn timestamp(operand: &Datum<'_>) -> Option<Timestamp> {
+    match operand.value() {
+        Some(Value::Int(number)) => from_unix_time(*number),
+        _ => operand.instant(),
     }
 }
 
-/// The duration that `duration(..)` gives, such as of `1h30m` or `PT90M`. Days have no exact length.
+/// Parses the argument of `duration(..)`, such as `1h30m` or `PT90M`. Days are not allowed, because their length
+/// varies.
 pub(super) fn duration(text: &str) -> Option<SignedDuration> {
     text.parse().ok()
 }
 
-fn size<'a>(of: &Datum<'a>) -> Option<Datum<'a>> {
-    let size = match of.value()? {
+fn size<'a>(operand: &Datum<'a>) -> Option<Datum<'a>> {
+    let size = match operand.value()? {
         Value::String(text) => text.chars().count(),
         Value::List(items) => items.len(),
         Value::Map(fields) => fields.len(),
@@ -223,10 +235,10 @@ fn size<'a>(of: &Datum<'a>) -> Option<Datum<'a>> {
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "the fraction is to be cut, and the range is checked")]
-fn int(of: &Datum<'_>) -> Option<i64> {
+fn int(operand: &Datum<'_>) -> Option<i64> {
     /// 2⁶³, the first number above every `i64`.
     const ABOVE: f64 = 9_223_372_036_854_775_808.0;
-    match of {
+    match operand {
         Datum::Instant(instant) => Some(instant.as_second()),
         Datum::Duration(_) => None,
         Datum::Value(value) => match value.as_ref() {
@@ -238,16 +250,16 @@ fn int(of: &Datum<'_>) -> Option<i64> {
     }
 }
 
-fn double(of: &Datum<'_>) -> Option<f64> {
-    match of.value()? {
+fn double(operand: &Datum<'_>) -> Option<f64> {
+    match operand.value()? {
         Value::String(text) => text.parse().ok(),
         value => value.as_number(),
     }
 }
 
-fn text(of: &Datum<'_>) -> Option<String> {
-    match of {
-        Datum::Instant(_) | Datum::Duration(_) => of.clone().into_value().as_str().map(str::to_owned),
+fn text(operand: &Datum<'_>) -> Option<String> {
+    match operand {
+        Datum::Instant(_) | Datum::Duration(_) => operand.clone().into_value().as_str().map(str::to_owned),
         Datum::Value(value) => match value.as_ref() {
             Value::String(text) => Some(text.clone()),
             Value::Int(number) => Some(number.to_string()),
@@ -258,8 +270,8 @@ fn text(of: &Datum<'_>) -> Option<String> {
     }
 }
 
-fn boolean(of: &Datum<'_>) -> Option<bool> {
-    match of.value()? {
+fn boolean(operand: &Datum<'_>) -> Option<bool> {
+    match operand.value()? {
         Value::Bool(value) => Some(*value),
         Value::String(text) => match text.as_str() {
             "true" | "True" | "TRUE" | "t" | "1" => Some(true),

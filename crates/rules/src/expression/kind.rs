@@ -1,15 +1,15 @@
-//! What can be known of a value's type without a customer: enough to refuse `now > 3` at publish. Traits and properties are
-//! of any type until they are seen.
+//! Static type inference, sufficient to reject `now > 3` at publish. The types of traits and properties are known only
+//! at runtime.
 
 use super::function::SIGNATURES;
-use super::node::{LoopKind, Node};
-use super::operator::Operator;
-use super::path::Root;
+use super::node::{ExpressionNode, LoopKind};
+use super::operator::BinaryOperator;
+use super::path::PathRoot;
 
 pub(crate) use baton_model::value::ValueKind;
 
-impl Node {
-    /// The kind of a node's values; `None` if only an evaluation can tell.
+impl ExpressionNode {
+    /// Returns the type of the node's value, or `None` if it is known only at runtime.
     pub(super) fn kind(&self) -> Option<ValueKind> {
         match self {
             Self::Literal(value) => Some(value.kind()),
@@ -25,13 +25,13 @@ impl Node {
             | Self::Matches { .. } => Some(ValueKind::Bool),
             Self::Negate(_) => Some(ValueKind::Number),
             Self::Conditional { then, otherwise, .. } => then.kind().filter(|kind| otherwise.kind() == Some(*kind)),
-            Self::Binary { operator, left, right } => operator.gives(left.kind(), right.kind()),
+            Self::Binary { operator, left, right } => operator.result_kind(left.kind(), right.kind()),
             Self::Call { function, .. } => {
-                SIGNATURES.iter().find(|signature| signature.function == *function).map(|signature| signature.gives)
+                SIGNATURES.iter().find(|signature| signature.function == *function).map(|signature| signature.result)
             }
             Self::List(_) => Some(ValueKind::List),
             Self::Map(_) => Some(ValueKind::Map),
-            Self::Each(each) => match each.kind {
+            Self::Loop(each) => match each.kind {
                 LoopKind::Map | LoopKind::Filter => Some(ValueKind::List),
                 LoopKind::All | LoopKind::Exists | LoopKind::ExistsOne => Some(ValueKind::Bool),
             },
@@ -40,7 +40,7 @@ impl Node {
     }
 }
 
-impl Root {
+impl PathRoot {
     fn kind(self) -> Option<ValueKind> {
         match self {
             Self::Now | Self::EventTimestamp => Some(ValueKind::Instant),
@@ -54,9 +54,9 @@ impl Root {
     }
 }
 
-impl Operator {
-    /// The kind of what it gives.
-    fn gives(self, left: Option<ValueKind>, right: Option<ValueKind>) -> Option<ValueKind> {
+impl BinaryOperator {
+    /// Returns the type of the result for these operand types.
+    fn result_kind(self, left: Option<ValueKind>, right: Option<ValueKind>) -> Option<ValueKind> {
         match (self, left, right) {
             (Self::Multiply | Self::Divide | Self::Remainder, ..) => Some(ValueKind::Number),
             (Self::Add, Some(ValueKind::Duration), Some(ValueKind::Instant))
@@ -70,7 +70,7 @@ impl Operator {
         }
     }
 
-    /// Whether it takes values of these kinds, as far as they are known.
+    /// Checks that the operator accepts these operand types, as far as they are known.
     pub(super) fn check(self, left: Option<ValueKind>, right: Option<ValueKind>) -> Result<(), String> {
         use ValueKind::{Bool, Duration, Instant, List, Map, Number, Text};
         let (Some(left), Some(right)) = (left, right) else {
@@ -103,11 +103,11 @@ impl Operator {
         if takes {
             return Ok(());
         }
-        Err(format!("`{}` cannot be applied to {} and {}", self.sign(), left, right))
+        Err(format!("`{}` cannot be applied to {} and {}", self.symbol(), left, right))
     }
 }
 
-/// Whether it is an instant or may write one.
+/// Whether a value of this type is an instant, or may parse as one.
 fn is_instant(kind: ValueKind) -> bool {
     matches!(kind, ValueKind::Instant | ValueKind::Text)
 }

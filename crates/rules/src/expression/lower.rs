@@ -1,72 +1,72 @@
-//! From CEL's syntax tree to [`Node`]s: resolves names, functions and constants, checks types where they are known, and keeps
-//! `now` where it can be told when it changes.
+//! Lowers CEL's syntax tree to [`ExpressionNode`]s. It resolves names, functions and constants, checks the types that
+//! are known, and restricts `now` where the time of the next change must be computable.
 
 use baton_model::value::Value;
 use cel::common::ast::{CallExpr, EntryExpr, Expr, IdedExpr, LiteralValue, MapExpr, SelectExpr};
 use jiff::civil::Date;
 
-use super::brackets::bracketed;
-use super::function::Function;
+use super::brackets::suggest_brackets;
+use super::function::CelFunction;
 use super::kind::ValueKind;
-use super::node::Node;
+use super::node::ExpressionNode;
 use super::now::NowComparison;
-use super::operator::Operator;
+use super::operator::BinaryOperator;
 use super::parse::DEPTH_MAX;
-use super::path::{Path, Root, VARIABLES};
-use crate::error::Faults;
-use crate::place::{NowUse, RulePlace};
-use crate::reads::Reads;
+use super::path::{PathRoot, VARIABLES, VariablePath};
+use crate::error::RuleErrors;
+use crate::reads::RuleReads;
+use crate::site::{NowUse, RuleSite};
 
-/// The names of the variables of the loops around a node, outermost first, and what has been found so far.
-pub(super) struct Lowering<'f> {
+/// The state of lowering one expression. `items` has the variable names of the enclosing loops, outermost first.
+pub(super) struct ExpressionCompiler<'f> {
     /// The text of the whole expression.
     pub(super) source: &'f str,
-    pub(super) place: RulePlace,
-    pub(super) faults: &'f mut Faults,
-    pub(super) reads: &'f mut Reads,
+    pub(super) site: RuleSite,
+    pub(super) errors: &'f mut RuleErrors,
+    pub(super) reads: &'f mut RuleReads,
     pub(super) items: Vec<String>,
-    /// So many of the first `items` are no variables of loops, but all that a formula has.
-    pub(super) given: usize,
+    /// How many of the first `items` are the variables of a formula, rather than loop variables.
+    pub(super) formula_variables: usize,
     pub(super) depth: u16,
 }
 
 /// The deepest tree. Chains such as `a + b + c` nest to the left without parentheses.
 const TREE_DEPTH_MAX: u16 = DEPTH_MAX * 4;
 
-impl Lowering<'_> {
-    /// The node of an expression; `None` after a fault was noted.
-    pub(super) fn node(&mut self, tree: &IdedExpr) -> Option<Node> {
+impl ExpressionCompiler<'_> {
+    /// Lowers an expression. Returns `None` after recording an error.
+    pub(super) fn node(&mut self, tree: &IdedExpr) -> Option<ExpressionNode> {
         if self.depth >= TREE_DEPTH_MAX {
-            return self.fault("the expression is nested too deeply: split it with `all` and `any`");
+            return self.error("the expression is nested too deeply: split it with `all` and `any`");
         }
         self.depth += 1;
         let node = match &tree.expr {
-            Expr::Literal(literal) => self.literal(literal).map(Node::Literal),
+            Expr::Literal(literal) => self.literal(literal).map(ExpressionNode::Literal),
             Expr::Ident(name) => self.variable(&[name]),
             Expr::Select(select) => self.select(select),
             Expr::Call(call) => self.call(call),
-            Expr::List(list) => self.nodes(&list.elements).map(Node::List),
+            Expr::List(list) => self.nodes(&list.elements).map(ExpressionNode::List),
             Expr::Map(map) => self.map(map),
             Expr::Struct(message) => {
                 let name = &message.type_name;
-                self.fault(format!(
+                self.error(format!(
                     "message types such as `{name}{{..}}` are not supported: use an object such as `{{'a': 1}}`"
                 ))
             }
-            Expr::Comprehension(_) | Expr::Unspecified => self.fault("unsupported expression"),
+            Expr::Comprehension(_) | Expr::Unspecified => self.error("unsupported expression"),
         };
         self.depth -= 1;
         node
     }
 
-    /// Notes a fault.
-    pub(super) fn fault<T>(&mut self, message: impl Into<String>) -> Option<T> {
-        self.faults.add(message);
+    /// Records an error, and returns `None`.
+    pub(super) fn error<T>(&mut self, message: impl Into<String>) -> Option<T> {
+        self.errors.add(message);
         None
     }
 
-    /// The nodes of several expressions; all of their faults are noted.
-    pub(super) fn nodes(&mut self, trees: &[IdedExpr]) -> Option<Vec<Node>> {
+    /// Lowers several expressions, and records the errors of all of them.
+    pub(super) fn nodes(&mut self, trees: &[IdedExpr]) -> Option<Vec<ExpressionNode>> {
         let nodes: Vec<_> = trees.iter().map(|tree| self.node(tree)).collect();
         nodes.into_iter().collect()
     }
@@ -80,20 +80,24 @@ impl Lowering<'_> {
             LiteralValue::Null => Some(Value::Null),
             LiteralValue::UInt(number) => {
                 let number = **number;
-                self.fault(format!("unsigned integers such as `{number}u` are not supported: use `{number}`"))
+                self.error(format!("unsigned integers such as `{number}u` are not supported: use `{number}`"))
             }
-            LiteralValue::Bytes(_) => self.fault("bytes such as `b'..'` are not supported: use a string"),
+            LiteralValue::Bytes(_) => self.error("bytes such as `b'..'` are not supported: use a string"),
         }
     }
 
     /// The node of a variable and its fields.
-    fn variable(&mut self, names: &[&str]) -> Option<Node> {
+    fn variable(&mut self, names: &[&str]) -> Option<ExpressionNode> {
         if let Some(depth) = self.items.iter().rposition(|item| item == names[0]) {
             let fields = names[1..].iter().map(|&field| field.to_owned()).collect();
-            return Some(Node::Path(Path { root: Root::Item(depth), fields, text: names.join(".") }));
+            return Some(ExpressionNode::Path(VariablePath {
+                root: PathRoot::Item(depth),
+                fields,
+                text: names.join("."),
+            }));
         }
-        let resolved = match &self.items[..self.given] {
-            [] => Path::resolve(names, self.place),
+        let resolved = match &self.items[..self.formula_variables] {
+            [] => VariablePath::resolve(names, self.site),
             given => Err(format!(
                 "unknown variable `{}`: expected `{}`, or a string in quotes",
                 names[0],
@@ -102,36 +106,36 @@ impl Lowering<'_> {
         };
         match resolved {
             Err(message) => {
-                let message = self.subtrahend(names).unwrap_or(message);
-                self.fault(message)
+                let message = self.hyphenated_name_hint(names).unwrap_or(message);
+                self.error(message)
             }
-            Ok(path) if path.root == Root::Now && self.place.now == NowUse::Restricted => self.fault(
+            Ok(path) if path.root == PathRoot::Now && self.site.now == NowUse::Restricted => self.error(
                 "`now` can only be compared here, because Baton must know when the result will change: use \
                  `now < t` or `now - t > duration('24h')`, where `t` does not contain `now`, or use `within`, \
                  `time_window` or `delay.until`",
             ),
             Ok(path) => {
-                path.root.note(self.reads);
-                Some(Node::Path(path))
+                path.root.record_reads(self.reads);
+                Some(ExpressionNode::Path(path))
             }
         }
     }
 
-    /// What to write where a name with a `-` was read as a subtraction of these names.
-    fn subtrahend(&self, names: &[&str]) -> Option<String> {
-        if self.given == 0 && VARIABLES.contains(&names[0]) {
+    /// Suggests a fix if a name with a hyphen was parsed as a subtraction of `names`.
+    fn hyphenated_name_hint(&self, names: &[&str]) -> Option<String> {
+        if self.formula_variables == 0 && VARIABLES.contains(&names[0]) {
             return None;
         }
         let subtracted = names.join(".");
-        let mut paths = bracketed(self.source).into_iter();
-        let path = paths.find(|path| path.found.split('-').skip(1).any(|part| part == subtracted))?;
+        let mut paths = suggest_brackets(self.source).into_iter();
+        let path = paths.find(|path| path.original.split('-').skip(1).any(|part| part == subtracted))?;
         Some(format!(
             "`{}` subtracts the unknown variable `{subtracted}`: if you meant a single name, write `{}`",
-            path.found, path.written
+            path.original, path.corrected
         ))
     }
 
-    fn select(&mut self, select: &SelectExpr) -> Option<Node> {
+    fn select(&mut self, select: &SelectExpr) -> Option<ExpressionNode> {
         if let Some(names) = names_of(select) {
             return self.variable(&names);
         }
@@ -139,52 +143,52 @@ impl Lowering<'_> {
         Some(field(operand, &select.field))
     }
 
-    fn map(&mut self, map: &MapExpr) -> Option<Node> {
+    fn map(&mut self, map: &MapExpr) -> Option<ExpressionNode> {
         let mut entries = Vec::with_capacity(map.entries.len());
         for entry in &map.entries {
             let EntryExpr::MapEntry(entry) = &entry.expr else {
-                return self.fault("invalid object: expected the form `{'name': value}`");
+                return self.error("invalid object: expected the form `{'name': value}`");
             };
             entries.push((self.node(&entry.key)?, self.node(&entry.value)?));
         }
-        Some(Node::Map(entries))
+        Some(ExpressionNode::Map(entries))
     }
 
-    fn call(&mut self, call: &CallExpr) -> Option<Node> {
+    fn call(&mut self, call: &CallExpr) -> Option<ExpressionNode> {
         if let Some(date) = self.date(call) {
             self.reads.zone = true;
-            return Some(Node::Call {
-                function: Function::Timestamp,
-                arguments: vec![Node::Literal(Value::String(date))],
+            return Some(ExpressionNode::Call {
+                function: CelFunction::Timestamp,
+                arguments: vec![ExpressionNode::Literal(Value::String(date))],
             });
         }
-        if let Some(operator) = Operator::named(&call.func_name) {
+        if let Some(operator) = BinaryOperator::from_cel_name(&call.func_name) {
             let [left, right] = call.args.as_slice() else {
-                return self.fault("a binary operator requires two operands");
+                return self.error("a binary operator requires two operands");
             };
             return self.binary(operator, left, right);
         }
         match (call.func_name.as_str(), call.args.as_slice()) {
-            ("_&&_", [left, right]) => self.logical("&&", left, right, Node::And),
-            ("_||_", [left, right]) => self.logical("||", left, right, Node::Or),
+            ("_&&_", [left, right]) => self.logical("&&", left, right, ExpressionNode::And),
+            ("_||_", [left, right]) => self.logical("||", left, right, ExpressionNode::Or),
             ("!_", [operand]) => {
-                let operand = self.truth("!", operand)?;
-                Some(Node::Not(Box::new(operand)))
+                let operand = self.boolean("!", operand)?;
+                Some(ExpressionNode::Not(Box::new(operand)))
             }
-            ("-_", [operand]) => self.node(operand).map(|operand| Node::Negate(Box::new(operand))),
+            ("-_", [operand]) => self.node(operand).map(|operand| ExpressionNode::Negate(Box::new(operand))),
             ("_[_]", [operand, index]) => self.index(operand, index),
             ("_?_:_", [condition, then, otherwise]) => {
-                let condition = self.truth("?", condition);
+                let condition = self.boolean("?", condition);
                 let then = self.node(then);
                 let otherwise = Box::new(self.node(otherwise)?);
-                Some(Node::Conditional { condition: Box::new(condition?), then: Box::new(then?), otherwise })
+                Some(ExpressionNode::Conditional { condition: Box::new(condition?), then: Box::new(then?), otherwise })
             }
             ("has", [argument]) if call.target.is_none() => self.has(argument),
             _ => self.function(call),
         }
     }
 
-    /// The date that stands there as it is, such as `2026-03-10`. To CEL it is `(2026 - 3) - 10`.
+    /// Recognises an unquoted date such as `2026-03-10`, which CEL parses as `(2026 - 3) - 10`.
     fn date(&self, call: &CallExpr) -> Option<String> {
         let difference = |call: &CallExpr| match call.args.as_slice() {
             [left, IdedExpr { expr: Expr::Literal(LiteralValue::Int(right)), .. }] if call.func_name == "_-_" => {
@@ -203,41 +207,41 @@ impl Lowering<'_> {
         sign: &str,
         left: &IdedExpr,
         right: &IdedExpr,
-        node: fn(Box<Node>, Box<Node>) -> Node,
-    ) -> Option<Node> {
-        let left = self.truth(sign, left);
-        let right = self.truth(sign, right)?;
+        node: fn(Box<ExpressionNode>, Box<ExpressionNode>) -> ExpressionNode,
+    ) -> Option<ExpressionNode> {
+        let left = self.boolean(sign, left);
+        let right = self.boolean(sign, right)?;
         Some(node(Box::new(left?), Box::new(right)))
     }
 
-    /// The node of what must be true or false.
-    pub(super) fn truth(&mut self, whose: &str, tree: &IdedExpr) -> Option<Node> {
+    /// Lowers an expression that must be boolean.
+    pub(super) fn boolean(&mut self, construct: &str, tree: &IdedExpr) -> Option<ExpressionNode> {
         let node = self.node(tree)?;
         match node.kind() {
             None | Some(ValueKind::Bool) => Some(node),
-            Some(kind) => self.fault(format!("`{whose}` requires true or false, not {}", kind.name())),
+            Some(kind) => self.error(format!("`{construct}` requires true or false, not {}", kind.name())),
         }
     }
 
-    fn index(&mut self, operand: &IdedExpr, index: &IdedExpr) -> Option<Node> {
+    fn index(&mut self, operand: &IdedExpr, index: &IdedExpr) -> Option<ExpressionNode> {
         let operand = self.node(operand);
         let index = self.node(index)?;
         match index {
-            Node::Literal(Value::String(name)) => Some(field(operand?, &name)),
-            index => Some(Node::Index { operand: Box::new(operand?), index: Box::new(index) }),
+            ExpressionNode::Literal(Value::String(name)) => Some(field(operand?, &name)),
+            index => Some(ExpressionNode::Index { operand: Box::new(operand?), index: Box::new(index) }),
         }
     }
 
-    fn has(&mut self, argument: &IdedExpr) -> Option<Node> {
+    fn has(&mut self, argument: &IdedExpr) -> Option<ExpressionNode> {
         match self.node(argument)? {
-            Node::Path(path) if !path.fields.is_empty() => Some(Node::Has(path)),
-            Node::Field { operand, field } => Some(Node::HasField { operand, field }),
-            _ => self.fault("`has` requires a field, as in `has(customer.traits.plan)`"),
+            ExpressionNode::Path(path) if !path.fields.is_empty() => Some(ExpressionNode::Has(path)),
+            ExpressionNode::Field { operand, field } => Some(ExpressionNode::HasField { operand, field }),
+            _ => self.error("`has` requires a field, as in `has(customer.traits.plan)`"),
         }
     }
 
-    fn binary(&mut self, operator: Operator, left: &IdedExpr, right: &IdedExpr) -> Option<Node> {
-        if operator.is_comparison() && self.place.now == NowUse::Restricted {
+    fn binary(&mut self, operator: BinaryOperator, left: &IdedExpr, right: &IdedExpr) -> Option<ExpressionNode> {
+        if operator.is_comparison() && self.site.now == NowUse::Restricted {
             if let Some(side) = self.now_side(left) {
                 return self.now_comparison(operator, &side, right);
             }
@@ -251,17 +255,18 @@ impl Lowering<'_> {
         let one = left.kind();
         let other = right.kind();
         if let Err(message) = operator.check(one, other) {
-            return self.fault(message);
+            return self.error(message);
         }
-        // What stands beside a time may be a date on the customer's clock.
+        // An operand that is combined with a time may be a date in the customer's time zone.
         let is_time = |kind| matches!(kind, Some(ValueKind::Instant | ValueKind::Duration));
         self.reads.zone |= is_time(one) != is_time(other);
-        Some(Node::Binary { operator, left: Box::new(left), right: Box::new(right) })
+        Some(ExpressionNode::Binary { operator, left: Box::new(left), right: Box::new(right) })
     }
 
-    /// What a side of a comparison is, if it is `now` or `now - t`.
+    /// Recognises `now` or `now - t` as one side of a comparison.
     fn now_side<'t>(&self, tree: &'t IdedExpr) -> Option<NowSide<'t>> {
-        let is_now = |tree: &IdedExpr| matches!(&tree.expr, Expr::Ident(name) if name == "now" && !self.is_item(name));
+        let is_now =
+            |tree: &IdedExpr| matches!(&tree.expr, Expr::Ident(name) if name == "now" && !self.is_loop_variable(name));
         match &tree.expr {
             Expr::Ident(_) if is_now(tree) => Some(NowSide::Now),
             Expr::Call(call) if call.func_name == "_-_" => match call.args.as_slice() {
@@ -272,28 +277,33 @@ impl Lowering<'_> {
         }
     }
 
-    fn now_comparison(&mut self, operator: Operator, side: &NowSide<'_>, other: &IdedExpr) -> Option<Node> {
+    fn now_comparison(
+        &mut self,
+        operator: BinaryOperator,
+        side: &NowSide<'_>,
+        other: &IdedExpr,
+    ) -> Option<ExpressionNode> {
         self.reads.now = true;
         self.reads.zone = true;
         let NowSide::Since(since) = side else {
             let bound = self.node(other)?;
             if let Err(message) = operator.check(Some(ValueKind::Instant), bound.kind()) {
-                return self.fault(message);
+                return self.error(message);
             }
-            return Some(Node::Now(Box::new(NowComparison { operator, bound, offset: None })));
+            return Some(ExpressionNode::Now(Box::new(NowComparison { operator, bound, offset: None })));
         };
         let bound = self.node(since);
         let offset = self.node(other)?;
         let bound = bound?;
         let fits = offset.kind().is_none_or(|kind| matches!(kind, ValueKind::Duration | ValueKind::Instant));
-        if !fits || Operator::Add.check(bound.kind(), offset.kind()).is_err() {
-            return self.fault("`now - t` must be compared with a duration, as in `now - t > duration('24h')`");
+        if !fits || BinaryOperator::Add.check(bound.kind(), offset.kind()).is_err() {
+            return self.error("`now - t` must be compared with a duration, as in `now - t > duration('24h')`");
         }
-        Some(Node::Now(Box::new(NowComparison { operator, bound, offset: Some(offset) })))
+        Some(ExpressionNode::Now(Box::new(NowComparison { operator, bound, offset: Some(offset) })))
     }
 
-    /// Whether the variable of a loop hides everything else of that name.
-    fn is_item(&self, name: &str) -> bool {
+    /// Whether `name` is a loop variable, which shadows any other variable of that name.
+    fn is_loop_variable(&self, name: &str) -> bool {
         self.items.iter().any(|item| item == name)
     }
 }
@@ -306,7 +316,7 @@ enum NowSide<'t> {
     Since(&'t IdedExpr),
 }
 
-/// The variable and field names of `a.b.c`; `None` if it starts with something else than a variable.
+/// Returns the variable and field names of `a.b.c`, or `None` if it does not start with a variable.
 fn names_of(select: &SelectExpr) -> Option<Vec<&str>> {
     let mut names = vec![select.field.as_str()];
     let mut operand = &select.operand.expr;
@@ -326,14 +336,14 @@ fn names_of(select: &SelectExpr) -> Option<Vec<&str>> {
     }
 }
 
-/// A field of an operand; of a path it is a longer path.
-fn field(operand: Node, name: &str) -> Node {
+/// Creates a field access. If the operand is a path, extends that path.
+fn field(operand: ExpressionNode, name: &str) -> ExpressionNode {
     match operand {
-        Node::Path(mut path) if path.root.has_fields() => {
+        ExpressionNode::Path(mut path) if path.root.has_fields() => {
             path.text = format!("{}[{name:?}]", path.text);
             path.fields.push(name.to_owned());
-            Node::Path(path)
+            ExpressionNode::Path(path)
         }
-        operand => Node::Field { operand: Box::new(operand), field: name.to_owned() },
+        operand => ExpressionNode::Field { operand: Box::new(operand), field: name.to_owned() },
     }
 }

@@ -6,14 +6,14 @@ use jiff::{SignedDuration, Timestamp};
 use regex::Regex;
 
 use super::Expression;
-use super::function::Function;
+use super::function::CelFunction;
 use super::now::NowComparison;
-use super::operator::Operator;
-use super::path::{Path, Root};
+use super::operator::BinaryOperator;
+use super::path::{PathRoot, VariablePath};
 
 /// One node. Everything is resolved: names, functions, constant instants and patterns.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) enum Node {
+pub(crate) enum ExpressionNode {
     /// A constant of JSON.
     Literal(Value),
     /// A constant `timestamp('..')`.
@@ -21,89 +21,90 @@ pub(crate) enum Node {
     /// A constant `duration('..')`.
     Duration(SignedDuration),
     /// A variable or one of its fields.
-    Path(Path),
+    Path(VariablePath),
     /// Whether the field of that path is there.
-    Has(Path),
+    Has(VariablePath),
     /// A field of something computed.
-    Field { operand: Box<Node>, field: String },
+    Field { operand: Box<ExpressionNode>, field: String },
     /// Whether something computed has that field.
-    HasField { operand: Box<Node>, field: String },
+    HasField { operand: Box<ExpressionNode>, field: String },
     /// `operand[index]`.
-    Index { operand: Box<Node>, index: Box<Node> },
+    Index { operand: Box<ExpressionNode>, index: Box<ExpressionNode> },
     /// `!operand`.
-    Not(Box<Node>),
+    Not(Box<ExpressionNode>),
     /// `-operand`.
-    Negate(Box<Node>),
+    Negate(Box<ExpressionNode>),
     /// `left && right`, in any order: false if either is, whatever the other.
-    And(Box<Node>, Box<Node>),
+    And(Box<ExpressionNode>, Box<ExpressionNode>),
     /// `left || right`, in any order: true if either is, whatever the other.
-    Or(Box<Node>, Box<Node>),
+    Or(Box<ExpressionNode>, Box<ExpressionNode>),
     /// `condition ? then : otherwise`.
-    Conditional { condition: Box<Node>, then: Box<Node>, otherwise: Box<Node> },
+    Conditional { condition: Box<ExpressionNode>, then: Box<ExpressionNode>, otherwise: Box<ExpressionNode> },
     /// A comparison or computation of two values.
-    Binary { operator: Operator, left: Box<Node>, right: Box<Node> },
+    Binary { operator: BinaryOperator, left: Box<ExpressionNode>, right: Box<ExpressionNode> },
     /// `now` against an instant, which knows when it changes.
     Now(Box<NowComparison>),
     /// A function of its arguments; of a method, the receiver is the first.
-    Call { function: Function, arguments: Vec<Node> },
+    Call { function: CelFunction, arguments: Vec<ExpressionNode> },
     /// `text.matches('pattern')`.
-    Matches { text: Box<Node>, pattern: Pattern },
+    Matches { text: Box<ExpressionNode>, pattern: RegexPattern },
     /// `[a, b]`.
-    List(Vec<Node>),
+    List(Vec<ExpressionNode>),
     /// `{a: b}`.
-    Map(Vec<(Node, Node)>),
+    Map(Vec<(ExpressionNode, ExpressionNode)>),
     /// A loop over a list, or over the names of an object's fields.
-    Each(Box<Loop>),
+    Loop(Box<Comprehension>),
 }
 
-/// `range.all(item, body)` and its likes.
+/// A loop such as `range.all(item, body)`.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Loop {
-    /// What it comes to.
+pub(crate) struct Comprehension {
+    /// The kind of result.
     pub(crate) kind: LoopKind,
-    /// What it goes over.
-    pub(crate) range: Node,
-    /// Of `map` with three arguments: which items to take.
-    pub(crate) filter: Option<Node>,
-    /// What is computed of each item.
-    pub(crate) body: Node,
+    /// The list or object to iterate over.
+    pub(crate) range: ExpressionNode,
+    /// Selects the items, in a `map` with three arguments.
+    pub(crate) filter: Option<ExpressionNode>,
+    /// The expression that is evaluated for each item.
+    pub(crate) body: ExpressionNode,
 }
 
-/// What a loop comes to.
+/// The result that a loop computes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LoopKind {
-    /// Whether the body holds of every item.
+    /// Whether the body is true for every item.
     All,
-    /// Whether it holds of some item.
+    /// Whether the body is true for some item.
     Exists,
-    /// Whether it holds of exactly one.
+    /// Whether the body is true for exactly one item.
     ExistsOne,
     /// The body's values.
     Map,
-    /// The items of which it holds.
+    /// The items for which the body is true.
     Filter,
 }
 
 /// A constant regular expression.
 #[derive(Debug, Clone)]
-pub(crate) struct Pattern {
+pub(crate) struct RegexPattern {
     pub(crate) regex: Regex,
     /// The most bytes that it takes compiled. The worst cost of a search is proportional to it.
     pub(crate) size: usize,
 }
 
-impl PartialEq for Pattern {
+impl PartialEq for RegexPattern {
     fn eq(&self, other: &Self) -> bool {
         self.regex.as_str() == other.regex.as_str()
     }
 }
 
 impl Expression {
-    /// Calls `each` for every path below `event.context` (true) or `event.properties` (false), with its first field if it has one.
+    /// Calls `each` for every path below `event.context` (true) or `event.properties` (false), with its first field if
+    /// it has one.
     pub(crate) fn event_fields(&self, each: &mut dyn FnMut(bool, Option<&str>)) {
         self.paths(&mut |path| {
-            if matches!(path.root, Root::EventProperties | Root::EventContext) {
-                each(path.root == Root::EventContext, path.fields.first().map(String::as_str));
+            if matches!(path.root, PathRoot::EventProperties | PathRoot::EventContext) {
+                each(path.root == PathRoot::EventContext, path.fields.first().map(String::as_str));
             }
         });
     }
@@ -111,22 +112,22 @@ impl Expression {
     /// Adds the fields of `context` that it may read to a selection.
     pub fn select_context(&self, selection: &mut FieldSelection) {
         self.paths(&mut |path| {
-            if path.root == Root::Context {
+            if path.root == PathRoot::Context {
                 selection.add(path.fields.first().map(String::as_str));
             }
         });
     }
 
-    fn paths(&self, each: &mut dyn FnMut(&Path)) {
+    fn paths(&self, each: &mut dyn FnMut(&VariablePath)) {
         self.node.walk(&mut |node| {
-            if let Node::Path(path) | Node::Has(path) = node {
+            if let ExpressionNode::Path(path) | ExpressionNode::Has(path) = node {
                 each(path);
             }
         });
     }
 }
 
-impl Node {
+impl ExpressionNode {
     /// Calls `each` for this node and all below it.
     pub(super) fn walk(&self, each: &mut dyn FnMut(&Self)) {
         let mut nodes = vec![self];
@@ -147,7 +148,7 @@ impl Node {
                 Self::Now(comparison) => nodes.extend(comparison.offset.iter().chain([&comparison.bound])),
                 Self::Call { arguments: items, .. } | Self::List(items) => nodes.extend(items),
                 Self::Map(entries) => nodes.extend(entries.iter().flat_map(|(name, value)| [name, value])),
-                Self::Each(turns) => nodes.extend(turns.filter.iter().chain([&turns.range, &turns.body])),
+                Self::Loop(turns) => nodes.extend(turns.filter.iter().chain([&turns.range, &turns.body])),
             }
         }
     }

@@ -1,40 +1,41 @@
-//! `now` where somebody waits: compared with an instant that does not move, it changes exactly once or twice.
+//! Comparisons with `now` in rules whose next change must be known. Compared with a fixed instant, `now` changes the
+//! result once or twice.
 //!
-//! `now <op> t` is kept as it is; `now - t <op> d` is kept as `now <op> t + d`, which is the same.
+//! `now <op> t` is stored as written, and `now - t <op> d` as the equivalent `now <op> t + d`.
 
 use jiff::Timestamp;
 use std::cmp::Ordering;
 
 use baton_model::time::{saturating_add, to_millis};
 
-use super::datum::{Datum, Evaluated, Fault};
-use super::evaluate::Evaluation;
+use super::datum::{Datum, EvaluationError, EvaluationResult};
+use super::evaluate::ExpressionEvaluator;
 use super::kind::ValueKind;
-use super::node::Node;
-use super::operator::{Operator, add};
+use super::node::ExpressionNode;
+use super::operator::{BinaryOperator, add};
 use crate::outcome::earlier;
-use crate::trace::Trace;
+use crate::trace::EvaluationTrace;
 
 /// `now <operator> bound`, or `now <operator> bound + offset`.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct NowComparison {
     /// One of the six comparisons.
-    pub(crate) operator: Operator,
-    /// An instant, free of `now`.
-    pub(crate) bound: Node,
-    /// What to add to it, free of `now`.
-    pub(crate) offset: Option<Node>,
+    pub(crate) operator: BinaryOperator,
+    /// An instant that does not depend on `now`.
+    pub(crate) bound: ExpressionNode,
+    /// A duration that is added to `bound`. It does not depend on `now`.
+    pub(crate) offset: Option<ExpressionNode>,
 }
 
 impl NowComparison {
-    /// Whether it holds at `now`, and from when on it may not hold or hold again.
+    /// Returns the result at `now`, and when it can next change.
     fn at(&self, now: Timestamp, bound: Timestamp) -> (bool, Option<Timestamp>) {
-        let value = self.operator.holds(now.cmp(&bound));
+        let value = self.operator.accepts(now.cmp(&bound));
         let reached = ceil_to_millis(bound);
         let passed = saturating_add(to_millis(bound), jiff::SignedDuration::from_millis(1));
         let changes: &[Timestamp] = match self.operator {
-            Operator::Less | Operator::GreaterOrEqual => &[reached],
-            Operator::LessOrEqual | Operator::Greater => &[passed],
+            BinaryOperator::Less | BinaryOperator::GreaterOrEqual => &[reached],
+            BinaryOperator::LessOrEqual | BinaryOperator::Greater => &[passed],
             _ => &[reached, passed],
         };
         (value, changes.iter().copied().find(|&change| change > now))
@@ -47,17 +48,20 @@ fn ceil_to_millis(instant: Timestamp) -> Timestamp {
     if floor == instant { floor } else { saturating_add(floor, jiff::SignedDuration::from_millis(1)) }
 }
 
-impl<'a, T: Trace> Evaluation<'a, '_, T> {
+impl<'a, T: EvaluationTrace> ExpressionEvaluator<'a, '_, T> {
     /// Compares and notes when the comparison changes.
-    pub(super) fn now_comparison(&mut self, comparison: &'a NowComparison) -> Evaluated<'a> {
-        let mut bound = self.node(&comparison.bound)?.placed(self.facts.zone);
-        self.note_misfit(&comparison.bound, &bound, ValueKind::Instant);
+    pub(super) fn now_comparison(&mut self, comparison: &'a NowComparison) -> EvaluationResult<'a> {
+        let mut bound = self.node(&comparison.bound)?.resolve_instant(self.facts.zone);
+        self.record_mismatch(&comparison.bound, &bound, ValueKind::Instant);
         if let Some(offset) = &comparison.offset {
             let offset = self.node(offset)?;
             bound = add(&bound, &offset)?;
         }
         let Some(instant) = bound.instant() else {
-            return Err(Fault::Unfit(format!("`now` must be compared with a timestamp, not {}", bound.kind())));
+            return Err(EvaluationError::InvalidOperand(format!(
+                "`now` must be compared with a timestamp, not {}",
+                bound.kind()
+            )));
         };
         let (value, change) = comparison.at(self.scope.at, instant);
         self.flip = earlier(self.flip, change);
@@ -66,9 +70,9 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
     }
 }
 
-impl Operator {
-    /// Whether a comparison holds of two values in that order; false of a computation.
-    pub(super) fn holds(self, order: Ordering) -> bool {
+impl BinaryOperator {
+    /// Whether the comparison is true for operands in that order. Always false for other operators.
+    pub(super) fn accepts(self, order: Ordering) -> bool {
         match self {
             Self::Less => order == Ordering::Less,
             Self::LessOrEqual => order != Ordering::Greater,

@@ -1,22 +1,22 @@
-//! Comparisons and computations of two values.
+//! Binary comparisons and arithmetic.
 //!
-//! Where CEL refuses, JSON's lack of types is bridged: a whole number meets one with a fraction as one with a fraction, and a
-//! text meets an instant as the instant it writes.
+//! JSON has few types, so some combinations that CEL rejects are coerced: an integer with a float becomes a float, and
+//! a string with an instant is parsed as an instant.
 
 use std::cmp::Ordering;
 
 use baton_model::value::Value;
 
-use super::datum::{Datum, Evaluated, Fault};
-use super::evaluate::Evaluation;
-use super::node::Node;
-use super::path::Root;
-use crate::number::Number;
-use crate::trace::Trace;
+use super::datum::{Datum, EvaluationError, EvaluationResult};
+use super::evaluate::ExpressionEvaluator;
+use super::node::ExpressionNode;
+use super::path::PathRoot;
+use crate::number::RuleNumber;
+use crate::trace::EvaluationTrace;
 
 /// An operator with two operands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Operator {
+pub(crate) enum BinaryOperator {
     Equal,
     NotEqual,
     Less,
@@ -31,9 +31,9 @@ pub(crate) enum Operator {
     Remainder,
 }
 
-impl Operator {
+impl BinaryOperator {
     /// The operator of that name in CEL's syntax tree.
-    pub(super) fn named(name: &str) -> Option<Self> {
+    pub(super) fn from_cel_name(name: &str) -> Option<Self> {
         Some(match name {
             "_==_" => Self::Equal,
             "_!=_" => Self::NotEqual,
@@ -51,8 +51,8 @@ impl Operator {
         })
     }
 
-    /// Its spelling.
-    pub(super) fn sign(self) -> &'static str {
+    /// Returns the operator as it is written in an expression.
+    pub(super) fn symbol(self) -> &'static str {
         match self {
             Self::Equal => "==",
             Self::NotEqual => "!=",
@@ -91,15 +91,21 @@ impl Operator {
     }
 }
 
-impl<'a, T: Trace> Evaluation<'a, '_, T> {
+impl<'a, T: EvaluationTrace> ExpressionEvaluator<'a, '_, T> {
     /// The value of `left operator right`.
-    pub(super) fn binary(&mut self, operator: Operator, left: &'a Node, right: &'a Node) -> Evaluated<'a> {
+    pub(super) fn binary(
+        &mut self,
+        operator: BinaryOperator,
+        left: &'a ExpressionNode,
+        right: &'a ExpressionNode,
+    ) -> EvaluationResult<'a> {
         if !self.facts.undecided.is_empty()
-            && let (Operator::In, Node::Literal(Value::String(id)), Node::Path(path)) = (operator, left, right)
-            && path.root == Root::Segments
+            && let (BinaryOperator::In, ExpressionNode::Literal(Value::String(id)), ExpressionNode::Path(path)) =
+                (operator, left, right)
+            && path.root == PathRoot::Segments
             && !self.facts.undecided.iter().any(|undecided| undecided.as_str() == id)
         {
-            // The list has no value, but this one membership has.
+            // `customer.segments` as a whole has no value, but this one membership is known.
             self.charge(self.facts.segments.len() as u64)?;
             return Ok(Datum::owned(self.facts.segments.keys().any(|member| member.as_str() == id)));
         }
@@ -107,17 +113,19 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
         let mut other = self.node(right)?;
         self.charge(one.steps().saturating_add(other.steps()))?;
         if !matches!((&one, &other), (Datum::Value(_), Datum::Value(_))) {
-            one = one.placed(self.facts.zone);
-            other = other.placed(self.facts.zone);
+            one = one.resolve_instant(self.facts.zone);
+            other = other.resolve_instant(self.facts.zone);
         }
-        self.note_sides(operator, (left, &one), (right, &other));
+        self.record_operand_mismatches(operator, (left, &one), (right, &other));
         match operator {
-            Operator::Equal => Ok(Datum::owned(equal(&one, &other))),
-            Operator::NotEqual => Ok(Datum::owned(!equal(&one, &other))),
-            Operator::In => contains(&other, &one).map(Datum::owned),
-            Operator::Add => add(&one, &other),
-            Operator::Subtract => subtract(&one, &other),
-            Operator::Multiply | Operator::Divide | Operator::Remainder => compute(operator, &one, &other),
+            BinaryOperator::Equal => Ok(Datum::owned(equal(&one, &other))),
+            BinaryOperator::NotEqual => Ok(Datum::owned(!equal(&one, &other))),
+            BinaryOperator::In => contains(&other, &one).map(Datum::owned),
+            BinaryOperator::Add => add(&one, &other),
+            BinaryOperator::Subtract => subtract(&one, &other),
+            BinaryOperator::Multiply | BinaryOperator::Divide | BinaryOperator::Remainder => {
+                compute(operator, &one, &other)
+            }
             _ => ordered(operator, &one, &other).map(Datum::owned),
         }
     }
@@ -151,7 +159,7 @@ pub(crate) fn equal_values(left: &Value, right: &Value) -> bool {
 }
 
 /// Whether `item` is an item of a list, or the name of an object's field.
-fn contains<'a>(container: &Datum<'_>, item: &Datum<'_>) -> Result<bool, Fault<'a>> {
+fn contains<'a>(container: &Datum<'_>, item: &Datum<'_>) -> Result<bool, EvaluationError<'a>> {
     match (container.value(), item.value()) {
         (Some(Value::List(items)), Some(item)) => Ok(items.iter().any(|other| equal_values(other, item))),
         (Some(Value::Map(fields)), Some(item)) => Ok(item.as_str().is_some_and(|name| fields.contains_key(name))),
@@ -159,107 +167,114 @@ fn contains<'a>(container: &Datum<'_>, item: &Datum<'_>) -> Result<bool, Fault<'
             let instant = item.instant();
             Ok(instant.is_some() && items.iter().any(|other| Datum::borrowed(other).instant() == instant))
         }
-        _ => Err(unfit(Operator::In, item, container)),
+        _ => Err(type_mismatch(BinaryOperator::In, item, container)),
     }
 }
 
-/// Whether two values of one kind are in that order. Beside what is no number, no number is.
-fn ordered<'a>(operator: Operator, left: &Datum<'_>, right: &Datum<'_>) -> Result<bool, Fault<'a>> {
+/// Evaluates an ordering comparison of two values of the same type. Any comparison with NaN is false.
+fn ordered<'a>(operator: BinaryOperator, left: &Datum<'_>, right: &Datum<'_>) -> Result<bool, EvaluationError<'a>> {
     let order = match (left, right) {
         (Datum::Duration(left), Datum::Duration(right)) => Some(left.cmp(right)),
         (Datum::Value(one), Datum::Value(other)) => match (one.as_ref(), other.as_ref()) {
             (Value::Int(_) | Value::Double(_), Value::Int(_) | Value::Double(_)) => order_numbers(one, other),
             (Value::String(one), Value::String(other)) => Some(one.cmp(other)),
             (Value::Bool(one), Value::Bool(other)) => Some(one.cmp(other)),
-            _ => return Err(unfit(operator, left, right)),
+            _ => return Err(type_mismatch(operator, left, right)),
         },
         _ => match (left.instant(), right.instant()) {
             (Some(left), Some(right)) => Some(left.cmp(&right)),
-            _ => return Err(unfit(operator, left, right)),
+            _ => return Err(type_mismatch(operator, left, right)),
         },
     };
-    Ok(order.is_some_and(|order| operator.holds(order)))
+    Ok(order.is_some_and(|order| operator.accepts(order)))
 }
 
 /// The order of two numbers.
 fn order_numbers(left: &Value, right: &Value) -> Option<Ordering> {
-    Number::of(left)?.partial_cmp(&Number::of(right)?)
+    RuleNumber::from_value(left)?.partial_cmp(&RuleNumber::from_value(right)?)
 }
 
-/// The sum of numbers, durations, an instant and a duration; texts and lists one after the other.
-pub(super) fn add<'a>(left: &Datum<'a>, right: &Datum<'a>) -> Evaluated<'a> {
+/// Adds numbers, durations, or an instant and a duration. Concatenates strings and lists.
+pub(super) fn add<'a>(left: &Datum<'a>, right: &Datum<'a>) -> EvaluationResult<'a> {
     match (left, right) {
         (Datum::Duration(one), Datum::Duration(other)) => {
-            one.checked_add(*other).map(Datum::Duration).ok_or_else(|| too_large(Operator::Add))
+            one.checked_add(*other).map(Datum::Duration).ok_or_else(|| overflow(BinaryOperator::Add))
         }
         (Datum::Duration(duration), instant) | (instant, Datum::Duration(duration)) => match instant.instant() {
-            Some(instant) => instant.checked_add(*duration).map(Datum::Instant).map_err(|_| too_large(Operator::Add)),
-            None => Err(unfit(Operator::Add, left, right)),
+            Some(instant) => {
+                instant.checked_add(*duration).map(Datum::Instant).map_err(|_| overflow(BinaryOperator::Add))
+            }
+            None => Err(type_mismatch(BinaryOperator::Add, left, right)),
         },
         (Datum::Value(one), Datum::Value(other)) => match (one.as_ref(), other.as_ref()) {
             (Value::String(one), Value::String(other)) => Ok(Datum::owned(Value::String(format!("{one}{other}")))),
             (Value::List(one), Value::List(other)) => {
                 Ok(Datum::owned(Value::List(one.iter().chain(other).cloned().collect())))
             }
-            _ => compute(Operator::Add, left, right),
+            _ => compute(BinaryOperator::Add, left, right),
         },
-        _ => Err(unfit(Operator::Add, left, right)),
+        _ => Err(type_mismatch(BinaryOperator::Add, left, right)),
     }
 }
 
 /// The difference of numbers, durations, instants, or an instant and a duration.
-fn subtract<'a>(left: &Datum<'a>, right: &Datum<'a>) -> Evaluated<'a> {
+fn subtract<'a>(left: &Datum<'a>, right: &Datum<'a>) -> EvaluationResult<'a> {
     match (left, right) {
         (Datum::Duration(one), Datum::Duration(other)) => {
-            one.checked_sub(*other).map(Datum::Duration).ok_or_else(|| too_large(Operator::Subtract))
+            one.checked_sub(*other).map(Datum::Duration).ok_or_else(|| overflow(BinaryOperator::Subtract))
         }
         (instant, Datum::Duration(duration)) => match instant.instant() {
             Some(instant) => {
-                instant.checked_sub(*duration).map(Datum::Instant).map_err(|_| too_large(Operator::Subtract))
+                instant.checked_sub(*duration).map(Datum::Instant).map_err(|_| overflow(BinaryOperator::Subtract))
             }
-            None => Err(unfit(Operator::Subtract, left, right)),
+            None => Err(type_mismatch(BinaryOperator::Subtract, left, right)),
         },
-        (Datum::Value(_), Datum::Value(_)) => compute(Operator::Subtract, left, right),
+        (Datum::Value(_), Datum::Value(_)) => compute(BinaryOperator::Subtract, left, right),
         _ => match (left.instant(), right.instant()) {
             (Some(one), Some(other)) => Ok(Datum::Duration(one.duration_since(other))),
-            _ => Err(unfit(Operator::Subtract, left, right)),
+            _ => Err(type_mismatch(BinaryOperator::Subtract, left, right)),
         },
     }
 }
 
-/// Arithmetic: of whole numbers exact or a fault, otherwise in floating point.
-fn compute<'a>(operator: Operator, left: &Datum<'a>, right: &Datum<'a>) -> Evaluated<'a> {
+/// Performs arithmetic. With two integers it is exact or fails, and otherwise it uses floating point.
+fn compute<'a>(operator: BinaryOperator, left: &Datum<'a>, right: &Datum<'a>) -> EvaluationResult<'a> {
     let (Some(one), Some(other)) = (left.value(), right.value()) else {
-        return Err(unfit(operator, left, right));
+        return Err(type_mismatch(operator, left, right));
     };
     if let (Value::Int(one), Value::Int(other)) = (one, other) {
         let result = match operator {
-            Operator::Add => one.checked_add(*other),
-            Operator::Subtract => one.checked_sub(*other),
-            Operator::Multiply => one.checked_mul(*other),
-            Operator::Divide => one.checked_div(*other),
+            BinaryOperator::Add => one.checked_add(*other),
+            BinaryOperator::Subtract => one.checked_sub(*other),
+            BinaryOperator::Multiply => one.checked_mul(*other),
+            BinaryOperator::Divide => one.checked_div(*other),
             _ => one.checked_rem(*other),
         };
-        return result.map(Datum::owned).ok_or_else(|| too_large(operator));
+        return result.map(Datum::owned).ok_or_else(|| overflow(operator));
     }
     let (Some(one), Some(other)) = (one.as_number(), other.as_number()) else {
-        return Err(unfit(operator, left, right));
+        return Err(type_mismatch(operator, left, right));
     };
     match operator {
-        Operator::Add => Ok(Datum::owned(one + other)),
-        Operator::Subtract => Ok(Datum::owned(one - other)),
-        Operator::Multiply => Ok(Datum::owned(one * other)),
-        Operator::Divide => Ok(Datum::owned(one / other)),
-        _ => Err(Fault::Unfit("`%` requires whole numbers".to_owned())),
+        BinaryOperator::Add => Ok(Datum::owned(one + other)),
+        BinaryOperator::Subtract => Ok(Datum::owned(one - other)),
+        BinaryOperator::Multiply => Ok(Datum::owned(one * other)),
+        BinaryOperator::Divide => Ok(Datum::owned(one / other)),
+        _ => Err(EvaluationError::InvalidOperand("`%` requires whole numbers".to_owned())),
     }
 }
 
-/// The fault of operands that the operator does not take.
-fn unfit<'a>(operator: Operator, left: &Datum<'_>, right: &Datum<'_>) -> Fault<'a> {
-    Fault::Unfit(format!("`{}` cannot be applied to {} and {}", operator.sign(), left.kind(), right.kind()))
+/// Creates the error for operand types that the operator does not accept.
+fn type_mismatch<'a>(operator: BinaryOperator, left: &Datum<'_>, right: &Datum<'_>) -> EvaluationError<'a> {
+    EvaluationError::InvalidOperand(format!(
+        "`{}` cannot be applied to {} and {}",
+        operator.symbol(),
+        left.kind(),
+        right.kind()
+    ))
 }
 
-/// The fault of a result that there is no value for.
-fn too_large<'a>(operator: Operator) -> Fault<'a> {
-    Fault::Unfit(format!("`{}` divides by zero or overflows", operator.sign()))
+/// Creates the error for an overflow or a division by zero.
+fn overflow<'a>(operator: BinaryOperator) -> EvaluationError<'a> {
+    EvaluationError::InvalidOperand(format!("`{}` divides by zero or overflows", operator.symbol()))
 }

@@ -1,14 +1,13 @@
-//! From text to the syntax tree of CEL. Loops and `has` are left as the calls they are written as.
+//! Parses source text into CEL's syntax tree. Macros (loops and `has`) are left as ordinary calls.
 
 use cel::Env;
 use cel::common::ast::IdedExpr;
 
-use super::brackets::{Bracketed, bracketed, quoted};
-use crate::error::Faults;
-use crate::moment::Moment;
+use super::brackets::{BracketSuggestion, quoted_len, suggest_brackets};
+use crate::error::RuleErrors;
+use crate::moment::DateOrInstant;
 
-/// The longest expression. What is longer is a program, and belongs into several rules or into the service that sends the
-/// event.
+/// The maximum size of an expression. Longer logic belongs in several rules, or in the service that sends the event.
 const SOURCE_BYTES_MAX: usize = 4096;
 
 /// The deepest nesting of parentheses, calls and operators, so that compiling and evaluating fit any thread's stack.
@@ -29,8 +28,8 @@ const FOREIGN_OPERATORS: [(&str, &str); 11] = [
     ("not", "!(..)"),
 ];
 
-/// The syntax tree of `source`; faults are noted.
-pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
+/// Parses `source`, and records any errors.
+pub(super) fn parse(source: &str, faults: &mut RuleErrors) -> Option<IdedExpr> {
     if source.len() > SOURCE_BYTES_MAX {
         faults.add(format!(
             "the expression is {} bytes long, but the limit is {SOURCE_BYTES_MAX}: split it with `all` and `any`",
@@ -42,14 +41,14 @@ pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
     match parser.parse(source) {
         Ok(tree) => Some(tree),
         Err(errors) => {
-            let names: Vec<_> = bracketed(source).into_iter().filter(|path| !path.is_subtraction()).collect();
-            let instant = source.split_whitespace().find(|word| word.parse::<Moment>().is_ok());
+            let names: Vec<_> = suggest_brackets(source).into_iter().filter(|path| !path.is_subtraction()).collect();
+            let instant = source.split_whitespace().find(|word| word.parse::<DateOrInstant>().is_ok());
             let hint = instant.map_or_else(String::new, |word| format!("; write `timestamp('{word}')`"));
             if let Some((found, meant)) = foreign_operator(source) {
                 faults.add(format!("invalid CEL expression `{source}`: unknown operator `{found}`: write `{meant}`"));
-            } else if names.iter().all(Bracketed::has_words) {
-                // Of two words side by side it is not certain that they are one name; other signs are errors nowhere
-                // else.
+            } else if names.iter().all(BracketSuggestion::has_spaces) {
+                // Two adjacent words are not necessarily one name, so report the parser's errors too. Other special
+                // characters in a name fully explain the failure.
                 for error in errors.errors {
                     let (line, column) = error.pos;
                     let message = &error.msg;
@@ -59,8 +58,8 @@ pub(super) fn parse(source: &str, faults: &mut Faults) -> Option<IdedExpr> {
                 }
             }
             for path in names {
-                let sure = if path.has_words() { " if you meant a single name" } else { "" };
-                faults.add(format!("invalid field path `{}`: write `{}`{sure}", path.found, path.written));
+                let sure = if path.has_spaces() { " if you meant a single name" } else { "" };
+                faults.add(format!("invalid field path `{}`: write `{}`{sure}", path.original, path.corrected));
             }
             None
         }
@@ -74,7 +73,7 @@ fn foreign_operator(source: &str) -> Option<(&'static str, &'static str)> {
     let mut rest = source;
     while let Some(next) = rest.chars().next() {
         let length = match next {
-            '\'' | '"' => quoted(rest, next),
+            '\'' | '"' => quoted_len(rest, next),
             _ if is_sign(next) => rest.find(|c| !is_sign(c)).unwrap_or(rest.len()),
             _ if is_name(next) => rest.find(|c| !is_name(c)).unwrap_or(rest.len()),
             _ => next.len_utf8(),

@@ -2,14 +2,14 @@
 //!
 //! | variable | |
 //! |---|---|
-//! | `customer.id` | who it is |
+//! | `customer.id` | the customer's id |
 //! | `customer.traits.<name>` | the traits |
 //! | `customer.consents.<purpose>` | `granted` or `denied`, where stated |
 //! | `customer.segments` | the ids of the segments the customer is in |
 //! | `customer.timezone` | the name of the zone in use |
-//! | `event.name`, `event.timestamp`, `event.properties.<name>`, `event.context.<name>` | the event at hand |
+//! | `event.name`, `event.timestamp`, `event.properties.<name>`, `event.context.<name>` | the current event |
 //! | `event.labels.<classifier>` | its labels, which are stored in its context |
-//! | `context.<name>` | what the enrolment carries |
+//! | `context.<name>` | the enrolment's context |
 //! | `vars.<name>` | in a guard, the variables of the message |
 //! | `now` | the instant of the decision |
 
@@ -19,21 +19,21 @@ use baton_model::event::CLASSIFIERS;
 use baton_model::profile::Consent;
 use baton_model::value::{EncodedFields, Fields, Value};
 
-use super::datum::{Datum, Evaluated, Fault};
-use super::evaluate::Evaluation;
-use crate::budget::Lack;
-use crate::place::RulePlace;
-use crate::reads::Reads;
-use crate::trace::Trace;
+use super::datum::{Datum, EvaluationError, EvaluationResult};
+use super::evaluate::ExpressionEvaluator;
+use crate::budget::NoValueReason;
+use crate::reads::RuleReads;
+use crate::site::RuleSite;
+use crate::trace::EvaluationTrace;
 
 /// The names of all variables but those of loops.
 pub(super) const VARIABLES: [&str; 4] = ["customer", "event", "context", "now"];
 
 /// A variable and the fields below it.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Path {
+pub(crate) struct VariablePath {
     /// Where it starts.
-    pub(crate) root: Root,
+    pub(crate) root: PathRoot,
     /// The fields to follow.
     pub(crate) fields: Vec<String>,
     /// The path as it is written.
@@ -42,7 +42,7 @@ pub(crate) struct Path {
 
 /// Where a path starts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Root {
+pub(crate) enum PathRoot {
     Id,
     Traits,
     Consents,
@@ -59,7 +59,7 @@ pub(crate) enum Root {
     Item(usize),
 }
 
-impl Root {
+impl PathRoot {
     /// Whether values of this root have fields.
     pub(super) fn has_fields(self) -> bool {
         matches!(
@@ -74,8 +74,8 @@ impl Root {
         )
     }
 
-    /// Notes what it reads.
-    pub(super) fn note(self, reads: &mut Reads) {
+    /// Adds the facts that this root reads to `reads`.
+    pub(super) fn record_reads(self, reads: &mut RuleReads) {
         match self {
             Self::Traits => reads.traits = true,
             Self::Consents => reads.consents = true,
@@ -90,37 +90,37 @@ impl Root {
     }
 }
 
-impl Path {
-    /// The path of these names, first the variable's; the error says what there is instead.
-    pub(super) fn resolve(names: &[&str], place: RulePlace) -> Result<Self, String> {
+impl VariablePath {
+    /// Resolves a variable name followed by field names. The error lists the valid alternatives.
+    pub(super) fn resolve(names: &[&str], site: RuleSite) -> Result<Self, String> {
         let text = names.join(".");
         let (root, taken) = match *names {
-            ["now", ..] => (Root::Now, 1),
-            ["context", ..] if place.context => (Root::Context, 1),
+            ["now", ..] => (PathRoot::Now, 1),
+            ["context", ..] if site.context => (PathRoot::Context, 1),
             ["context", ..] => return Err(format!("cannot use `{text}` here: `context` only exists in an enrolment")),
-            ["vars", ..] if place.vars => (Root::Vars, 1),
+            ["vars", ..] if site.vars => (PathRoot::Vars, 1),
             ["vars", ..] => {
                 return Err(format!("cannot use `{text}` here: `vars` only exists in a `guard`, outside `where`"));
             }
-            ["customer", "id", ..] => (Root::Id, 2),
-            ["customer", "traits", ..] => (Root::Traits, 2),
-            ["customer", "consents", ..] => (Root::Consents, 2),
-            ["customer", "segments", ..] => (Root::Segments, 2),
-            ["customer", "timezone", ..] => (Root::Timezone, 2),
+            ["customer", "id", ..] => (PathRoot::Id, 2),
+            ["customer", "traits", ..] => (PathRoot::Traits, 2),
+            ["customer", "consents", ..] => (PathRoot::Consents, 2),
+            ["customer", "segments", ..] => (PathRoot::Segments, 2),
+            ["customer", "timezone", ..] => (PathRoot::Timezone, 2),
             ["customer", name, ..] => return Err(format!("unknown field `{text}`: use `customer.traits.{name}`")),
-            ["event", ..] if !place.event => {
+            ["event", ..] if !site.event => {
                 return Err(format!(
                     "cannot use `{text}` here: there is no current event; use `did`, or `context` for the values \
                      saved on entry"
                 ));
             }
-            ["event", "name", ..] => (Root::EventName, 2),
-            ["event", "timestamp", ..] => (Root::EventTimestamp, 2),
-            ["event", "properties", ..] => (Root::EventProperties, 2),
-            ["event", "context", ..] => (Root::EventContext, 2),
+            ["event", "name", ..] => (PathRoot::EventName, 2),
+            ["event", "timestamp", ..] => (PathRoot::EventTimestamp, 2),
+            ["event", "properties", ..] => (PathRoot::EventProperties, 2),
+            ["event", "context", ..] => (PathRoot::EventContext, 2),
             ["event", "labels", classifier] => {
                 let fields = [CLASSIFIERS, classifier, "labels"].map(str::to_owned).into();
-                return Ok(Self { root: Root::EventContext, fields, text });
+                return Ok(Self { root: PathRoot::EventContext, fields, text });
             }
             ["event", "labels", ..] => {
                 return Err(format!(
@@ -136,7 +136,7 @@ impl Path {
             }
         };
         let fields: Vec<String> = names[taken..].iter().map(|&field| field.to_owned()).collect();
-        if !fields.is_empty() && !root.has_fields() || root == Root::Consents && fields.len() > 1 {
+        if !fields.is_empty() && !root.has_fields() || root == PathRoot::Consents && fields.len() > 1 {
             return Err(format!(
                 "invalid field path `{text}`: `{}` has no field `{}`",
                 names[..taken].join("."),
@@ -147,70 +147,74 @@ impl Path {
     }
 }
 
-/// The steps of looking for a field among packed ones, which passes over those before it.
-pub(crate) fn passing(object: &EncodedFields) -> u64 {
+/// Returns the cost of looking up an encoded field, which requires skipping the fields before it.
+pub(crate) fn lookup_steps(object: &EncodedFields) -> u64 {
     object.weight() as u64 / 256
 }
 
-impl<'a, T: Trace> Evaluation<'a, '_, T> {
+impl<'a, T: EvaluationTrace> ExpressionEvaluator<'a, '_, T> {
     /// The value at a path.
-    pub(super) fn path(&mut self, path: &'a Path) -> Evaluated<'a> {
+    pub(super) fn path(&mut self, path: &'a VariablePath) -> EvaluationResult<'a> {
         let Some(datum) = self.find(path)? else {
-            self.note_missing(path);
-            return Err(Fault::Missing(&path.text));
+            self.record_missing(path);
+            return Err(EvaluationError::Missing(&path.text));
         };
         if matches!(&datum, Datum::Value(Cow::Owned(_))) {
             self.charge(datum.steps())?;
         }
-        if !matches!(path.root, Root::Item(_)) {
+        if !matches!(path.root, PathRoot::Item(_)) {
             self.trace.operand(&path.text, || datum.clone().into_value());
         }
         Ok(datum)
     }
 
     /// Whether there is a value at a path.
-    pub(super) fn has(&mut self, path: &'a Path) -> Evaluated<'a> {
+    pub(super) fn has(&mut self, path: &'a VariablePath) -> EvaluationResult<'a> {
         let found = self.find(path)?.is_some();
-        if !matches!(path.root, Root::Item(_)) && !found {
-            self.note_missing(path);
+        if !matches!(path.root, PathRoot::Item(_)) && !found {
+            self.record_missing(path);
         }
         Ok(Datum::owned(found))
     }
 
-    /// What there is at a path.
-    fn find(&mut self, path: &'a Path) -> Result<Option<Datum<'a>>, Fault<'a>> {
+    /// Looks up a path. Returns `None` if it is missing.
+    fn find(&mut self, path: &'a VariablePath) -> Result<Option<Datum<'a>>, EvaluationError<'a>> {
         let event = self.scope.event;
         Ok(match path.root {
-            Root::Id => Some(Datum::owned(self.facts.customer.as_str())),
-            Root::Now => Some(Datum::Instant(self.scope.at)),
-            Root::EventTimestamp => event.map(|event| Datum::Instant(event.occurred_at)),
-            Root::EventName => event.map(|event| Datum::owned(event.name.as_str())),
-            Root::Timezone => Some(Datum::owned(&*baton_model::time::zone_name(self.facts.zone))),
-            Root::Traits => self.follow(&self.facts.profile.traits, path)?,
-            Root::EventProperties => self.unpack(event.map(|event| &event.properties), path)?,
-            Root::EventContext => self.unpack(event.map(|event| &event.context), path)?,
-            Root::Context => self.unpack(self.scope.context, path)?,
-            Root::Vars => self.scope.vars.map(|vars| self.follow(vars, path)).transpose()?.flatten(),
-            Root::Consents => self.consents(path)?,
-            Root::Segments => {
+            PathRoot::Id => Some(Datum::owned(self.facts.customer.as_str())),
+            PathRoot::Now => Some(Datum::Instant(self.scope.at)),
+            PathRoot::EventTimestamp => event.map(|event| Datum::Instant(event.occurred_at)),
+            PathRoot::EventName => event.map(|event| Datum::owned(event.name.as_str())),
+            PathRoot::Timezone => Some(Datum::owned(&*baton_model::time::zone_name(self.facts.zone))),
+            PathRoot::Traits => self.follow(&self.facts.profile.traits, path)?,
+            PathRoot::EventProperties => self.find_encoded(event.map(|event| &event.properties), path)?,
+            PathRoot::EventContext => self.find_encoded(event.map(|event| &event.context), path)?,
+            PathRoot::Context => self.find_encoded(self.scope.context, path)?,
+            PathRoot::Vars => self.scope.vars.map(|vars| self.follow(vars, path)).transpose()?.flatten(),
+            PathRoot::Consents => self.consents(path)?,
+            PathRoot::Segments => {
                 if !self.facts.undecided.is_empty() {
-                    self.budget.fail(Lack::Segment);
+                    self.budget.fail(NoValueReason::UndecidedSegment);
                 }
                 self.charge(self.facts.segments.len() as u64)?;
                 let ids = self.facts.segments.keys().map(|id| Value::from(id.as_str())).collect();
                 Some(Datum::owned(Value::List(ids)))
             }
-            Root::Item(depth) => self.item(depth, path)?,
+            PathRoot::Item(depth) => self.item(depth, path)?,
         })
     }
 
-    /// The value at the path's fields below packed fields.
-    fn unpack(&mut self, object: Option<&'a EncodedFields>, path: &'a Path) -> Result<Option<Datum<'a>>, Fault<'a>> {
+    /// Looks up the path's fields in an encoded object.
+    fn find_encoded(
+        &mut self,
+        object: Option<&'a EncodedFields>,
+        path: &'a VariablePath,
+    ) -> Result<Option<Datum<'a>>, EvaluationError<'a>> {
         self.charge(path.fields.len() as u64)?;
         let Some(object) = object else {
             return Ok(None);
         };
-        self.charge(passing(object))?;
+        self.charge(lookup_steps(object))?;
         if path.fields.is_empty() {
             self.charge(super::datum::steps(object.weight()))?;
             return Ok(Some(Datum::owned(Value::Map(object.to_fields()))));
@@ -219,7 +223,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
     }
 
     /// The value at the path's fields below an object of the facts.
-    fn follow(&mut self, object: &'a Fields, path: &'a Path) -> Result<Option<Datum<'a>>, Fault<'a>> {
+    fn follow(&mut self, object: &'a Fields, path: &'a VariablePath) -> Result<Option<Datum<'a>>, EvaluationError<'a>> {
         self.charge(path.fields.len() as u64)?;
         let Some((first, rest)) = path.fields.split_first() else {
             self.charge(super::datum::steps(baton_model::value::weight(object)))?;
@@ -230,7 +234,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
     }
 
     /// The stated consent of a purpose, or all of them.
-    fn consents(&mut self, path: &'a Path) -> Result<Option<Datum<'a>>, Fault<'a>> {
+    fn consents(&mut self, path: &'a VariablePath) -> Result<Option<Datum<'a>>, EvaluationError<'a>> {
         let consents = &self.facts.profile.consents;
         let word = |consent: Consent| match consent {
             Consent::Granted => "granted",
@@ -245,7 +249,7 @@ impl<'a, T: Trace> Evaluation<'a, '_, T> {
     }
 
     /// The value at the path's fields below the variable of a loop.
-    fn item(&mut self, depth: usize, path: &'a Path) -> Result<Option<Datum<'a>>, Fault<'a>> {
+    fn item(&mut self, depth: usize, path: &'a VariablePath) -> Result<Option<Datum<'a>>, EvaluationError<'a>> {
         self.charge(path.fields.len() as u64)?;
         let fields = path.fields.iter().map(String::as_str);
         let found = match &self.items[depth] {

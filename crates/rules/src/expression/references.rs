@@ -1,4 +1,4 @@
-//! The names in a compiled expression.
+//! Collects the documents, traits, properties and variables that a compiled expression refers to.
 
 use baton_model::document_kind::DocumentKind;
 use baton_model::event::CLASSIFIERS;
@@ -6,31 +6,31 @@ use baton_model::format::DataFormat;
 use baton_model::value::Value;
 
 use super::Expression;
-use super::node::Node;
-use super::operator::Operator;
-use super::path::{Path, Root};
-use crate::reference::{Reference, Referent, Referrer};
+use super::node::ExpressionNode;
+use super::operator::BinaryOperator;
+use super::path::{PathRoot, VariablePath};
+use crate::reference::{HasReferences, ReferenceTarget, RuleReference};
 
-impl Referrer for Expression {
-    fn references(&self) -> Vec<Reference> {
+impl HasReferences for Expression {
+    fn references(&self) -> Vec<RuleReference> {
         let mut referents = Vec::new();
         self.node.walk(&mut |node| match node {
-            Node::Path(path) | Node::Has(path) => referents.extend(self.referent(path)),
-            Node::Binary { operator: Operator::In, left, right } => match root(right) {
-                Some(Root::Segments) => referents.extend(documents(DocumentKind::Segment, left)),
-                Some(Root::Consents) => referents.extend(documents(DocumentKind::Purpose, left)),
+            ExpressionNode::Path(path) | ExpressionNode::Has(path) => referents.extend(self.referent(path)),
+            ExpressionNode::Binary { operator: BinaryOperator::In, left, right } => match root(right) {
+                Some(PathRoot::Segments) => referents.extend(documents(DocumentKind::Segment, left)),
+                Some(PathRoot::Consents) => referents.extend(documents(DocumentKind::Purpose, left)),
                 _ => {}
             },
-            Node::Each(each) => each.body.walk(&mut |inner| {
-                let Node::Binary { left, right, .. } = inner else { return };
+            ExpressionNode::Loop(each) => each.body.walk(&mut |inner| {
+                let ExpressionNode::Binary { left, right, .. } = inner else { return };
                 for (item, other) in [(left, right), (right, left)] {
                     match (root(&each.range), root(item), root(other)) {
                         // `customer.segments.exists(id, id == 'minors')`
-                        (Some(Root::Segments), Some(Root::Item(_)), _) => {
+                        (Some(PathRoot::Segments), Some(PathRoot::Item(_)), _) => {
                             referents.extend(documents(DocumentKind::Segment, other));
                         }
                         // `['minors', 'staff'].exists(id, id in customer.segments)`
-                        (_, Some(Root::Item(_)), Some(Root::Segments)) => {
+                        (_, Some(PathRoot::Item(_)), Some(PathRoot::Segments)) => {
                             referents.extend(documents(DocumentKind::Segment, &each.range));
                         }
                         _ => {}
@@ -39,41 +39,41 @@ impl Referrer for Expression {
             }),
             _ => {}
         });
-        referents.extend(self.reads.vars.then_some(Referent::Format(DataFormat::MESSAGE_OPTIONS)));
-        referents.into_iter().map(|referent| Reference { path: String::new(), referent }).collect()
+        referents.extend(self.reads.vars.then_some(ReferenceTarget::Format(DataFormat::MESSAGE_OPTIONS)));
+        referents.into_iter().map(|referent| RuleReference { path: String::new(), referent }).collect()
     }
 }
 
 impl Expression {
-    fn referent(&self, path: &Path) -> Option<Referent> {
+    fn referent(&self, path: &VariablePath) -> Option<ReferenceTarget> {
         let name = path.fields.first()?.clone();
         match path.root {
-            Root::Traits => Some(Referent::Trait(name)),
-            Root::Consents => Some(Referent::Document(DocumentKind::Purpose, name)),
-            Root::EventProperties => Some(Referent::Property(name)),
-            Root::EventContext if name == CLASSIFIERS => {
-                Some(Referent::Document(DocumentKind::Classifier, path.fields.get(1)?.clone()))
+            PathRoot::Traits => Some(ReferenceTarget::Trait(name)),
+            PathRoot::Consents => Some(ReferenceTarget::Document(DocumentKind::Purpose, name)),
+            PathRoot::EventProperties => Some(ReferenceTarget::Property(name)),
+            PathRoot::EventContext if name == CLASSIFIERS => {
+                Some(ReferenceTarget::Document(DocumentKind::Classifier, path.fields.get(1)?.clone()))
             }
             // An undeclared variable is an error, but published guards may have one in brackets.
-            Root::Vars if self.source.contains(&format!("vars.{name}")) => Some(Referent::Variable(name)),
+            PathRoot::Vars if self.source.contains(&format!("vars.{name}")) => Some(ReferenceTarget::Variable(name)),
             _ => None,
         }
     }
 }
 
-/// The variable that a node is as a whole.
-fn root(node: &Node) -> Option<Root> {
+/// Returns the root variable, if the node is a path without further fields.
+fn root(node: &ExpressionNode) -> Option<PathRoot> {
     match node {
-        Node::Path(path) if path.fields.is_empty() => Some(path.root),
+        ExpressionNode::Path(path) if path.fields.is_empty() => Some(path.root),
         _ => None,
     }
 }
 
 /// The documents that a constant string, or a list of those, names.
-fn documents(kind: DocumentKind, node: &Node) -> Vec<Referent> {
+fn documents(kind: DocumentKind, node: &ExpressionNode) -> Vec<ReferenceTarget> {
     match node {
-        Node::Literal(Value::String(id)) => vec![Referent::Document(kind, id.clone())],
-        Node::List(items) => items.iter().flat_map(|item| documents(kind, item)).collect(),
+        ExpressionNode::Literal(Value::String(id)) => vec![ReferenceTarget::Document(kind, id.clone())],
+        ExpressionNode::List(items) => items.iter().flat_map(|item| documents(kind, item)).collect(),
         _ => Vec::new(),
     }
 }

@@ -1,4 +1,5 @@
-//! Expressions in, values, errors or flips out.
+//! Tests the values and compile errors of expressions, and the time at which a result next changes (its *flip*). Uses a
+//! `TestCustomer`.
 
 mod against_cel;
 
@@ -6,16 +7,16 @@ use baton_model::value::Value;
 use proptest::prelude::*;
 
 use super::Expression;
-use crate::budget::Budget;
-use crate::facts::Scope;
-use crate::outcome::Outcome;
-use crate::place::RulePlace;
-use crate::testing::{Customer, fields, instant, stored};
-use crate::trace::Silent;
+use crate::budget::EvaluationBudget;
+use crate::facts::RuleScope;
+use crate::outcome::RuleOutcome;
+use crate::site::RuleSite;
+use crate::testing::{TestCustomer, fields, instant, stored_event};
+use crate::trace::NoopTrace;
 
 /// A customer, an event and a context with some values of each type.
-fn customer() -> Customer {
-    let mut customer = Customer::new();
+fn customer() -> TestCustomer {
+    let mut customer = TestCustomer::new();
     customer.zone = baton_model::time::zone("Europe/Berlin").unwrap();
     customer.profile.traits = fields(
         r#"{"plan": "pro", "age": 41, "score": 1.5, "vip": true, "nothing": null, "tags": ["a", "b"],
@@ -26,21 +27,23 @@ fn customer() -> Customer {
 }
 
 fn evaluate(source: &str) -> Result<Option<Value>, String> {
-    evaluate_within(source, &mut Budget::default())
+    evaluate_within(source, &mut EvaluationBudget::default())
 }
 
-fn evaluate_within(source: &str, budget: &mut Budget) -> Result<Option<Value>, String> {
-    let expression = Expression::compile(source, RulePlace::WHERE)
+fn evaluate_within(source: &str, budget: &mut EvaluationBudget) -> Result<Option<Value>, String> {
+    let expression = Expression::compile(source, RuleSite::WHERE)
         .map_err(|errors| errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))?;
     let customer = customer();
-    let event = stored("Order Completed", 1, instant("2026-03-01T10:00:00Z"), r#"{"total": 20, "items": [1, 2, 3]}"#);
+    let event =
+        stored_event("Order Completed", 1, instant("2026-03-01T10:00:00Z"), r#"{"total": 20, "items": [1, 2, 3]}"#);
     let context = fields(r#"{"cart": {"id": "c1"}}"#).into();
-    let scope = Scope { event: Some(&event), context: Some(&context), vars: None, at: instant("2026-03-01T11:00:00Z") };
+    let scope =
+        RuleScope { event: Some(&event), context: Some(&context), vars: None, at: instant("2026-03-01T11:00:00Z") };
     Ok(expression.evaluate(&customer.facts(), &scope, budget))
 }
 
 #[test]
-fn values() {
+fn expressions_have_the_expected_values() {
     let cases = [
         ("customer.traits.plan", "\"pro\""),
         ("customer.traits['odd name'] + 1", "8"),
@@ -79,13 +82,13 @@ fn values() {
         ("now < customer.traits.trial_ends", "true"),
         ("timestamp(0) < now", "true"),
         ("timestamp(1772366400) == timestamp(1772366400000)", "true"),
-        // On the customer's clock, which shows noon.
+        // Dates are in the customer's time zone, where it is noon.
         ("2026-03-01", "\"2026-02-28T23:00:00Z\""),
         ("now > 2026-03-01 && now < 2026-03-02", "true"),
         ("now - timestamp('2026-03-01T11:00') == duration('1h')", "true"),
         ("now >= customer.traits.birthday + duration('1h')", "true"),
         ("customer.traits.birthday.getMonth() == now.getMonth() && customer.traits.birthday.getDate() == 1", "true"),
-        // With spaces it is a subtraction, and so is what is no date.
+        // A date with spaces, or an invalid date, is a subtraction.
         ("2026 - 03 - 01", "2022"),
         ("2026-02-30", "1994"),
         ("now.getHours() * 100 + now.getHours(customer.timezone)", "1112"),
@@ -104,7 +107,7 @@ fn values() {
 }
 
 #[test]
-fn what_is_missing_or_does_not_fit_leaves_no_value() {
+fn missing_or_mistyped_operands_give_no_value() {
     let sources = [
         "customer.traits.no",
         "customer.traits.no == 1",
@@ -138,7 +141,7 @@ fn what_is_missing_or_does_not_fit_leaves_no_value() {
 }
 
 #[test]
-fn an_error_says_what_to_write() {
+fn errors_suggest_a_fix() {
     let deep = format!("{}1{}", "(".repeat(40), ")".repeat(40));
     let chain = vec!["1"; 300].join("+");
     let long = format!("'{}'", "x".repeat(5000));
@@ -195,15 +198,15 @@ fn an_error_says_what_to_write() {
 }
 
 proptest! {
-    /// Every digit of a whole number counts, also beside one with a fraction.
+    /// Integers keep their full precision, even when they are compared with floats.
     #[test]
-    fn a_whole_number_is_equal_to_itself_alone(number in any::<i64>(), other in any::<i64>(), near in 1..9_i64) {
+    fn integers_compare_exactly(number in any::<i64>(), other in any::<i64>(), near in 1..9_i64) {
         let mut customer = customer();
         let near = number.checked_add(near).unwrap_or(number - near);
         customer.profile.traits.insert("id".to_owned(), Value::Int(number));
         let holds = |source: &str| {
-            let expression = Expression::compile(source, RulePlace::STEP).unwrap();
-            expression.evaluate(&customer.facts(), &Scope::at(instant("2026-03-01T11:00:00Z")), &mut Budget::default())
+            let expression = Expression::compile(source, RuleSite::STEP).unwrap();
+            expression.evaluate(&customer.facts(), &RuleScope::at(instant("2026-03-01T11:00:00Z")), &mut EvaluationBudget::default())
         };
         for other in [number, near, other] {
             let same = Some(Value::Bool(other == number));
@@ -219,26 +222,26 @@ proptest! {
 fn a_loop_cannot_outrun_its_budget() {
     let list = format!("[{}]", vec!["1"; 100].join(","));
     let source = format!("{list}.all(a, {list}.all(b, {list}.all(c, a + b + c > 0)))");
-    let mut budget = Budget::default();
+    let mut budget = EvaluationBudget::default();
     assert_eq!(evaluate_within(&source, &mut budget), Ok(None));
     assert!(budget.is_exhausted());
 }
 
 #[test]
-fn absence_of_an_event_or_context_is_refused_where_there_is_none() {
-    let check = |source: &str, place: RulePlace, expected: &str| {
+fn unavailable_variables_are_rejected() {
+    let check = |source: &str, place: RuleSite, expected: &str| {
         let errors = Expression::compile(source, place).unwrap_err();
         assert!(errors[0].message.contains(expected), "{source}: {errors:?}");
     };
-    check("event.name == 'a'", RulePlace::SEGMENT, "there is no current event");
-    check("context.a == 1", RulePlace::SEGMENT, "`context` only exists in an enrolment");
-    check("context.a == 1", RulePlace::ENTRY, "`context` only exists in an enrolment");
+    check("event.name == 'a'", RuleSite::SEGMENT, "there is no current event");
+    check("context.a == 1", RuleSite::SEGMENT, "`context` only exists in an enrolment");
+    check("context.a == 1", RuleSite::ENTRY, "`context` only exists in an enrolment");
 }
 
 #[test]
-fn now_is_kept_where_it_can_be_told_when_it_changes() {
+fn awaited_rules_restrict_the_use_of_now() {
     let check = |source: &str, expected: Option<&str>| {
-        let compiled = Expression::compile(source, RulePlace::WAIT);
+        let compiled = Expression::compile(source, RuleSite::WAIT);
         match (compiled, expected) {
             (Ok(_), None) => {}
             (Err(errors), Some(expected)) => assert!(errors[0].message.contains(expected), "{source}: {errors:?}"),
@@ -266,11 +269,12 @@ fn a_comparison_with_now_knows_when_it_changes() {
     let before = "2026-03-01T11:59:59.999Z";
     let after = "2026-03-01T12:00:00.001Z";
     let check = |source: &str, at: &str, value: bool, next_flip: Option<&str>| {
-        let expression = Expression::compile(source, RulePlace::WAIT).unwrap();
+        let expression = Expression::compile(source, RuleSite::WAIT).unwrap();
         let customer = customer();
-        let scope = Scope::at(instant(at));
-        let outcome = expression.holds(&customer.facts(), &scope, &mut Budget::default(), &mut Silent);
-        assert_eq!(outcome, Outcome { value, next_flip: next_flip.map(instant) }, "{source} at {at}");
+        let scope = RuleScope::at(instant(at));
+        let outcome =
+            expression.evaluate_condition(&customer.facts(), &scope, &mut EvaluationBudget::default(), &mut NoopTrace);
+        assert_eq!(outcome, RuleOutcome { value, next_flip: next_flip.map(instant) }, "{source} at {at}");
     };
     check("now < customer.traits.trial_ends", before, true, Some(bound));
     check("now < customer.traits.trial_ends", bound, false, None);

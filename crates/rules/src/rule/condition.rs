@@ -1,7 +1,8 @@
-//! The nodes of a compiled rule, and the walk over them.
+//! The nodes of a compiled rule, and their evaluation. A node's *flip* is the earliest time at which its value can
+//! change without new input.
 //!
-//! `all` stops at the first part that is false and `any` at the first that is true: the whole cannot change before that
-//! part does, so its flip is the flip of the whole.
+//! `all` stops at the first false part, and `any` at the first true one. The result cannot change before that part
+//! does, so that part's flip is the flip of the whole.
 
 use std::fmt;
 
@@ -9,105 +10,108 @@ use baton_model::bucket::HashVersion;
 use baton_model::taxonomy::Channel;
 use baton_model::text_id::{JourneyId, PurposeId, SegmentId, TopicId};
 
-use super::aggregate::Aggregate;
-use super::did::Did;
-use super::message::Message;
-use super::score::Scored;
-use super::sequence::Sequence;
-use super::ticket::Ticket;
-use crate::budget::Budget;
+use super::aggregate::AggregateCondition;
+use super::did::DidCondition;
+use super::message::MessageCondition;
+use super::score::ScoreCondition;
+use super::sequence::SequenceCondition;
+use super::ticket::TicketCondition;
+use crate::budget::EvaluationBudget;
 use crate::expression::Expression;
-use crate::facts::{Facts, Scope};
-use crate::outcome::{Outcome, earlier};
-use crate::trace::Trace;
+use crate::facts::{CustomerFacts, RuleScope};
+use crate::outcome::{RuleOutcome, earlier};
+use crate::trace::EvaluationTrace;
 
 /// One node.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) enum Condition {
-    All(Vec<Condition>),
-    Any(Vec<Condition>),
-    Not(Box<Condition>),
+pub(super) enum RuleCondition {
+    All(Vec<RuleCondition>),
+    Any(Vec<RuleCondition>),
+    Not(Box<RuleCondition>),
     Expr(Expression),
-    Did(Did),
-    Aggregate(Aggregate),
+    Did(DidCondition),
+    Aggregate(AggregateCondition),
     Segment(SegmentId),
     Subscribed(TopicId),
     Consent(PurposeId),
     Reachable(Box<Channel>),
-    Ticket(Ticket),
-    Message(Message),
+    Ticket(TicketCondition),
+    Message(MessageCondition),
     InJourney(JourneyId),
-    Sequence(Sequence),
-    Random(Share),
-    Score(Scored),
+    Sequence(SequenceCondition),
+    Random(RandomSample),
+    Score(ScoreCondition),
 }
 
-/// A share of all customers, always the same ones.
+/// A stable random sample of all customers.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Share {
+pub(super) struct RandomSample {
     pub(super) seed: String,
     pub(super) below: f64,
 }
 
 /// One evaluation of one rule.
-pub(super) struct Evaluation<'e, 'f> {
-    pub(super) facts: &'e Facts<'f>,
-    pub(super) scope: &'e Scope<'f>,
-    pub(super) budget: &'e mut Budget,
-    /// Somebody waits for the rule: it must be known when it changes. Else no flip is looked for and none is named.
+pub(super) struct RuleEvaluator<'e, 'f> {
+    pub(super) facts: &'e CustomerFacts<'f>,
+    pub(super) scope: &'e RuleScope<'f>,
+    pub(super) budget: &'e mut EvaluationBudget,
+    /// Whether Baton waits for the rule to change. If not, no flip is computed.
     pub(super) awaited: bool,
 }
 
-impl Evaluation<'_, '_> {
+impl RuleEvaluator<'_, '_> {
     /// The value of a node and when it can change.
-    pub(super) fn condition<T: Trace>(&mut self, condition: &Condition, trace: &mut T) -> Outcome {
+    pub(super) fn condition<T: EvaluationTrace>(&mut self, condition: &RuleCondition, trace: &mut T) -> RuleOutcome {
         if !self.budget.charge(1) {
-            return Outcome::steady(false);
+            return RuleOutcome::steady(false);
         }
         let outcome = match condition {
-            Condition::All(parts) => self.parts(parts, false, trace),
-            Condition::Any(parts) => self.parts(parts, true, trace),
-            Condition::Not(part) => {
+            RuleCondition::All(parts) => self.parts(parts, false, trace),
+            RuleCondition::Any(parts) => self.parts(parts, true, trace),
+            RuleCondition::Not(part) => {
                 let outcome = trace.part(|| part.to_string(), |trace| self.condition(part, trace));
-                Outcome { value: !outcome.value, next_flip: outcome.next_flip }
+                RuleOutcome { value: !outcome.value, next_flip: outcome.next_flip }
             }
-            Condition::Expr(expression) => expression.holds(self.facts, self.scope, self.budget, trace),
-            Condition::Did(did) => self.did(did, trace),
-            Condition::Aggregate(aggregate) => self.aggregate(aggregate, trace),
-            Condition::Segment(segment) => self.segment(segment, trace),
-            Condition::InJourney(journey) => self.in_journey(journey),
-            Condition::Subscribed(topic) => self.subscribed(topic, trace),
-            Condition::Consent(purpose) => self.consent(purpose, trace),
-            Condition::Reachable(channel) => self.reachable(channel, trace),
-            Condition::Ticket(ticket) => self.ticket(ticket, trace),
-            Condition::Message(message) => self.message(message, trace),
-            Condition::Sequence(sequence) => self.sequence(sequence, trace),
-            Condition::Score(scored) => self.score(scored, trace),
-            Condition::Random(Share { seed, below }) => {
+            RuleCondition::Expr(expression) => {
+                expression.evaluate_condition(self.facts, self.scope, self.budget, trace)
+            }
+            RuleCondition::Did(did) => self.did(did, trace),
+            RuleCondition::Aggregate(aggregate) => self.aggregate(aggregate, trace),
+            RuleCondition::Segment(segment) => self.segment(segment, trace),
+            RuleCondition::InJourney(journey) => self.in_journey(journey),
+            RuleCondition::Subscribed(topic) => self.subscribed(topic, trace),
+            RuleCondition::Consent(purpose) => self.consent(purpose, trace),
+            RuleCondition::Reachable(channel) => self.reachable(channel, trace),
+            RuleCondition::Ticket(ticket) => self.ticket(ticket, trace),
+            RuleCondition::Message(message) => self.message(message, trace),
+            RuleCondition::Sequence(sequence) => self.sequence(sequence, trace),
+            RuleCondition::Score(scored) => self.score(scored, trace),
+            RuleCondition::Random(RandomSample { seed, below }) => {
                 let place = HashVersion::V2.bucket(seed, self.facts.customer.as_str());
                 trace.operand("place", || place.into());
-                Outcome::steady(place < *below)
+                RuleOutcome::steady(place < *below)
             }
         };
-        if self.budget.is_exhausted() { Outcome::steady(false) } else { outcome }
+        if self.budget.is_exhausted() { RuleOutcome::steady(false) } else { outcome }
     }
 
-    /// Whether some part has the value that decides; its flip is then the whole's, else the earliest of all.
-    fn parts<T: Trace>(&mut self, parts: &[Condition], decides: bool, trace: &mut T) -> Outcome {
+    /// Evaluates `all` (`decisive` is false) or `any` (`decisive` is true). The flip is that of the first decisive
+    /// part, or else the earliest of all parts.
+    fn parts<T: EvaluationTrace>(&mut self, parts: &[RuleCondition], decisive: bool, trace: &mut T) -> RuleOutcome {
         let mut next_flip = None;
         for part in parts {
             let outcome = trace.part(|| part.to_string(), |trace| self.condition(part, trace));
-            if outcome.value == decides {
+            if outcome.value == decisive {
                 return outcome;
             }
             next_flip = earlier(next_flip, outcome.next_flip);
         }
-        Outcome { value: !decides, next_flip }
+        RuleOutcome { value: !decisive, next_flip }
     }
 }
 
-impl fmt::Display for Condition {
-    /// Prints the node as its author would recognise it; what it is made of is said by its parts.
+impl fmt::Display for RuleCondition {
+    /// Prints the node as its author would recognise it, without its children.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::All(parts) => write!(f, "all of {}", parts.len()),
@@ -125,7 +129,7 @@ impl fmt::Display for Condition {
             Self::InJourney(journey) => write!(f, "in_journey: {journey}"),
             Self::Sequence(sequence) => write!(f, "sequence: {sequence}"),
             Self::Score(scored) => write!(f, "score: {scored}"),
-            Self::Random(Share { seed, below }) => write!(f, "random: {seed} below {below}"),
+            Self::Random(RandomSample { seed, below }) => write!(f, "random: {seed} below {below}"),
         }
     }
 }

@@ -1,47 +1,47 @@
-//! `did`: how often something happened.
+//! The `did` condition, which counts a customer's events.
 
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use super::condition::Evaluation;
-use super::occurrences::Selection;
-use crate::outcome::{Outcome, earlier};
-use crate::trace::Trace;
+use super::condition::RuleEvaluator;
+use super::occurrences::EventSelection;
+use crate::outcome::{RuleOutcome, earlier};
+use crate::trace::EvaluationTrace;
 
 /// The number of selected events must be in a range.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Did {
-    pub(super) selection: Selection,
+pub(super) struct DidCondition {
+    pub(super) selection: EventSelection,
     pub(super) times: RangeInclusive<usize>,
 }
 
-impl Evaluation<'_, '_> {
-    /// Whether the events are as many as they must be.
-    pub(super) fn did<T: Trace>(&mut self, did: &Did, trace: &mut T) -> Outcome {
+impl RuleEvaluator<'_, '_> {
+    /// Evaluates whether the number of matching events is in the required range.
+    pub(super) fn did<T: EvaluationTrace>(&mut self, did: &DidCondition, trace: &mut T) -> RuleOutcome {
         let track = self.track(&did.selection);
         let Some(occurrences) = self.occurrences(&did.selection, track.as_deref()) else {
-            return Outcome::steady(false);
+            return RuleOutcome::steady(false);
         };
         let times = &occurrences.times;
         let window = &did.selection.window;
         let members = window.members(times, self.scope.at, self.facts.zone);
         let value = did.times.contains(&members.len());
         trace.operand("times", || match members.len() {
-            more if more >= did.selection.newest => format!("{} or more", did.selection.newest).as_str().into(),
+            more if more >= did.selection.newest_max => format!("{} or more", did.selection.newest_max).as_str().into(),
             times => i64::try_from(times).unwrap_or(i64::MAX).into(),
         });
         for event in occurrences.events[members.clone()].iter().rev() {
-            event.note(trace);
+            event.record(trace);
         }
-        if T::KEEPS {
-            self.note_refused(&did.selection, track.as_deref(), &occurrences, trace);
+        if T::IS_RECORDING {
+            self.explain_rejected(&did.selection, track.as_deref(), &occurrences, trace);
         }
         let flip = self.next_flip(window, times, members, |_, members| did.times.contains(&members.len()) != value);
-        Outcome { value, next_flip: earlier(flip, occurrences.filter_flip) }
+        RuleOutcome { value, next_flip: earlier(flip, occurrences.filter_flip) }
     }
 }
 
-impl fmt::Display for Did {
+impl fmt::Display for DidCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.selection.event())?;
         write_times(f, &self.times)?;

@@ -1,7 +1,7 @@
-//! The part of a rule that an event fails by itself, whatever is known of the customer.
+//! Extracts the part of a rule that can reject an event without reading any customer data.
 
 use super::Rule;
-use super::condition::Condition;
+use super::condition::RuleCondition;
 
 impl Rule {
     /// The conjuncts that read nothing but the event; `None` if there are none. If they are false, so is the rule.
@@ -17,7 +17,7 @@ impl Rule {
     }
 }
 
-impl Condition {
+impl RuleCondition {
     fn event_part(&self) -> Option<Self> {
         match self {
             Self::All(parts) => {

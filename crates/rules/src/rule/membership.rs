@@ -4,26 +4,26 @@
 use baton_model::text_id::{JourneyId, SegmentId};
 use baton_model::value::Value;
 
-use super::condition::Evaluation;
-use crate::budget::Lack;
-use crate::outcome::Outcome;
-use crate::trace::Trace;
+use super::condition::RuleEvaluator;
+use crate::budget::NoValueReason;
+use crate::outcome::RuleOutcome;
+use crate::trace::EvaluationTrace;
 
-impl Evaluation<'_, '_> {
+impl RuleEvaluator<'_, '_> {
     /// Whether the customer is in a segment.
-    pub(super) fn segment<T: Trace>(&mut self, segment: &SegmentId, trace: &mut T) -> Outcome {
+    pub(super) fn segment<T: EvaluationTrace>(&mut self, segment: &SegmentId, trace: &mut T) -> RuleOutcome {
         if self.facts.undecided.contains(segment) {
-            self.budget.fail(Lack::Segment);
+            self.budget.fail(NoValueReason::UndecidedSegment);
         }
         let since = self.facts.segments.get(segment);
         if let Some(since) = since {
             trace.operand("since", || Value::String(since.to_string()));
         }
-        Outcome::steady(since.is_some())
+        RuleOutcome::steady(since.is_some())
     }
 
     /// Whether the customer is in a journey.
-    pub(super) fn in_journey(&mut self, journey: &JourneyId) -> Outcome {
-        Outcome::steady(self.facts.live_journeys.contains(journey))
+    pub(super) fn in_journey(&mut self, journey: &JourneyId) -> RuleOutcome {
+        RuleOutcome::steady(self.facts.live_journeys.contains(journey))
     }
 }

@@ -7,36 +7,36 @@ use baton_model::send::{MessageStatus, OutboundMessage};
 use baton_model::text_id::{ChannelId, JourneyId, StepId};
 use baton_model::value::Value;
 
-use super::condition::Evaluation;
+use super::condition::RuleEvaluator;
 use super::did::write_times;
-use crate::budget::Budget;
-use crate::outcome::Outcome;
-use crate::trace::Trace;
-use crate::window::Window;
+use crate::budget::EvaluationBudget;
+use crate::outcome::RuleOutcome;
+use crate::trace::EvaluationTrace;
+use crate::window::EventWindow;
 
-/// The number of messages that fit, and reached one of the statuses in the window, must be in a range.
+/// The number of matching messages that reached one of the statuses within the window must be in a range.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Message {
+pub(super) struct MessageCondition {
     pub(super) journey: Option<JourneyId>,
     pub(super) step: Option<StepId>,
     pub(super) channel: Option<ChannelId>,
-    /// At least one.
+    /// The statuses that count. Never empty.
     pub(super) statuses: Vec<MessageStatus>,
-    pub(super) window: Window,
+    pub(super) window: EventWindow,
     pub(super) times: RangeInclusive<usize>,
     /// Each message counts once, with its earliest status. Otherwise any status in the window will do.
     pub(super) is_counted: bool,
 }
 
-impl Evaluation<'_, '_> {
-    /// Whether the messages are as many as they must be.
-    pub(super) fn message<T: Trace>(&mut self, message: &Message, trace: &mut T) -> Outcome {
+impl RuleEvaluator<'_, '_> {
+    /// Evaluates whether the number of matching messages is in the required range.
+    pub(super) fn message<T: EvaluationTrace>(&mut self, message: &MessageCondition, trace: &mut T) -> RuleOutcome {
         let sends = self.facts.sends;
         if !self.budget.charge((sends.len() * (1 + message.statuses.len())) as u64) {
-            return Outcome::steady(false);
+            return RuleOutcome::steady(false);
         }
         let mut times = Vec::new();
-        for send in sends.iter().filter(|send| message.fits(send)) {
+        for send in sends.iter().filter(|send| message.matches(send)) {
             let reached = message.statuses.iter().filter_map(|status| send.reached_at(*status));
             if message.is_counted {
                 times.extend(reached.min());
@@ -53,20 +53,20 @@ impl Evaluation<'_, '_> {
         if let Some(last) = times[members.clone()].last() {
             trace.operand("last", || Value::String(last.to_string()));
         }
-        let flipped = |_: &mut Budget, members: Range<usize>| message.times.contains(&members.len()) != value;
-        Outcome { value, next_flip: self.next_flip(&message.window, &times, members, flipped) }
+        let flipped = |_: &mut EvaluationBudget, members: Range<usize>| message.times.contains(&members.len()) != value;
+        RuleOutcome { value, next_flip: self.next_flip(&message.window, &times, members, flipped) }
     }
 }
 
-impl Message {
-    fn fits(&self, send: &OutboundMessage) -> bool {
+impl MessageCondition {
+    fn matches(&self, send: &OutboundMessage) -> bool {
         self.journey.as_ref().is_none_or(|journey| *journey == send.kind.journey)
             && self.step.as_ref().map_or(send.kind.is_to_customer(), |step| *step == send.kind.step)
             && self.channel.as_ref().is_none_or(|channel| *channel == send.kind.channel)
     }
 }
 
-impl fmt::Display for Message {
+impl fmt::Display for MessageCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let statuses: Vec<_> = self.statuses.iter().map(|status| format!("{status:?}").to_lowercase()).collect();
         f.write_str(&statuses.join(" or "))?;

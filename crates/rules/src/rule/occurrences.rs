@@ -1,4 +1,6 @@
-//! The events that pass a filter, as `did`, `aggregate` and `sequence` read them: from a track, or by scanning a history that has no state.
+//! Finds the events that pass a filter, for `did`, `aggregate` and `sequence`. They come from a *track* (the customer's
+//! cached matches), or from scanning the history if there is no cache. A rule is *awaited* if Baton must know when it
+//! next changes.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -8,31 +10,32 @@ use baton_model::history::{InputNumber, StoredEvent};
 use baton_model::text_id::MessageId;
 use jiff::Timestamp;
 
-use super::condition::{Condition, Evaluation};
-use super::selector::Selector;
-use super::track::{EventFields, Match, NAMED_MAX, Reach, Track};
-use crate::budget::{Budget, Lack};
-use crate::facts::Scope;
+use super::condition::{RuleCondition, RuleEvaluator};
+use super::selector::EventSelector;
+use super::track::{EventFields, EventTrack, KEPT_IDS_MAX, TrackRange, TrackedEvent};
+use crate::budget::{EvaluationBudget, NoValueReason};
+use crate::facts::RuleScope;
 use crate::outcome::earlier;
-use crate::trace::{Silent, Trace};
-use crate::window::Window;
+use crate::trace::{EvaluationTrace, NoopTrace};
+use crate::window::EventWindow;
 
-/// The steps to show why one event is refused: a filter is short, and they are not those of the decision.
-const REFUSED_STEPS_MAX: u64 = 1_000;
+/// The budget for explaining why a filter rejected one event. Filters are short, and this is not charged to the
+/// decision.
+const EXPLAIN_STEPS_MAX: u64 = 1_000;
 
-/// So many matches or numbers are read in one step.
+/// How many matches or numbers can be read for one budget step.
 pub(super) const READ_PER_STEP: usize = 16;
 
-/// Which events are looked at.
+/// The events that a condition reads.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Selection {
-    pub(super) selector: Arc<Selector>,
-    pub(super) window: Window,
-    /// Only so many events up to now matter, the newest. Older ones are not looked at.
-    pub(super) newest: usize,
+pub(super) struct EventSelection {
+    pub(super) selector: Arc<EventSelector>,
+    pub(super) window: EventWindow,
+    /// How many of the newest events up to now can affect the result. Older ones are not read.
+    pub(super) newest_max: usize,
 }
 
-impl Selection {
+impl EventSelection {
     /// The name of the events.
     pub(super) fn event(&self) -> &str {
         self.selector.event.as_ref().map_or("", |event| event.as_str())
@@ -41,17 +44,17 @@ impl Selection {
 
 /// One selected event.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Occurrence<'e> {
+pub(super) enum SelectedEvent<'e> {
     /// From the history.
     Event(&'e StoredEvent),
     /// From a track, and whether it is new enough for explanations to name it.
-    Match(&'e Match, bool),
+    Match(&'e TrackedEvent, bool),
 }
 
-impl<'e> Occurrence<'e> {
+impl<'e> SelectedEvent<'e> {
     /// The match at a position of a track.
-    pub(super) fn of(track: &'e Track, position: usize) -> Self {
-        Self::Match(&track.matches()[position], track.matches().len() - position <= NAMED_MAX)
+    pub(super) fn from_track(track: &'e EventTrack, position: usize) -> Self {
+        Self::Match(&track.matches()[position], track.matches().len() - position <= KEPT_IDS_MAX)
     }
 
     pub(super) fn number(self) -> InputNumber {
@@ -62,9 +65,9 @@ impl<'e> Occurrence<'e> {
     }
 
     /// Names the event in an explanation.
-    pub(super) fn note(self, trace: &mut impl Trace) {
+    pub(super) fn record(self, trace: &mut impl EvaluationTrace) {
         match self {
-            Self::Event(StoredEvent { message_id: id, .. }) | Self::Match(Match { id: Some(id), .. }, true) => {
+            Self::Event(StoredEvent { message_id: id, .. }) | Self::Match(TrackedEvent { id: Some(id), .. }, true) => {
                 trace.event(id);
             }
             Self::Match(..) => {}
@@ -72,22 +75,22 @@ impl<'e> Occurrence<'e> {
     }
 }
 
-/// The events that are in the window and matter, oldest first; of a rule that somebody waits for, also those that may come to
-/// be in it.
+/// The relevant events in the window, oldest first. For an awaited rule, this includes events that may enter the window
+/// later.
 #[derive(Debug, Default)]
-pub(super) struct Occurrences<'e> {
-    pub(super) events: Vec<Occurrence<'e>>,
+pub(super) struct SelectedEvents<'e> {
+    pub(super) events: Vec<SelectedEvent<'e>>,
     /// When each happened.
     pub(super) times: Vec<Timestamp>,
-    /// When the filter changes by itself what it says of one of them, or of one that it refuses now.
+    /// When time alone can next change the filter's result for any event, including a rejected one.
     pub(super) filter_flip: Option<Timestamp>,
 }
 
-impl<'f> Evaluation<'_, 'f> {
+impl<'f> RuleEvaluator<'_, 'f> {
     /// The track of a selection; `None` if the history has no state. Exhausts the budget if the track is not available.
-    pub(super) fn track(&mut self, selection: &Selection) -> Option<Arc<Track>> {
+    pub(super) fn track(&mut self, selection: &EventSelection) -> Option<Arc<EventTrack>> {
         let history = self.facts.history.tracked()?;
-        let mut reach = self.reach(selection);
+        let mut reach = self.read_range(selection);
         if selection.selector.is_dynamic {
             reach.newest = usize::MAX;
         }
@@ -99,32 +102,42 @@ impl<'f> Evaluation<'_, 'f> {
     }
 
     /// The events of a selection; `None` if the budget does not suffice.
-    pub(super) fn occurrences<'e>(&mut self, selection: &Selection, track: Option<&'e Track>) -> Option<Occurrences<'e>>
+    pub(super) fn occurrences<'e>(
+        &mut self,
+        selection: &EventSelection,
+        track: Option<&'e EventTrack>,
+    ) -> Option<SelectedEvents<'e>>
     where
         'f: 'e,
     {
-        let reach = self.reach(selection);
+        let reach = self.read_range(selection);
         let selector = &*selection.selector;
-        let mut found = Occurrences::default();
+        let mut found = SelectedEvents::default();
         match track {
-            Some(track) => self.read(selector, track, reach, &mut found),
-            None => self.scan(selector, reach, &mut found),
+            Some(track) => self.read_track(selector, track, reach, &mut found),
+            None => self.scan_history(selector, reach, &mut found),
         }
         found.events.reverse();
         found.times.reverse();
         if self.budget.is_exhausted() { None } else { Some(found) }
     }
 
-    pub(super) fn reach(&self, selection: &Selection) -> Reach {
+    pub(super) fn read_range(&self, selection: &EventSelection) -> TrackRange {
         let at = self.scope.at;
         let zone = self.facts.zone;
         let (after, until) =
-            if self.awaited { selection.window.reach(at, zone) } else { selection.window.bounds(at, zone) };
-        Reach { after, until, at, newest: selection.newest }
+            if self.awaited { selection.window.future_bounds(at, zone) } else { selection.window.bounds(at, zone) };
+        TrackRange { after, until, at, newest: selection.newest_max }
     }
 
-    /// Finds them in a track, newest first.
-    fn read<'e>(&mut self, selector: &Selector, track: &'e Track, reach: Reach, found: &mut Occurrences<'e>) {
+    /// Collects the events from a track, newest first.
+    fn read_track<'e>(
+        &mut self,
+        selector: &EventSelector,
+        track: &'e EventTrack,
+        reach: TrackRange,
+        found: &mut SelectedEvents<'e>,
+    ) {
         let mut past = 0;
         let mut event = None;
         for (position, known) in track.within(reach.after, reach.until) {
@@ -133,7 +146,7 @@ impl<'f> Evaluation<'_, 'f> {
                 break;
             }
             if known.is_unknown {
-                return self.budget.fail(Lack::Steps);
+                return self.budget.fail(NoValueReason::TooExpensive);
             }
             if let Some(filter) = selector.filter.as_ref().filter(|_| selector.is_dynamic)
                 && !as_event(selector, known, &mut event).is_some_and(|event| self.passes(filter, event, found))
@@ -141,20 +154,20 @@ impl<'f> Evaluation<'_, 'f> {
                 continue;
             }
             past += usize::from(known.at <= reach.at);
-            found.events.push(Occurrence::of(track, position));
+            found.events.push(SelectedEvent::from_track(track, position));
             found.times.push(known.at);
         }
     }
 
-    /// Finds them in the history, newest first.
-    fn scan<'e>(&mut self, selector: &Selector, reach: Reach, found: &mut Occurrences<'e>)
+    /// Collects the events from the history, newest first.
+    fn scan_history<'e>(&mut self, selector: &EventSelector, reach: TrackRange, found: &mut SelectedEvents<'e>)
     where
         'f: 'e,
     {
         let history = self.facts.history.events();
         let Some(name) = &selector.event else {
             let events = history.within(reach.after, reach.until).take_while(|_| self.budget.charge(1));
-            (found.events, found.times) = events.map(|event| (Occurrence::Event(event), event.occurred_at)).unzip();
+            (found.events, found.times) = events.map(|event| (SelectedEvent::Event(event), event.occurred_at)).unzip();
             return;
         };
         let mut past = 0;
@@ -164,26 +177,26 @@ impl<'f> Evaluation<'_, 'f> {
             }
             if selector.filter.as_ref().is_none_or(|filter| self.passes(filter, event, found)) {
                 past += usize::from(event.occurred_at <= reach.at);
-                found.events.push(Occurrence::Event(event));
+                found.events.push(SelectedEvent::Event(event));
                 found.times.push(event.occurred_at);
             }
         }
     }
 
     #[inline]
-    fn passes(&mut self, filter: &Condition, event: &StoredEvent, found: &mut Occurrences<'_>) -> bool {
-        let scope = Scope { event: Some(event), ..*self.scope };
-        let outcome = Evaluation { scope: &scope, budget: self.budget, ..*self }.condition(filter, &mut Silent);
+    fn passes(&mut self, filter: &RuleCondition, event: &StoredEvent, found: &mut SelectedEvents<'_>) -> bool {
+        let scope = RuleScope { event: Some(event), ..*self.scope };
+        let outcome = RuleEvaluator { scope: &scope, budget: self.budget, ..*self }.condition(filter, &mut NoopTrace);
         found.filter_flip = earlier(found.filter_flip, outcome.next_flip);
         outcome.value
     }
 
-    /// If no event passed the filter, shows what it says of the newest one: often a property is of another kind than was meant.
-    pub(super) fn note_refused<T: Trace>(
+    /// If no event passed the filter, explains why the newest one failed. Often a property has an unexpected type.
+    pub(super) fn explain_rejected<T: EvaluationTrace>(
         &self,
-        selection: &Selection,
-        track: Option<&Track>,
-        found: &Occurrences<'_>,
+        selection: &EventSelection,
+        track: Option<&EventTrack>,
+        found: &SelectedEvents<'_>,
         trace: &mut T,
     ) {
         let selector = &*selection.selector;
@@ -193,53 +206,58 @@ impl<'f> Evaluation<'_, 'f> {
         let (after, until) = selection.window.bounds(self.scope.at, self.facts.zone);
         let mut event = None;
         let newest = if let Some(track) = track {
-            let refused = track.refused().filter(|refused| after < Some(refused.at) && refused.at <= until);
+            let refused = track.last_rejected().filter(|refused| after < Some(refused.at) && refused.at <= until);
             let newest = refused.or_else(|| track.within(after, until).next().map(|(_, known)| known));
-            newest.and_then(|known| Some((as_event(selector, known, &mut event)?, Occurrence::Match(known, true))))
+            newest.and_then(|known| Some((as_event(selector, known, &mut event)?, SelectedEvent::Match(known, true))))
         } else {
             let newest = self.facts.history.events().named_within(name, after, until).next_back();
-            newest.map(|event| (&**event, Occurrence::Event(event)))
+            newest.map(|event| (&**event, SelectedEvent::Event(event)))
         };
         let Some((newest, occurrence)) = newest else { return };
-        let scope = Scope { event: Some(newest), ..*self.scope };
-        let mut budget = Budget::new(REFUSED_STEPS_MAX);
-        let mut inner = Evaluation { facts: self.facts, scope: &scope, budget: &mut budget, awaited: false };
+        let scope = RuleScope { event: Some(newest), ..*self.scope };
+        let mut budget = EvaluationBudget::new(EXPLAIN_STEPS_MAX);
+        let mut inner = RuleEvaluator { facts: self.facts, scope: &scope, budget: &mut budget, awaited: false };
         trace.part(
             || format!("where {filter}"),
             |trace| {
-                occurrence.note(trace);
+                occurrence.record(trace);
                 inner.condition(filter, trace)
             },
         );
     }
 
-    /// No later than the first instant at which `flipped` holds of the members of a window, which are `members` now; `None` if
-    /// nobody waits for it. Each look is charged; `flipped` charges what it does beyond that.
+    /// Returns a lower bound for the first instant at which `flipped` is true for the events in the window, which are
+    /// now `members`. Returns `None` if the rule is not awaited. Each probe is charged, and `flipped` charges for its
+    /// own work.
     pub(super) fn next_flip(
         &mut self,
-        window: &Window,
+        window: &EventWindow,
         times: &[Timestamp],
         members: Range<usize>,
-        mut flipped: impl FnMut(&mut Budget, Range<usize>) -> bool,
+        mut flipped: impl FnMut(&mut EvaluationBudget, Range<usize>) -> bool,
     ) -> Option<Timestamp> {
         if !self.awaited {
             return None;
         }
         let budget = &mut *self.budget;
         window.next_flip(times, self.scope.at, self.facts.zone, members, |members| {
-            !budget.charge(Window::CHANGE_STEPS) || flipped(budget, members)
+            !budget.charge(EventWindow::CHANGE_STEPS) || flipped(budget, members)
         })
     }
 }
 
-/// A match as the event that its filter sees. `room` is used again for the next match.
-fn as_event<'r>(selector: &Selector, known: &Match, room: &'r mut Option<StoredEvent>) -> Option<&'r StoredEvent> {
+/// Rebuilds from a match the event that its filter sees. `buffer` is reused between calls.
+fn as_event<'r>(
+    selector: &EventSelector,
+    known: &TrackedEvent,
+    buffer: &'r mut Option<StoredEvent>,
+) -> Option<&'r StoredEvent> {
     let EventFields { properties, context } = known.fields.as_deref()?.clone();
-    let (name, message_id) = match room.take() {
+    let (name, message_id) = match buffer.take() {
         Some(before) => (before.name, before.message_id),
         None => (selector.event.clone()?, MessageId::new("match").ok()?),
     };
-    Some(room.insert(StoredEvent {
+    Some(buffer.insert(StoredEvent {
         number: known.number,
         message_id,
         client_timestamp: None,

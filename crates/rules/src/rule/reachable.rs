@@ -2,16 +2,16 @@
 
 use baton_model::taxonomy::Channel;
 
-use super::condition::Evaluation;
-use crate::outcome::Outcome;
-use crate::trace::Trace;
+use super::condition::RuleEvaluator;
+use crate::outcome::RuleOutcome;
+use crate::trace::EvaluationTrace;
 
-impl Evaluation<'_, '_> {
+impl RuleEvaluator<'_, '_> {
     /// Whether a message could reach the customer on that channel.
-    pub(super) fn reachable<T: Trace>(&mut self, channel: &Channel, trace: &mut T) -> Outcome {
+    pub(super) fn reachable<T: EvaluationTrace>(&mut self, channel: &Channel, trace: &mut T) -> RuleOutcome {
         let profile = self.facts.profile;
         if !self.budget.charge(profile.devices.len() as u64) {
-            return Outcome::steady(false);
+            return RuleOutcome::steady(false);
         }
         let address = channel.address(profile).is_some();
         trace.operand("address", || address.into());
@@ -19,6 +19,6 @@ impl Evaluation<'_, '_> {
         if let Some(suppressed) = suppressed {
             trace.operand("suppressed", || suppressed.value.as_str().into());
         }
-        Outcome::steady(address && suppressed.is_none())
+        RuleOutcome::steady(address && suppressed.is_none())
     }
 }

@@ -1,4 +1,5 @@
-//! What rules read from the history. Rules that select the same events share one [`Track`](super::track::Track).
+//! Selectors describe the events that rules read from the history. Rules that select the same events share one
+//! [`EventTrack`](super::track::EventTrack), which caches a customer's matches.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -9,24 +10,24 @@ use baton_model::text_id::{EventName, JourneyId};
 use baton_model::value::EncodedFields;
 
 use super::Rule;
-use super::condition::Condition;
-use super::occurrences::Selection;
+use super::condition::RuleCondition;
+use super::occurrences::EventSelection;
 use super::track::EventFields;
-use crate::reads::Reads;
+use crate::reads::RuleReads;
 
 /// Part of every key. Change it when a release changes what a filter means, so that stored tracks are built again.
 const KEY_VERSION: u32 = 1;
 
 /// Which events are selected, and what is kept of each.
 #[derive(Debug, Clone, PartialEq)]
-pub(super) struct Selector {
-    /// Names the track, also on disk.
+pub(super) struct EventSelector {
+    /// Identifies the track, in memory and on disk.
     pub(super) key: u64,
     /// `None` selects all events.
     pub(super) event: Option<EventName>,
-    pub(super) filter: Option<Condition>,
-    /// The filter reads more than the event, so its result can change. The track then keeps every event of the name, with the fields that
-    /// the filter reads.
+    pub(super) filter: Option<RuleCondition>,
+    /// The filter reads more than the event, so its result can change. The track then keeps every event of the name,
+    /// with the fields that the filter reads.
     pub(super) is_dynamic: bool,
     /// The path of the property that is aggregated; empty if there is none.
     pub(super) property: Vec<String>,
@@ -34,17 +35,21 @@ pub(super) struct Selector {
     fields: [BTreeSet<Option<String>>; 2],
 }
 
-impl Selector {
-    /// `filter` comes with what it reads beside the event.
-    pub(super) fn new(event: Option<EventName>, filter: Option<(Condition, Reads)>, property: Vec<String>) -> Self {
-        let is_dynamic = filter.as_ref().is_some_and(|(_, reads)| *reads != Reads::default());
+impl EventSelector {
+    /// Creates a selector. `filter` is paired with the facts that it reads other than the event.
+    pub(super) fn new(
+        event: Option<EventName>,
+        filter: Option<(RuleCondition, RuleReads)>,
+        property: Vec<String>,
+    ) -> Self {
+        let is_dynamic = filter.as_ref().is_some_and(|(_, reads)| *reads != RuleReads::default());
         let filter = filter.map(|(filter, _)| filter);
         let mut source = String::new();
         let mut fields = <[BTreeSet<_>; 2]>::default();
         if let Some(filter) = &filter {
             filter.walk(&mut |condition| {
-                put(&mut source, &condition.to_string());
-                if let Condition::Expr(expression) = condition {
+                append_key_part(&mut source, &condition.to_string());
+                if let RuleCondition::Expr(expression) = condition {
                     expression.event_fields(&mut |is_context, name| {
                         fields[usize::from(is_context)].insert(name.map(str::to_owned));
                     });
@@ -52,12 +57,15 @@ impl Selector {
             });
         }
         let mut text = format!("{KEY_VERSION} {is_dynamic} ");
-        put(&mut text, event.as_ref().map_or("", EventName::as_str));
-        put(&mut text, &property.join("."));
+        append_key_part(&mut text, event.as_ref().map_or("", EventName::as_str));
+        append_key_part(&mut text, &property.join("."));
         if is_dynamic {
             for (part, names) in fields.iter().enumerate() {
                 for name in names {
-                    put(&mut text, &name.as_ref().map_or(part.to_string(), |name| format!("{part}.{name}")));
+                    append_key_part(
+                        &mut text,
+                        &name.as_ref().map_or(part.to_string(), |name| format!("{part}.{name}")),
+                    );
                 }
             }
         } else {
@@ -82,29 +90,29 @@ impl Selector {
 }
 
 /// Appends a part of a key, so that different lists of parts give different strings.
-fn put(text: &mut String, part: &str) {
+fn append_key_part(text: &mut String, part: &str) {
     let _ = write!(text, "{}:{part}", part.len());
 }
 
 /// Everything that a set of rules reads from the history.
 #[derive(Debug, Clone, Default)]
-pub struct Selectors {
+pub struct EventSelectors {
     /// The distinct selections of each track.
-    pub(super) by_key: BTreeMap<u64, Vec<Selection>>,
-    by_event: BTreeMap<EventName, Vec<Arc<Selector>>>,
-    of_all_events: Option<Arc<Selector>>,
+    pub(super) by_key: BTreeMap<u64, Vec<EventSelection>>,
+    by_event: BTreeMap<EventName, Vec<Arc<EventSelector>>>,
+    all_events: Option<Arc<EventSelector>>,
     /// The keys that each journey reads.
     by_journey: BTreeMap<JourneyId, BTreeSet<u64>>,
 }
 
-impl Selectors {
+impl EventSelectors {
     /// Adds what a rule reads.
     pub fn add(&mut self, rule: &Rule) {
         rule.condition.walk(&mut |condition| match condition {
-            Condition::Did(did) => self.insert(&did.selection),
-            Condition::Aggregate(aggregate) => self.insert(&aggregate.selection),
-            Condition::Sequence(sequence) => {
-                sequence.steps.iter().chain(&sequence.everything).for_each(|step| self.insert(step));
+            RuleCondition::Did(did) => self.insert(&did.selection),
+            RuleCondition::Aggregate(aggregate) => self.insert(&aggregate.selection),
+            RuleCondition::Sequence(sequence) => {
+                sequence.steps.iter().chain(&sequence.all_events).for_each(|step| self.insert(step));
             }
             _ => {}
         });
@@ -123,30 +131,30 @@ impl Selectors {
     }
 
     /// The selections of a track, if the journey reads it.
-    pub(super) fn of_journey(&self, journey: &JourneyId, key: u64) -> Option<&Vec<Selection>> {
+    pub(super) fn for_journey(&self, journey: &JourneyId, key: u64) -> Option<&Vec<EventSelection>> {
         self.by_key.get(&key).filter(|_| self.by_journey.get(journey).is_some_and(|keys| keys.contains(&key)))
     }
 
-    pub(super) fn insert(&mut self, selection: &Selection) {
+    pub(super) fn insert(&mut self, selection: &EventSelection) {
         let selector = &selection.selector;
         let known = self.by_key.entry(selector.key).or_default();
         match &selector.event {
             _ if !known.is_empty() => {}
             Some(event) => self.by_event.entry(event.clone()).or_default().push(Arc::clone(selector)),
-            None => self.of_all_events = Some(Arc::clone(selector)),
+            None => self.all_events = Some(Arc::clone(selector)),
         }
-        if !known.iter().any(|known| known.window == selection.window && known.newest == selection.newest) {
+        if !known.iter().any(|known| known.window == selection.window && known.newest_max == selection.newest_max) {
             known.push(selection.clone());
         }
     }
 
     /// The selectors that an event of that name concerns.
-    pub(super) fn of_event(&self, name: &EventName) -> impl Iterator<Item = &Arc<Selector>> {
-        self.by_event.get(name).into_iter().flatten().chain(&self.of_all_events)
+    pub(super) fn for_event(&self, name: &EventName) -> impl Iterator<Item = &Arc<EventSelector>> {
+        self.by_event.get(name).into_iter().flatten().chain(&self.all_events)
     }
 }
 
-impl Condition {
+impl RuleCondition {
     /// Visits this node and then its parts, but not the filters of selections.
     pub(super) fn walk(&self, visit: &mut dyn FnMut(&Self)) {
         visit(self);

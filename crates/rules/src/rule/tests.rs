@@ -1,7 +1,8 @@
-//! Documents and customers in; values, flips and reasons out.
+//! Evaluates rules against a `TestCustomer`, and checks their values, explanations and *flips* (the time at which a
+//! value can next change).
 
 mod against_naive;
-mod misfits;
+mod mismatches;
 mod never_panics;
 
 use std::sync::Arc;
@@ -15,11 +16,11 @@ use baton_model::value::Value;
 use jiff::Timestamp;
 
 use super::Rule;
-use crate::budget::Budget;
+use crate::budget::EvaluationBudget;
 use crate::document::RuleDocument;
-use crate::facts::Scope;
-use crate::place::RulePlace;
-use crate::testing::{Customer, fields, instant};
+use crate::facts::RuleScope;
+use crate::site::RuleSite;
+use crate::testing::{TestCustomer, fields, instant};
 
 const NOON: &str = "2026-03-02T12:00:00Z";
 
@@ -27,9 +28,9 @@ fn stated<T>(value: T) -> StatedFact<T> {
     StatedFact::new(value, instant(NOON), "test")
 }
 
-/// A customer with one of everything.
-fn customer() -> Customer {
-    let mut customer = Customer::new();
+/// Returns a customer with data for every type of condition.
+fn customer() -> TestCustomer {
+    let mut customer = TestCustomer::new();
     for id in ["churned", "new"] {
         customer.known_segments.insert(id.parse().unwrap());
     }
@@ -57,15 +58,15 @@ fn customer() -> Customer {
     customer.profile.consents.insert("profiling".parse().unwrap(), stated(Consent::Denied));
     let ticket = SupportTicket { severity: "high".to_owned(), opened_at: instant(NOON) };
     customer.profile.tickets.insert("t1".parse().unwrap(), ticket);
-    customer.event(
+    customer.add_event(
         "Order Completed",
         instant("2026-02-20T12:00:00Z"),
         r#"{"total": 10, "sku": "a", "cart": {"n": 1}}"#,
     );
-    customer.event("Order Completed", instant("2026-03-01T12:00:00Z"), r#"{"total": 30.5, "sku": "b"}"#);
-    customer.event("Order Completed", instant("2026-03-02T06:00:00Z"), r#"{"total": 20, "sku": "a"}"#);
-    customer.event("Order Completed", instant("2026-03-02T11:00:00Z"), r#"{"total": "free"}"#);
-    customer.event("Order Completed", instant("2026-03-02T18:00:00Z"), r#"{"total": 99, "sku": "z"}"#);
+    customer.add_event("Order Completed", instant("2026-03-01T12:00:00Z"), r#"{"total": 30.5, "sku": "b"}"#);
+    customer.add_event("Order Completed", instant("2026-03-02T06:00:00Z"), r#"{"total": 20, "sku": "a"}"#);
+    customer.add_event("Order Completed", instant("2026-03-02T11:00:00Z"), r#"{"total": "free"}"#);
+    customer.add_event("Order Completed", instant("2026-03-02T18:00:00Z"), r#"{"total": 99, "sku": "z"}"#);
     customer.sends.insert(send());
     customer
 }
@@ -100,8 +101,8 @@ fn document(json: &str) -> RuleDocument {
     serde_json::from_str(json).unwrap_or_else(|error| panic!("{json}: {error}"))
 }
 
-fn compile(json: &str, customer: &Customer) -> Result<Rule, Vec<String>> {
-    Rule::compile(&document(json), RulePlace::WAIT, &customer.names())
+fn compile(json: &str, customer: &TestCustomer) -> Result<Rule, Vec<String>> {
+    Rule::compile(&document(json), RuleSite::WAIT, &customer.names())
         .map_err(|errors| errors.iter().map(ToString::to_string).collect())
 }
 
@@ -110,15 +111,15 @@ fn explain(json: &str, at: Timestamp) -> RuleExplanation {
     let customer = customer();
     let rule = compile(json, &customer).unwrap_or_else(|errors| panic!("{json}: {errors:?}"));
     let facts = customer.facts();
-    let scope = Scope::at(at);
-    let outcome = rule.evaluate(&facts, &scope, &mut Budget::default());
-    let explain = rule.explain(&facts, &scope, &mut Budget::default());
+    let scope = RuleScope::at(at);
+    let outcome = rule.evaluate(&facts, &scope, &mut EvaluationBudget::default());
+    let explain = rule.explain(&facts, &scope, &mut EvaluationBudget::default());
     assert_eq!((outcome.value, outcome.next_flip), (explain.value, explain.next_flip), "{json}");
     explain
 }
 
 #[test]
-fn each_word_has_its_meaning() {
+fn each_condition_type_is_evaluated() {
     let check = |json: &str, value: bool, next_flip: Option<&str>| {
         let explain = explain(json, instant(NOON));
         assert_eq!((explain.value, explain.next_flip), (value, next_flip.map(instant)), "{json}");
@@ -162,13 +163,13 @@ fn events_are_counted_in_windows() {
     check(r#""times": {"at_least": 5}"#, false, Some("2026-03-02T18:00:00Z"));
     check(r#""times": {"at_most": 4}"#, true, Some("2026-03-02T18:00:00Z"));
     check(r#""times": {"exactly": 4}"#, true, Some("2026-03-02T18:00:00Z"));
-    // The one of yesterday noon has just left, the one of 18:00 comes before the one of 06:00 leaves.
+    // Yesterday's noon event has just left the window. The 18:00 event enters before the 06:00 event leaves.
     check(r#""times": {"exactly": 2}, "within": "24h""#, true, Some("2026-03-02T18:00:00Z"));
     check(r#""times": {"at_least": 2}, "within": "24h""#, true, Some("2026-03-03T11:00:00Z"));
     check(r#""within": "30m""#, false, Some("2026-03-02T18:00:00Z"));
     check(r#""since": "2026-03-02""#, true, None);
     check(r#""times": {"exactly": 1}, "between": ["2026-03-01", "2026-03-02"]"#, true, None);
-    // Those of today are newer, and none of its business.
+    // Today's events are after the period, so they do not count.
     check(r#""between": ["2026-03-01", "2026-03-02"]"#, true, None);
     check(r#""times": {"exactly": 1}, "where": "event.properties.total > 25""#, true, Some("2026-03-02T18:00:00Z"));
     check(r#""where": {"not": "event.properties.total > 0"}"#, true, None);
@@ -200,14 +201,14 @@ fn values_are_computed_over_events() {
 }
 
 #[test]
-fn events_are_looked_for_in_their_order() {
-    let mut customer = Customer::new();
+fn sequences_require_events_in_order() {
+    let mut customer = TestCustomer::new();
     for (name, at) in [("Viewed", "10:00"), ("Added", "10:05"), ("Viewed", "10:10"), ("Bought", "10:20")] {
-        customer.event(name, instant(&format!("2026-03-02T{at}:00Z")), "{}");
+        customer.add_event(name, instant(&format!("2026-03-02T{at}:00Z")), "{}");
     }
     let check = |json: &str, value: bool, next_flip: Option<&str>| {
         let rule = compile(&format!(r#"{{"sequence": {{{json}}}}}"#), &customer).unwrap();
-        let explain = rule.explain(&customer.facts(), &Scope::at(instant(NOON)), &mut Budget::default());
+        let explain = rule.explain(&customer.facts(), &RuleScope::at(instant(NOON)), &mut EvaluationBudget::default());
         assert_eq!((explain.value, explain.next_flip), (value, next_flip.map(instant)), "{json}");
         explain
     };
@@ -217,7 +218,7 @@ fn events_are_looked_for_in_their_order() {
     check(r#""steps": [{"event": "Bought"}, {"event": "Viewed"}]"#, false, None);
     check(r#""steps": [{"event": "Added"}, {"event": "Bought"}], "strict": true"#, false, None);
     check(r#""steps": [{"event": "Viewed"}, {"event": "Bought"}], "strict": true"#, true, None);
-    // It ends when the newest beginning leaves the window.
+    // The rule turns false when the newest event of the first step leaves the window.
     check(r#""steps": [{"event": "Viewed"}, {"event": "Bought"}], "within": "2h""#, true, Some("2026-03-02T12:10:00Z"));
     let one = compile(r#"{"sequence": {"steps": [{"event": "Viewed"}]}}"#, &customer).unwrap_err();
     assert!(one[0].contains("sequence: a sequence must have 2 to 16 `steps`, found 1: use `did`"), "{one:?}");
@@ -225,11 +226,11 @@ fn events_are_looked_for_in_their_order() {
 
 #[test]
 fn a_share_of_customers_is_drawn_by_a_seed() {
-    let mut customer = Customer::new();
+    let mut customer = TestCustomer::new();
     let rule = compile(r#"{"random": {"seed": "spring", "below": 0.25}}"#, &customer).unwrap();
     let drawn = (0..2_000).filter(|number| {
         customer.id = format!("c{number}").parse().unwrap();
-        rule.evaluate(&customer.facts(), &Scope::at(instant(NOON)), &mut Budget::default()).value
+        rule.evaluate(&customer.facts(), &RuleScope::at(instant(NOON)), &mut EvaluationBudget::default()).value
     });
     let drawn = drawn.count();
     assert!((450..550).contains(&drawn), "{drawn} of 2,000");
@@ -254,7 +255,7 @@ fn all_and_any_flip_with_the_part_that_decides() {
 }
 
 #[test]
-fn an_explanation_names_what_was_seen() {
+fn explanation_lists_the_operands() {
     let json = r#"{"all": ["customer.traits.plan == 'pro'", {"did": {"event": "Order Completed", "within": "1d"}},
                            {"not": "customer.traits.no > 1"}]}"#;
     let explain = explain(json, instant(NOON));
@@ -272,16 +273,20 @@ fn an_explanation_names_what_was_seen() {
 }
 
 #[test]
-fn aggregates_of_long_whole_numbers_are_exact() {
-    let mut customer = Customer::new();
+fn aggregates_of_large_integers_are_exact() {
+    let mut customer = TestCustomer::new();
     for (minute, id) in (0..).zip([820_982_911_946_154_508_i64, 820_982_911_946_154_509, 820_982_911_946_154_509]) {
-        customer.event("Paid", instant(NOON) - jiff::SignedDuration::from_mins(minute), &format!(r#"{{"id": {id}}}"#));
+        customer.add_event(
+            "Paid",
+            instant(NOON) - jiff::SignedDuration::from_mins(minute),
+            &format!(r#"{{"id": {id}}}"#),
+        );
     }
     let check = |function: &str, is: &str, value: bool| {
         let json =
             format!(r#"{{"aggregate": {{"event": "Paid", "property": "id", "fn": "{function}", "is": {{{is}}}}}}}"#);
         let rule = compile(&json, &customer).unwrap();
-        let outcome = rule.evaluate(&customer.facts(), &Scope::at(instant(NOON)), &mut Budget::default());
+        let outcome = rule.evaluate(&customer.facts(), &RuleScope::at(instant(NOON)), &mut EvaluationBudget::default());
         assert_eq!(outcome.value, value, "{json}");
     };
     check("distinct", r#""eq": 2"#, true);
@@ -294,7 +299,7 @@ fn aggregates_of_long_whole_numbers_are_exact() {
 }
 
 #[test]
-fn an_error_names_its_place_and_what_to_write() {
+fn errors_have_a_path_and_a_fix() {
     let check = |json: &str, expected: &str| {
         let errors = compile(json, &customer()).unwrap_err();
         assert!(errors[0].contains(expected), "{json}: {errors:?}");
@@ -348,22 +353,22 @@ fn a_rule_knows_what_it_reads() {
 }
 
 #[test]
-fn an_exhausted_budget_is_said_and_gives_false() {
+fn exhausted_budget_is_reported_and_gives_false() {
     let mut customer = customer();
     for minute in 0..1000 {
-        customer.event("Seen", instant(NOON) + jiff::SignedDuration::from_mins(minute), "{}");
+        customer.add_event("Seen", instant(NOON) + jiff::SignedDuration::from_mins(minute), "{}");
     }
     let rule = compile(r#"{"not": {"did": {"event": "Seen", "where": "event.name == 'Other'"}}}"#, &customer).unwrap();
-    let at = Scope::at(instant("2026-04-01T00:00:00Z"));
-    let mut budget = Budget::new(500);
+    let at = RuleScope::at(instant("2026-04-01T00:00:00Z"));
+    let mut budget = EvaluationBudget::new(500);
     let outcome = rule.evaluate(&customer.facts(), &at, &mut budget);
     assert!(budget.is_exhausted());
     assert!(!outcome.value);
-    let mut budget = Budget::default();
+    let mut budget = EvaluationBudget::default();
     assert!(rule.evaluate(&customer.facts(), &at, &mut budget).value);
     assert!(!budget.is_exhausted());
     // Whether something happened at all is known from the newest event.
-    let mut budget = Budget::new(50);
+    let mut budget = EvaluationBudget::new(50);
     let rule = compile(r#"{"did": {"event": "Seen", "where": "event.name == 'Seen'"}}"#, &customer).unwrap();
     assert!(rule.evaluate(&customer.facts(), &at, &mut budget).value);
 }

@@ -1,9 +1,10 @@
 //! Windows of calendar days, weeks, months and years.
 //!
-//! The beginning of such a window is `at - span` on the customer's wall clock. It runs along with `at`, except for jumps: at
-//! the end of short months, and where clocks are set at either end of the window. Between two jumps everything is as with
-//! exact spans, so a change is found by going from jump to jump. The zone and the calendar say where the next jump may be, so
-//! that most windows take one step; only where a clock has just been set is the jump searched for.
+//! Such a window starts at `at - span` in the customer's local time. The start advances in step with `at`, except for
+//! *jumps*: at the end of short months, and when the UTC offset changes at either end of the window. Between two jumps
+//! the window behaves like an exact duration, so a change is found by going from jump to jump. The time zone and the
+//! calendar predict the next possible jump, so most windows take one step. A search is needed only just after a clock
+//! change.
 
 use baton_model::span::CalendarSpan;
 use baton_model::time::saturating_add;
@@ -14,23 +15,23 @@ use jiff::{SignedDuration, Timestamp};
 use super::MILLISECOND;
 use crate::outcome::earlier;
 
-/// How much a calendar span may differ from its nominal length: at most four days where months are counted, and a zone that
-/// moves across the date line at either end.
+/// How much a calendar span may differ from its nominal length: at most four days where months are counted, and a zone
+/// that moves across the date line at either end.
 const IRREGULARITY: SignedDuration = SignedDuration::from_hours(6 * 24);
 
 /// How far a jump is searched for: less than the distance of two jumps that undo each other.
 const SEARCH_MAX: SignedDuration = SignedDuration::from_hours(12);
 
-/// The most by which clocks are set at once: across the date line.
-const SET_MAX: SignedDuration = SignedDuration::from_hours(26);
+/// The largest clock change, which is a move across the date line.
+const CLOCK_CHANGE_MAX: SignedDuration = SignedDuration::from_hours(26);
 
-/// The instant after which events are that may be inside at `at` or later.
-pub(super) fn reach(span: &CalendarSpan, at: Timestamp) -> Timestamp {
+/// Returns a lower bound for the start of the window at `at` or later.
+pub(super) fn earliest_start(span: &CalendarSpan, at: Timestamp) -> Timestamp {
     saturating_add(saturating_add(at, -nominal(span)), -IRREGULARITY)
 }
 
-/// No later than the first instant after `at` at which the window loses its oldest event, or takes back the newest that was
-/// gone at `at`.
+/// Returns a lower bound for the first instant after `at` at which the window loses its `oldest` event, or regains
+/// `newest_gone`, the newest event that has left it.
 pub(super) fn next_change(
     span: &CalendarSpan,
     at: Timestamp,
@@ -38,47 +39,47 @@ pub(super) fn next_change(
     newest_gone: Option<Timestamp>,
     oldest: Option<Timestamp>,
 ) -> Option<Timestamp> {
-    let may_return = newest_gone.is_some_and(|gone| gone > reach(span, at));
+    let may_return = newest_gone.is_some_and(|gone| gone > earliest_start(span, at));
     if !may_return && oldest.is_none() {
         return None;
     }
     let begin = span.before(at, zone);
-    let end = stretch_end(span, at, begin, zone);
+    let end = next_possible_jump(span, at, begin, zone);
     let leaves = oldest.map(|oldest| saturating_add(at, oldest.duration_since(begin)));
     if leaves.is_some_and(|leaves| end.is_none_or(|end| leaves <= end)) {
         return leaves;
     }
-    // It is still inside at the end of the stretch, and of the later ones only those matter in which it may leave.
+    // The oldest event is still inside at the next jump. Skip the jumps before the earliest time at which it can leave.
     let surely_inside = nominal(span).saturating_sub(IRREGULARITY);
     let until = oldest.map(|oldest| saturating_add(oldest, surely_inside)).filter(|until| *until > at);
     if may_return { end } else { end.max(until) }
 }
 
-/// When the stretch may end in which the beginning of the window, now `begin`, runs along with `at`; `None`: it never does.
-fn stretch_end(span: &CalendarSpan, at: Timestamp, begin: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
+/// Returns when the window's start, now `begin`, may next stop advancing in step with `at`. `None` means never.
+fn next_possible_jump(span: &CalendarSpan, at: Timestamp, begin: Timestamp, zone: &TimeZone) -> Option<Timestamp> {
     let on_calendar = saturating_add(begin, span.clock());
-    if just_set(zone, on_calendar) {
+    if follows_clock_change(zone, on_calendar) {
         return Some(search_jump(span, at, begin, zone));
     }
-    let set_at = |after| zone.following(after).next().map(|set| set.timestamp());
-    let begin_set = set_at(on_calendar).map(|set| saturating_add(at, set.duration_since(on_calendar)));
+    let set_at = |after| zone.following(after).next().map(|transition| transition.timestamp());
+    let begin_set = set_at(on_calendar).map(|transition| saturating_add(at, transition.duration_since(on_calendar)));
     let end = earlier(set_at(at), begin_set);
     if span.months() == 0 { end } else { earlier(end, Some(month_end(span, at, zone))) }
 }
 
-/// Whether the zone set its clocks so shortly before an instant on a calendar that the local time may be one that was left
-/// out, or came twice.
-fn just_set(zone: &TimeZone, instant: Timestamp) -> bool {
-    let Some(set) = zone.preceding(saturating_add(instant, MILLISECOND)).next() else {
+/// Whether `instant` follows a clock change so closely that its local time may be a skipped or repeated one.
+fn follows_clock_change(zone: &TimeZone, instant: Timestamp) -> bool {
+    let Some(transition) = zone.preceding(saturating_add(instant, MILLISECOND)).next() else {
         return false;
     };
-    let since = instant.duration_since(set.timestamp());
-    let before = saturating_add(set.timestamp(), -MILLISECOND);
-    since <= SET_MAX && since <= set.offset().duration_since(zone.to_offset(before)).abs()
+    let since = instant.duration_since(transition.timestamp());
+    let before = saturating_add(transition.timestamp(), -MILLISECOND);
+    since <= CLOCK_CHANGE_MAX && since <= transition.offset().duration_since(zone.to_offset(before)).abs()
 }
 
-/// The midnight, on a clock that is not set before, at which `at - months` may not go on by a day when `at` does: in a month
-/// that is longer than the one the window begins in, each that comes after the latter's last day; else that of its end.
+/// Returns the next midnight, assuming no clock change, at which `at - months` may not advance by one day when `at`
+/// does. If the current month is longer than the one in which the window starts, that is every midnight after the
+/// shorter month's last day number. Otherwise it is the end of the month.
 fn month_end(span: &CalendarSpan, at: Timestamp, zone: &TimeZone) -> Timestamp {
     let offset = zone.to_offset(at);
     let today = offset.to_datetime(at).date();
@@ -90,7 +91,7 @@ fn month_end(span: &CalendarSpan, at: Timestamp, zone: &TimeZone) -> Timestamp {
     midnight.and_then(|midnight| offset.to_timestamp(midnight)).unwrap_or(Timestamp::MAX)
 }
 
-/// The next jump of the beginning of the window, searched for; [`SEARCH_MAX`] after `at` if there is none before.
+/// Searches for the next jump of the window's start. Returns [`SEARCH_MAX`] after `at` if there is none before then.
 fn search_jump(span: &CalendarSpan, at: Timestamp, begin: Timestamp, zone: &TimeZone) -> Timestamp {
     let runs_along = |later: Timestamp| span.before(later, zone).duration_since(begin) == later.duration_since(at);
     let end = saturating_add(at, SEARCH_MAX);
@@ -107,7 +108,7 @@ fn search_jump(span: &CalendarSpan, at: Timestamp, begin: Timestamp, zone: &Time
     jumped
 }
 
-/// The length, a day counted as 24 hours and months as those after 2024-01-01.
+/// Returns the nominal duration: a day is 24 hours, and months are counted from 2024-01-01.
 #[expect(clippy::cast_possible_truncation, reason = "a float beyond i64 saturates, and so does what is added to it")]
 fn nominal(span: &CalendarSpan) -> SignedDuration {
     SignedDuration::from_secs(span.nominal_seconds() as i64)

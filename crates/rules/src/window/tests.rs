@@ -1,26 +1,27 @@
-//! Windows against a scan of every instant at which something might change.
+//! Tests which events are in a time window, and when that next changes (its *flip*), with examples and against a
+//! brute-force scan.
 
 use baton_model::time::zone;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
-use super::Window;
+use super::EventWindow;
 use crate::testing::instant;
 
-fn within(span: &str) -> Window {
-    Window::Within(span.parse().unwrap())
+fn within(span: &str) -> EventWindow {
+    EventWindow::Within(span.parse().unwrap())
 }
 
-fn flip(window: &Window, times: &[&str], at: &str, zone: &TimeZone) -> Option<Timestamp> {
+fn flip(window: &EventWindow, times: &[&str], at: &str, zone: &TimeZone) -> Option<Timestamp> {
     let times: Vec<_> = times.iter().map(|time| instant(time)).collect();
     let now = window.members(&times, instant(at), zone);
     window.next_flip(&times, instant(at), zone, now.clone(), |members| members.len() != now.len())
 }
 
 #[test]
-fn a_window_is_open_where_it_begins_and_closed_where_it_ends() {
-    let check = |window: &Window, expected: &[&str]| {
+fn window_excludes_its_start_and_includes_its_end() {
+    let check = |window: &EventWindow, expected: &[&str]| {
         let times = ["2026-03-01T00:00:00Z", "2026-03-02T00:00:00Z", "2026-03-03T00:00:00Z"];
         let instants = times.map(instant);
         let members = window.members(&instants, instant("2026-03-02T00:00:00Z"), &TimeZone::UTC);
@@ -29,10 +30,10 @@ fn a_window_is_open_where_it_begins_and_closed_where_it_ends() {
     check(&within("24h"), &["2026-03-02T00:00:00Z"]);
     check(&within("1d"), &["2026-03-02T00:00:00Z"]);
     check(&within("PT24H0.001S"), &["2026-03-01T00:00:00Z", "2026-03-02T00:00:00Z"]);
-    check(&Window::Ever, &["2026-03-01T00:00:00Z", "2026-03-02T00:00:00Z"]);
-    check(&Window::Since("2026-03-02".parse().unwrap()), &["2026-03-02T00:00:00Z"]);
-    check(&Window::Since("2026-03-03".parse().unwrap()), &[]);
-    let between = |first: &str, second: &str| Window::Between(first.parse().unwrap(), second.parse().unwrap());
+    check(&EventWindow::Ever, &["2026-03-01T00:00:00Z", "2026-03-02T00:00:00Z"]);
+    check(&EventWindow::Since("2026-03-02".parse().unwrap()), &["2026-03-02T00:00:00Z"]);
+    check(&EventWindow::Since("2026-03-03".parse().unwrap()), &[]);
+    let between = |first: &str, second: &str| EventWindow::Between(first.parse().unwrap(), second.parse().unwrap());
     check(&between("2026-03-01", "2026-03-02"), &["2026-03-01T00:00:00Z"]);
     check(&between("2026-03-01", "2026-03-04"), &["2026-03-01T00:00:00Z", "2026-03-02T00:00:00Z"]);
 }
@@ -40,7 +41,7 @@ fn a_window_is_open_where_it_begins_and_closed_where_it_ends() {
 #[test]
 fn the_next_change_is_exact() {
     let berlin = zone("Europe/Berlin").unwrap();
-    let check = |window: Window, times: &[&str], at: &str, expected: Option<&str>| {
+    let check = |window: EventWindow, times: &[&str], at: &str, expected: Option<&str>| {
         assert_eq!(flip(&window, times, at, &berlin), expected.map(instant), "{window:?} {times:?} at {at}");
     };
     let noon = "2026-03-02T12:00:00Z";
@@ -55,15 +56,15 @@ fn the_next_change_is_exact() {
     check(within("1mo"), &["2026-01-31T12:00:00Z"], "2026-02-01T12:00:00Z", Some("2026-02-28T23:00:00Z"));
     check(within("60d"), &[noon], noon, Some("2026-05-01T11:00:00Z"));
     check(within("1y"), &[noon], noon, Some("2027-03-02T12:00:00Z"));
-    check(Window::Ever, &["2026-03-02T13:00:00Z"], noon, Some("2026-03-02T13:00:00Z"));
-    check(Window::Ever, &[noon], noon, None);
-    let march = Window::Between("2026-03-01".parse().unwrap(), "2026-04-01".parse().unwrap());
+    check(EventWindow::Ever, &["2026-03-02T13:00:00Z"], noon, Some("2026-03-02T13:00:00Z"));
+    check(EventWindow::Ever, &[noon], noon, None);
+    let march = EventWindow::Between("2026-03-01".parse().unwrap(), "2026-04-01".parse().unwrap());
     check(march.clone(), &["2026-03-31T21:59:59Z"], noon, Some("2026-03-31T21:59:59Z"));
     check(march, &["2026-03-31T22:00:00Z"], noon, None);
 }
 
 #[test]
-fn what_left_a_window_may_come_back() {
+fn event_can_reenter_a_window() {
     let utc = TimeZone::UTC;
     // A month before 28 March 23:59 is 28 February 23:59; a month before 29 March 00:00 is 28 February 00:00.
     let times = ["2026-02-28T12:00:00Z"];
@@ -72,7 +73,7 @@ fn what_left_a_window_may_come_back() {
 }
 
 #[test]
-fn a_flip_that_takes_many_changes_is_named_early_rather_than_late() {
+fn distant_flip_is_reported_early_rather_than_late() {
     let times: Vec<_> =
         (0..500).map(|minute| instant("2026-03-01T00:00:00Z") + SignedDuration::from_mins(minute)).collect();
     let at = *times.last().unwrap();
@@ -96,9 +97,9 @@ fn spans() -> impl Strategy<Value = String> {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(700))]
 
-    /// Every quarter of an hour of some days, in years that have days on which clocks are set.
+    /// Scans several days in quarters of an hour, in years with clock changes.
     #[test]
-    fn the_change_that_is_named_is_the_first(
+    fn reported_change_is_the_first(
         zone in zones(),
         span in spans(),
         // 2011 has the day that Samoa left out.
@@ -111,7 +112,7 @@ proptest! {
         let first_day = jiff::civil::date(year, 1, 1).to_zoned(TimeZone::UTC).unwrap().timestamp();
         let at = first_day + quarter(base);
         let window = within(&span);
-        let Window::Within(length) = &window else { unreachable!() };
+        let EventWindow::Within(length) = &window else { unreachable!() };
         // Events near both ends of the window, where something happens.
         let mut times: Vec<_> = ages.iter().zip(counts.iter().cycle())
             .map(|(age, old)| if *old { length.before(at, &zone) + quarter(*age - 96) } else { at + quarter(*age - 96) })

@@ -7,8 +7,8 @@
 use std::ops::Range;
 
 use baton_customer::{
-    Customer, CustomerHead, DedupEntry, EventEntry, EventsOnDisk, HistoryRow, StateRows, StoredCustomer, StoredRules,
-    StoredSections,
+    Customer, CustomerHead, DedupEntry, EventEntry, EventsOnDisk, HistoryRow, StateRows, StoredCustomer,
+    StoredRuleState, StoredSections,
 };
 use baton_model::history::InputNumber;
 use baton_model::text_id::CustomerId;
@@ -127,7 +127,7 @@ pub(super) struct CustomerLoader {
     pub(super) on_disk: EventsOnDisk,
     events: Vec<EventEntry>,
     dedup_ids: Vec<DedupEntry>,
-    rules: StoredRules,
+    rules: StoredRuleState,
     state_rows: StateRows,
 }
 

@@ -8,7 +8,7 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use baton_customer::{EventFields, Match, StoredRules, Track};
+use baton_customer::{EventFields, EventTrack, StoredRuleState, TrackedEvent};
 use baton_model::encoding::timestamp_from_millis;
 use baton_model::history::InputNumber;
 use bytes::Bytes;
@@ -32,8 +32,8 @@ const HAS_VALUE: u8 = 1 << 1;
 const HAS_FIELDS: u8 = 1 << 2;
 const IS_UNKNOWN: u8 = 1 << 3;
 
-pub(crate) fn write(rules: &StoredRules) -> Bytes {
-    let encode = |(key, track): &(u64, Arc<Track>)| {
+pub(crate) fn write(rules: &StoredRuleState) -> Bytes {
+    let encode = |(key, track): &(u64, Arc<EventTrack>)| {
         let mut out = key.to_be_bytes().to_vec();
         put_track(track, &mut out);
         out
@@ -54,23 +54,28 @@ pub(crate) fn write(rules: &StoredRules) -> Bytes {
     })
 }
 
-pub(crate) fn read(bytes: &[u8]) -> Result<StoredRules, MalformedDataError> {
+pub(crate) fn read(bytes: &[u8]) -> Result<StoredRuleState, MalformedDataError> {
     let key = |input: &mut ByteReader<'_>| input.array().map(u64::from_be_bytes);
     decode_row_with(VERSION, bytes, |input| {
         let (through, is_unsaved) = Layout::take(input)?;
         let untouched = (0..input.count()?).map(|_| key(input)).collect::<Result<_, _>>()?;
         let tracks = (0..input.count()?).map(|_| Ok((key(input)?, Arc::new(take_track(input)?))));
-        Ok(StoredRules { through, is_unsaved, untouched, tracks: tracks.collect::<Result<_, MalformedDataError>>()? })
+        Ok(StoredRuleState {
+            through,
+            is_unsaved,
+            untouched,
+            tracks: tracks.collect::<Result<_, MalformedDataError>>()?,
+        })
     })
 }
 
-pub(crate) fn write_position(rules: &StoredRules) -> Bytes {
+pub(crate) fn write_position(rules: &StoredRuleState) -> Bytes {
     encode_row(VERSION, &rules.through)
 }
 
 /// Applies section 17 to `rules`. The position does not apply to unsaved tracks, which a leader has passed from memory
 /// to the standby cache.
-pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRules) -> Result<(), MalformedDataError> {
+pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRuleState) -> Result<(), MalformedDataError> {
     let through: InputNumber = decode_row(VERSION, bytes)?;
     if !rules.is_unsaved {
         rules.through = rules.through.max(through);
@@ -78,27 +83,27 @@ pub(crate) fn read_position(bytes: &[u8], rules: &mut StoredRules) -> Result<(),
     Ok(())
 }
 
-fn put_track(track: &Track, out: &mut Vec<u8>) {
+fn put_track(track: &EventTrack, out: &mut Vec<u8>) {
     track.floor().put(out);
-    track.refused().is_some().put(out);
+    track.last_rejected().is_some().put(out);
     (track.matches().len() as u64).put(out);
     let mut previous = (0, 0);
-    for matched in track.matches().iter().chain(track.refused()) {
+    for matched in track.matches().iter().chain(track.last_rejected()) {
         put_match(matched, &mut previous, out);
     }
 }
 
-fn take_track(input: &mut ByteReader<'_>) -> Result<Track, MalformedDataError> {
+fn take_track(input: &mut ByteReader<'_>) -> Result<EventTrack, MalformedDataError> {
     let (floor, has_refused) = Layout::take(input)?;
     let mut previous = (0, 0);
     let matches = (0..input.count()?).map(|_| take_match(input, &mut previous)).collect::<Result<VecDeque<_>, _>>()?;
     let refused = if has_refused { Some(take_match(input, &mut previous)?) } else { None };
-    Ok(Track::new(floor, matches, refused))
+    Ok(EventTrack::new(floor, matches, refused))
 }
 
 /// Encodes a match. Its time and number are stored as differences from `previous`, which is then updated.
-fn put_match(matched: &Match, previous: &mut (i64, i64), out: &mut Vec<u8>) {
-    let Match { at, number, id, value, fields, is_unknown } = matched;
+fn put_match(matched: &TrackedEvent, previous: &mut (i64, i64), out: &mut Vec<u8>) {
+    let TrackedEvent { at, number, id, value, fields, is_unknown } = matched;
     let position = (at.as_millisecond(), number.0.cast_signed());
     (position.0.wrapping_sub(previous.0), position.1.wrapping_sub(previous.1)).put(out);
     *previous = position;
@@ -121,7 +126,7 @@ fn put_match(matched: &Match, previous: &mut (i64, i64), out: &mut Vec<u8>) {
     }
 }
 
-fn take_match(input: &mut ByteReader<'_>, previous: &mut (i64, i64)) -> Result<Match, MalformedDataError> {
+fn take_match(input: &mut ByteReader<'_>, previous: &mut (i64, i64)) -> Result<TrackedEvent, MalformedDataError> {
     *previous = (previous.0.wrapping_add(input.i64()?), previous.1.wrapping_add(input.i64()?));
     let bits = input.byte()?;
     if bits >= IS_UNKNOWN << 1 {
@@ -130,7 +135,7 @@ fn take_match(input: &mut ByteReader<'_>, previous: &mut (i64, i64)) -> Result<M
     let id = (bits & HAS_ID != 0).then(|| Layout::take(input)).transpose()?;
     let value = (bits & HAS_VALUE != 0).then(|| Layout::take(input)).transpose()?;
     let fields = (bits & HAS_FIELDS != 0).then(|| Layout::take(input)).transpose()?;
-    Ok(Match {
+    Ok(TrackedEvent {
         at: timestamp_from_millis(previous.0)?,
         number: InputNumber(previous.1.cast_unsigned()),
         id,

@@ -1,7 +1,7 @@
-//! `| date: "%d %B %Y"`, or `| date: "%H:%M", "Europe/Berlin"`: an instant as text, in UTC or in a zone.
+//! The `date` filter, which formats a time in UTC or in a given zone: `| date: "%H:%M", "Europe/Berlin"`.
 //!
-//! The input is a timestamp, a date, seconds since 1970, or `now`: when the message goes out. A time that says no zone is one of the
-//! zone it is printed in, so it keeps its hour. As in Liquid, what is no time is printed as it is.
+//! The input is a timestamp, a date, a Unix time in seconds, or `now`, the time of sending. A time without a zone is
+//! read in the output zone, so it keeps its hour. As in Liquid, any other input is printed unchanged.
 
 use baton_model::time;
 use jiff::civil::{DateTime, Time};
@@ -10,35 +10,35 @@ use jiff::fmt::{rfc2822, temporal};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 
-use super::{Input, Made};
-use crate::value::Value;
+use super::{FilterInput, FilterResult};
+use crate::value::LiquidValue;
 
-/// Dates as people write them, besides those of ISO 8601. Those that could be read in two ways, such as `3/4/2026`, are not there.
-const DATES: [&str; 5] = ["%B %d, %Y", "%b %d, %Y", "%d %B %Y", "%d %b %Y", "%Y/%m/%d"];
+/// The accepted date formats besides ISO 8601. Ambiguous ones, such as `3/4/2026`, are not accepted.
+const DATE_FORMATS: [&str; 5] = ["%B %d, %Y", "%b %d, %Y", "%d %B %Y", "%d %b %Y", "%Y/%m/%d"];
 
 /// The most that one `%` directive prints, with padding. Parsing the input is charged as one more.
 const DIRECTIVE_BYTES: usize = 256;
 
-pub(super) fn date(input: &Input<'_>) -> Made {
+pub(super) fn date(input: &FilterInput<'_>) -> FilterResult {
     let format = input.argument(0).to_text();
-    input.budget.each(1 + format.matches('%').count(), DIRECTIVE_BYTES)?;
+    input.budget.charge_each(1 + format.matches('%').count(), DIRECTIVE_BYTES)?;
     let zone = match input.argument(1) {
-        Value::Nil => TimeZone::UTC,
+        LiquidValue::Nil => TimeZone::UTC,
         name => time::zone(&name.to_text()).ok_or_else(|| {
             format!("unknown time zone `{}`: expected an IANA name such as `Europe/Berlin`", name.to_text())
         })?,
     };
     let Some(instant) = instant(input, zone).filter(|_| !format.is_empty()) else { return Ok(input.value.clone()) };
     let text = strtime::format(&*format, &instant);
-    text.map(Value::text).map_err(|error| format!("invalid date format `{format}`: {error}"))
+    text.map(LiquidValue::text).map_err(|error| format!("invalid date format `{format}`: {error}"))
 }
 
-fn instant(input: &Input<'_>, zone: TimeZone) -> Option<Zoned> {
+fn instant(input: &FilterInput<'_>, zone: TimeZone) -> Option<Zoned> {
     let seconds = |seconds| Timestamp::from_second(seconds).ok();
     let text = match &input.value {
-        Value::Number(number) => return Some(seconds(number.cut())?.to_zoned(zone)),
-        Value::Text(text) if ["now", "today"].contains(&&*text.to_ascii_lowercase()) => input.now?.to_text(),
-        Value::Text(text) => text.trim().into(),
+        LiquidValue::Number(number) => return Some(seconds(number.truncate())?.to_zoned(zone)),
+        LiquidValue::Text(text) if ["now", "today"].contains(&&*text.to_ascii_lowercase()) => input.now?.to_text(),
+        LiquidValue::Text(text) => text.trim().into(),
         _ => return None,
     };
     let exact = match text.parse() {
@@ -60,7 +60,7 @@ fn with_offset(text: &str) -> Option<Timestamp> {
 /// A date, with a time or at midnight.
 fn civil(text: &str) -> Option<DateTime> {
     temporal::DateTimeParser::new().parse_datetime(text).ok().or_else(|| {
-        DATES.iter().find_map(|format| {
+        DATE_FORMATS.iter().find_map(|format| {
             let (date, length) = BrokenDownTime::parse_prefix(format, text).ok()?;
             let time = text[length..].trim_start();
             let time = if time.is_empty() { Time::midnight() } else { time.parse().ok()? };

@@ -1,17 +1,17 @@
-//! Filters that write a text for another program.
+//! Filters for URL encoding, Base64 and JSON.
 
 use std::fmt::Write;
 
 use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE};
 
-use super::{Input, Made};
-use crate::value::Value;
+use super::{FilterInput, FilterResult};
+use crate::value::LiquidValue;
 
-/// For the query of an address: white space becomes `+`.
-pub(super) fn url_encode(input: &Input<'_>) -> Made {
+/// Encodes for a URL query, in which a space becomes `+`.
+pub(super) fn url_encode(input: &FilterInput<'_>) -> FilterResult {
     if input.value.is_nil() {
-        return Ok(Value::Nil);
+        return Ok(LiquidValue::Nil);
     }
     let mut encoded = String::new();
     for byte in input.value.to_text().bytes() {
@@ -21,12 +21,12 @@ pub(super) fn url_encode(input: &Input<'_>) -> Made {
             _ => write!(encoded, "%{byte:02X}").unwrap_or_default(),
         }
     }
-    Ok(Value::text(encoded))
+    Ok(LiquidValue::text(encoded))
 }
 
-pub(super) fn url_decode(input: &Input<'_>) -> Made {
+pub(super) fn url_decode(input: &FilterInput<'_>) -> FilterResult {
     if input.value.is_nil() {
-        return Ok(Value::Nil);
+        return Ok(LiquidValue::Nil);
     }
     let text = input.value.to_text();
     let mut decoded = Vec::with_capacity(text.len());
@@ -46,25 +46,25 @@ pub(super) fn url_decode(input: &Input<'_>) -> Made {
             (byte, None) => decoded.push(*byte),
         }
     }
-    Ok(Value::text(String::from_utf8_lossy(&decoded)))
+    Ok(LiquidValue::text(String::from_utf8_lossy(&decoded)))
 }
 
-pub(super) fn base64_encode(input: &Input<'_>) -> Made {
-    Ok(Value::text(STANDARD.encode(&*input.value.to_text())))
+pub(super) fn base64_encode(input: &FilterInput<'_>) -> FilterResult {
+    Ok(LiquidValue::text(STANDARD.encode(&*input.value.to_text())))
 }
 
-pub(super) fn base64_url_safe_encode(input: &Input<'_>) -> Made {
-    Ok(Value::text(URL_SAFE.encode(&*input.value.to_text())))
+pub(super) fn base64_url_safe_encode(input: &FilterInput<'_>) -> FilterResult {
+    Ok(LiquidValue::text(URL_SAFE.encode(&*input.value.to_text())))
 }
 
-/// Of both alphabets.
-pub(super) fn base64_decode(input: &Input<'_>) -> Made {
+/// Decodes both the standard and the URL-safe alphabet.
+pub(super) fn base64_decode(input: &FilterInput<'_>) -> FilterResult {
     let text = input.value.to_text();
     let bytes = STANDARD.decode(text.replace('-', "+").replace('_', "/"));
     let bytes = bytes.map_err(|error| format!("`{text}` is not valid base64: {error}"))?;
-    String::from_utf8(bytes).map(Value::text).map_err(|_| format!("`{text}` does not decode to valid UTF-8"))
+    String::from_utf8(bytes).map(LiquidValue::text).map_err(|_| format!("`{text}` does not decode to valid UTF-8"))
 }
 
-pub(super) fn json(input: &Input<'_>) -> Made {
-    Ok(Value::text(input.value.to_json()))
+pub(super) fn json(input: &FilterInput<'_>) -> FilterResult {
+    Ok(LiquidValue::text(input.value.to_json()))
 }

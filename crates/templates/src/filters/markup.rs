@@ -1,16 +1,16 @@
-//! Filters that make or take away HTML.
+//! Filters that escape, add or remove HTML.
 
 use std::fmt::Write;
 
-use super::{Input, Made};
-use crate::value::Value;
+use super::{FilterInput, FilterResult};
+use crate::value::LiquidValue;
 
-pub(super) fn escape(input: &Input<'_>) -> Made {
+pub(super) fn escape(input: &FilterInput<'_>) -> FilterResult {
     escaped(input, |_| false)
 }
 
 /// Leaves character references such as `&amp;` as they are.
-pub(super) fn escape_once(input: &Input<'_>) -> Made {
+pub(super) fn escape_once(input: &FilterInput<'_>) -> FilterResult {
     escaped(input, |after| {
         let rest = match after.strip_prefix('#') {
             Some(digits) => digits.trim_start_matches(|char: char| char.is_ascii_digit()),
@@ -20,9 +20,9 @@ pub(super) fn escape_once(input: &Input<'_>) -> Made {
     })
 }
 
-fn escaped(input: &Input<'_>, is_reference: fn(&str) -> bool) -> Made {
+fn escaped(input: &FilterInput<'_>, is_reference: fn(&str) -> bool) -> FilterResult {
     if input.value.is_nil() {
-        return Ok(Value::Nil);
+        return Ok(LiquidValue::Nil);
     }
     let text = input.value.to_text();
     let mut html = String::with_capacity(text.len());
@@ -36,41 +36,41 @@ fn escaped(input: &Input<'_>, is_reference: fn(&str) -> bool) -> Made {
             _ => html.push(char),
         }
     }
-    Ok(Value::text(html.replace("&#34;", "&quot;")))
+    Ok(LiquidValue::text(html.replace("&#34;", "&quot;")))
 }
 
-pub(super) fn newline_to_br(input: &Input<'_>) -> Made {
-    Ok(Value::text(input.value.to_text().replace("\r\n", "\n").replace('\n', "<br />\n")))
+pub(super) fn newline_to_br(input: &FilterInput<'_>) -> FilterResult {
+    Ok(LiquidValue::text(input.value.to_text().replace("\r\n", "\n").replace('\n', "<br />\n")))
 }
 
-/// What goes with all that is inside it.
-const WHOLE: [(&str, &str); 3] = [("<script", "</script>"), ("<style", "</style>"), ("<!--", "-->")];
+/// The delimiters of the elements that `strip_html` removes together with their content.
+const STRIPPED_WITH_CONTENT: [(&str, &str); 3] = [("<script", "</script>"), ("<style", "</style>"), ("<!--", "-->")];
 
-pub(super) fn strip_html(input: &Input<'_>) -> Made {
+pub(super) fn strip_html(input: &FilterInput<'_>) -> FilterResult {
     let text = input.value.to_text();
-    // Letters of ASCII keep their places when they become small ones.
-    let small = text.to_ascii_lowercase();
+    // ASCII lowercasing preserves byte offsets.
+    let lowercase = text.to_ascii_lowercase();
     let mut kept = String::with_capacity(text.len());
     let mut at = 0;
-    let mut has_no_end = [false; WHOLE.len()];
-    while let Some(start) = small[at..].find('<').map(|length| at + length) {
+    let mut has_no_end = [false; STRIPPED_WITH_CONTENT.len()];
+    while let Some(start) = lowercase[at..].find('<').map(|length| at + length) {
         kept.push_str(&text[at..start]);
-        let whole = WHOLE
+        let whole = STRIPPED_WITH_CONTENT
             .iter()
             .zip(&mut has_no_end)
-            .find(|((open, _), has_no_end)| !**has_no_end && small[start..].starts_with(open));
+            .find(|((open, _), has_no_end)| !**has_no_end && lowercase[start..].starts_with(open));
         let end = whole.and_then(|((_, close), has_no_end)| {
-            let length = small[start..].find(close);
-            // What does not close here does not close further on.
+            let length = lowercase[start..].find(close);
+            // If there is no closing delimiter after this point, later searches would not find one either.
             *has_no_end = length.is_none();
             Some(start + length? + close.len())
         });
-        let Some(end) = end.or_else(|| Some(start + small[start..].find('>')? + 1)) else {
+        let Some(end) = end.or_else(|| Some(start + lowercase[start..].find('>')? + 1)) else {
             at = start;
             break;
         };
         at = end;
     }
     kept.push_str(&text[at..]);
-    Ok(Value::text(kept))
+    Ok(LiquidValue::text(kept))
 }

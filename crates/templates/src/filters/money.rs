@@ -1,32 +1,33 @@
 //! `| money`, or `| money: "EUR"`: a price as people read it, `€1,234.50`.
 
-use super::{Input, Made};
-use crate::number::Number;
-use crate::value::Value;
+use super::{FilterInput, FilterResult};
+use crate::number::LiquidNumber;
+use crate::value::LiquidValue;
 
-/// Currencies with a sign of their own. Others are written with their code.
-const SIGNS: [(&str, &str); 6] = [("EUR", "€"), ("GBP", "£"), ("INR", "₹"), ("JPY", "¥"), ("KRW", "₩"), ("USD", "$")];
+/// Currencies that are printed with a symbol. Others are printed with their code.
+const CURRENCY_SYMBOLS: [(&str, &str); 6] =
+    [("EUR", "€"), ("GBP", "£"), ("INR", "₹"), ("JPY", "¥"), ("KRW", "₩"), ("USD", "$")];
 
 /// Currencies without a smaller unit (ISO 4217).
-const WHOLE: [&str; 6] = ["CLP", "ISK", "JPY", "KRW", "PYG", "VND"];
+const ZERO_DECIMAL_CURRENCIES: [&str; 6] = ["CLP", "ISK", "JPY", "KRW", "PYG", "VND"];
 
-pub(super) fn money(input: &Input<'_>) -> Made {
+pub(super) fn money(input: &FilterInput<'_>) -> FilterResult {
     if input.value.is_nil() {
-        return Ok(Value::Nil);
+        return Ok(LiquidValue::Nil);
     }
     let currency = input.argument(0).to_text();
-    let places = if WHOLE.contains(&&*currency) { 0 } else { 2 };
-    let number = Number::of(&input.value)?;
-    let written = number.decimal().and_then(|decimal| decimal.written(places));
+    let places = if ZERO_DECIMAL_CURRENCIES.contains(&&*currency) { 0 } else { 2 };
+    let number = LiquidNumber::from_value(&input.value)?;
+    let written = number.decimal().and_then(|decimal| decimal.to_parts(places));
     let (is_negative, whole, fraction) = written.ok_or_else(|| format!("`{number}` cannot be formatted as a price"))?;
-    let sign = match SIGNS.iter().find(|(code, _)| *code == currency) {
+    let sign = match CURRENCY_SYMBOLS.iter().find(|(code, _)| *code == currency) {
         Some((_, sign)) => (*sign).to_owned(),
         None if currency.is_empty() => String::new(),
         None => format!("{currency} "),
     };
     let minus = if is_negative { "-" } else { "" };
     let point = if places > 0 { "." } else { "" };
-    Ok(Value::text(format!("{minus}{sign}{}{point}{fraction}", grouped(&whole))))
+    Ok(LiquidValue::text(format!("{minus}{sign}{}{point}{fraction}", grouped(&whole))))
 }
 
 /// `1234567` as `1,234,567`.

@@ -1,16 +1,16 @@
-//! The components of MJML, and which stands in which. `mrml` takes any tag anywhere, and makes a broken mail of it.
+//! The MJML components, and how they may be nested. `mrml` accepts any tag anywhere, and then produces a broken email.
 
-use baton_journey::nearest::nearest;
+use baton_journey::suggestions::closest_name;
 
-/// What is inside a component.
+/// What a component may contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Holds {
-    /// None of them holds itself, however far down: that bounds how deep `mrml` calls itself.
+pub(super) enum AllowedContent {
+    /// These components. No component can contain itself, even indirectly, which bounds the recursion in `mrml`.
     Components(&'static [&'static str]),
-    /// Any component, empty: it gives its attributes to all of its kind.
+    /// Any empty component, which sets default attributes for all components of its type.
     Defaults,
-    /// HTML, CSS or text, which goes out as it is.
-    Content,
+    /// HTML, CSS or text, which is passed through unchanged.
+    Raw,
     Nothing,
 }
 
@@ -31,44 +31,44 @@ const IN_COLUMN: &[&str] = &[
 const IN_HEAD: &[&str] = &["mj-attributes", "mj-breakpoint", "mj-font", "mj-preview", "mj-raw", "mj-style", "mj-title"];
 
 #[rustfmt::skip]
-const COMPONENTS: &[(&str, Holds)] = &[
-    ("mjml",                 Holds::Components(&["mj-head", "mj-body"])),
-    ("mj-body",              Holds::Components(&["mj-hero", "mj-raw", "mj-section", "mj-wrapper"])),
-    ("mj-wrapper",           Holds::Components(&["mj-hero", "mj-raw", "mj-section"])),
-    ("mj-section",           Holds::Components(&["mj-column", "mj-group", "mj-raw"])),
-    ("mj-group",             Holds::Components(&["mj-column", "mj-raw"])),
-    ("mj-column",            Holds::Components(IN_COLUMN)),
-    ("mj-hero",              Holds::Components(IN_COLUMN)),
-    ("mj-accordion",         Holds::Components(&["mj-accordion-element"])),
-    ("mj-accordion-element", Holds::Components(&["mj-accordion-text", "mj-accordion-title"])),
-    ("mj-carousel",          Holds::Components(&["mj-carousel-image"])),
-    ("mj-navbar",            Holds::Components(&["mj-navbar-link"])),
-    ("mj-social",            Holds::Components(&["mj-social-element"])),
-    ("mj-head",              Holds::Components(IN_HEAD)),
-    ("mj-attributes",        Holds::Defaults),
-    ("mj-accordion-text",    Holds::Content),
-    ("mj-accordion-title",   Holds::Content),
-    ("mj-button",            Holds::Content),
-    ("mj-navbar-link",       Holds::Content),
-    ("mj-preview",           Holds::Content),
-    ("mj-raw",               Holds::Content),
-    ("mj-social-element",    Holds::Content),
-    ("mj-style",             Holds::Content),
-    ("mj-table",             Holds::Content),
-    ("mj-text",              Holds::Content),
-    ("mj-title",             Holds::Content),
-    ("mj-all",               Holds::Nothing),
-    ("mj-breakpoint",        Holds::Nothing),
-    ("mj-carousel-image",    Holds::Nothing),
-    ("mj-class",             Holds::Nothing),
-    ("mj-divider",           Holds::Nothing),
-    ("mj-font",              Holds::Nothing),
-    ("mj-image",             Holds::Nothing),
-    ("mj-spacer",            Holds::Nothing),
+const COMPONENTS: &[(&str, AllowedContent)] = &[
+    ("mjml",                 AllowedContent::Components(&["mj-head", "mj-body"])),
+    ("mj-body",              AllowedContent::Components(&["mj-hero", "mj-raw", "mj-section", "mj-wrapper"])),
+    ("mj-wrapper",           AllowedContent::Components(&["mj-hero", "mj-raw", "mj-section"])),
+    ("mj-section",           AllowedContent::Components(&["mj-column", "mj-group", "mj-raw"])),
+    ("mj-group",             AllowedContent::Components(&["mj-column", "mj-raw"])),
+    ("mj-column",            AllowedContent::Components(IN_COLUMN)),
+    ("mj-hero",              AllowedContent::Components(IN_COLUMN)),
+    ("mj-accordion",         AllowedContent::Components(&["mj-accordion-element"])),
+    ("mj-accordion-element", AllowedContent::Components(&["mj-accordion-text", "mj-accordion-title"])),
+    ("mj-carousel",          AllowedContent::Components(&["mj-carousel-image"])),
+    ("mj-navbar",            AllowedContent::Components(&["mj-navbar-link"])),
+    ("mj-social",            AllowedContent::Components(&["mj-social-element"])),
+    ("mj-head",              AllowedContent::Components(IN_HEAD)),
+    ("mj-attributes",        AllowedContent::Defaults),
+    ("mj-accordion-text",    AllowedContent::Raw),
+    ("mj-accordion-title",   AllowedContent::Raw),
+    ("mj-button",            AllowedContent::Raw),
+    ("mj-navbar-link",       AllowedContent::Raw),
+    ("mj-preview",           AllowedContent::Raw),
+    ("mj-raw",               AllowedContent::Raw),
+    ("mj-social-element",    AllowedContent::Raw),
+    ("mj-style",             AllowedContent::Raw),
+    ("mj-table",             AllowedContent::Raw),
+    ("mj-text",              AllowedContent::Raw),
+    ("mj-title",             AllowedContent::Raw),
+    ("mj-all",               AllowedContent::Nothing),
+    ("mj-breakpoint",        AllowedContent::Nothing),
+    ("mj-carousel-image",    AllowedContent::Nothing),
+    ("mj-class",             AllowedContent::Nothing),
+    ("mj-divider",           AllowedContent::Nothing),
+    ("mj-font",              AllowedContent::Nothing),
+    ("mj-image",             AllowedContent::Nothing),
+    ("mj-spacer",            AllowedContent::Nothing),
 ];
 
-/// What the component of that name holds, or what to write instead.
-pub(super) fn holds(name: &str) -> Result<Holds, String> {
+/// Returns what the named component may contain, or an error message if it is not supported.
+pub(super) fn allowed_content(name: &str) -> Result<AllowedContent, String> {
     if let Some((_, holds)) = COMPONENTS.iter().find(|(known, _)| *known == name) {
         return Ok(*holds);
     }
@@ -77,15 +77,15 @@ pub(super) fn holds(name: &str) -> Result<Holds, String> {
         return Err(format!("`<mj-include>` cannot load files or URLs: {advice}"));
     }
     let known: Vec<&str> = COMPONENTS.iter().map(|(known, _)| *known).collect();
-    Err(match nearest(name, &known) {
+    Err(match closest_name(name, &known) {
         Some(meant) => format!("unknown MJML component `<{name}>`: did you mean `<{meant}>`?"),
         None => format!("unknown MJML component `<{name}>`: put HTML inside `<mj-text>` or `<mj-raw>`"),
     })
 }
 
-/// Why a component cannot stand in another, and where it can.
-pub(super) fn misplaced(name: &str, parent: &str) -> String {
-    let has_it = |holds: &Holds| matches!(holds, Holds::Components(names) if names.contains(&name));
+/// Explains that a component is not allowed in `parent`, and where it is allowed.
+pub(super) fn misplaced_message(name: &str, parent: &str) -> String {
+    let has_it = |holds: &AllowedContent| matches!(holds, AllowedContent::Components(names) if names.contains(&name));
     let places = COMPONENTS.iter().filter(|(_, holds)| has_it(holds)).map(|(place, _)| format!("`<{place}>`"));
     let advice = match (name, places.collect::<Vec<_>>().join(" or ")) {
         ("mjml", _) => "remove it".to_owned(),

@@ -1,43 +1,48 @@
-//! What `mrml` gets of an MJML: its components, each in its place, with a number for each content and each long value.
+//! The *skeleton* is the MJML that is passed to `mrml`: the validated components, with a numbered placeholder for each
+//! content and each long attribute value.
 //!
-//! Contents are kept from it, because it reads them as XML: it refuses HTML that browsers take and control characters in values, drops
-//! the line break between two tags, and panics at `é >`. Long values are kept from it, because it copies a default into every component.
+//! Content is withheld because `mrml` parses it as XML: it rejects HTML that browsers accept and control characters in
+//! values, drops the line break between two tags, and panics at `é >`. Long values are withheld because it copies a
+//! default into every component.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fmt::Write;
 
-use crate::fault::Fault;
-use crate::mjml::Shape;
-use crate::mjml::components::{self, Holds};
-use crate::mjml::tags::{Tag, Tags, Token};
-use crate::output::{Full, Output};
-use crate::template::BODY_BYTES_MAX;
+use crate::compiled_part::BODY_BYTES_MAX;
+use crate::error::LiquidError;
+use crate::mjml::MjmlShape;
+use crate::mjml::components::{self, AllowedContent};
+use crate::mjml::tags::{MjmlLexer, MjmlTag, MjmlToken};
+use crate::output::{BoundedOutput, OutputFullError};
 
-/// The most components of a mail: about as many as fit into the bytes of its HTML. With more, rendering fails.
+/// The maximum number of components in an email: about as many as fit the size limit of its HTML. With more, rendering
+/// fails.
 const COMPONENTS_MAX: usize = 2_000;
 
-/// The most images in the carousels of a mail, whose styles grow with the square of them. With more, rendering fails.
+/// The maximum number of carousel images in an email, because their styles grow quadratically. With more, rendering
+/// fails.
 const CAROUSEL_IMAGES_MAX: usize = 50;
 
-/// The most bytes of a value that `mrml` gets to read. A longer one is a link or a text, which it only passes on.
+/// The maximum size of an attribute value that is passed to `mrml`. A longer one is a link or prose, which `mrml` would
+/// only copy.
 const VALUE_BYTES_MAX: usize = 256;
 
-/// Stands before and after the number of what is kept. `mrml` writes none, and in values it is escaped.
+/// Delimits the number of a placeholder. `mrml` never emits this character, and it is escaped in values.
 const MARK: char = '`';
 
-const NO_MAIL: &str =
+const INCOMPLETE_DOCUMENT: &str =
     "incomplete MJML document: put `<mjml><mj-body>` before the sections and `</mj-body></mjml>` after them";
 
 #[derive(Debug, Default)]
-pub(super) struct Skeleton<'a> {
+pub(super) struct MjmlSkeleton<'a> {
     pub(super) mjml: String,
-    kept: Vec<Cow<'a, str>>,
+    extracted: Vec<Cow<'a, str>>,
     /// Each component, by the byte of `mjml` at which it starts.
     components: BTreeMap<usize, Component<'a>>,
-    /// Those that are not closed yet, the outermost first.
+    /// The components that are not closed yet, outermost first.
     open: Vec<Component<'a>>,
-    /// How many there are of each name, but for defaults.
+    /// The number of components of each name, excluding those that only set defaults.
     counts: BTreeMap<&'a str, usize>,
 }
 
@@ -46,73 +51,80 @@ struct Component<'a> {
     /// The byte of the source at which it starts.
     at: usize,
     name: &'a str,
-    holds: Holds,
+    allowed: AllowedContent,
 }
 
-impl<'a> Skeleton<'a> {
-    /// Reads an MJML without Liquid. No fault quotes a text or a value.
-    pub(super) fn new(source: &'a str, shape: Shape) -> Result<Self, Fault> {
+impl<'a> MjmlSkeleton<'a> {
+    /// Parses MJML that contains no Liquid. Errors never quote content or attribute values.
+    pub(super) fn new(source: &'a str, shape: MjmlShape) -> Result<Self, LiquidError> {
         let mut skeleton = Self::default();
-        let mut tags = Tags::new(source);
+        let mut tags = MjmlLexer::new(source);
         while let Some((at, token)) = tags.next()? {
             match token {
-                Token::Open(tag) => {
+                MjmlToken::Open(tag) => {
                     let component = skeleton.admit(at, tag.name, shape)?;
                     skeleton.open(component, &tag, &mut tags);
                 }
-                Token::Close(name) => skeleton.close(at, name)?,
-                Token::Text if shape == Shape::MailWithHoles => {}
-                Token::Text => {
-                    return Err(Fault::new(at, "text is not allowed between components: move it into `<mj-text>`"));
+                MjmlToken::Close(name) => skeleton.close(at, name)?,
+                MjmlToken::Text if shape == MjmlShape::Preview => {}
+                MjmlToken::Text => {
+                    return Err(LiquidError::new(
+                        at,
+                        "text is not allowed between components: move it into `<mj-text>`",
+                    ));
                 }
             }
         }
         match skeleton.open.last() {
             Some(open) => Err(open.not_closed()),
-            None if shape != Shape::Piece && !skeleton.counts.contains_key("mj-body") => Err(Fault::new(0, NO_MAIL)),
+            None if shape != MjmlShape::Fragment && !skeleton.counts.contains_key("mj-body") => {
+                Err(LiquidError::new(0, INCOMPLETE_DOCUMENT))
+            }
             None => Ok(skeleton),
         }
     }
 
-    /// What `mrml` made of it, with all that was kept.
-    pub(super) fn filled(&self, layout: &str) -> Result<String, Full> {
-        let mut html = Output::new(BODY_BYTES_MAX);
+    /// Replaces the placeholders in the HTML that `mrml` produced.
+    pub(super) fn fill_placeholders(&self, layout: &str) -> Result<String, OutputFullError> {
+        let mut html = BoundedOutput::new(BODY_BYTES_MAX);
         for (place, piece) in layout.split(MARK).enumerate() {
             let number = if place % 2 == 1 { piece.parse::<usize>().ok() } else { None };
-            html.push(number.and_then(|number| self.kept.get(number)).map_or(piece, |kept| kept))?;
+            html.push(number.and_then(|number| self.extracted.get(number)).map_or(piece, |kept| kept))?;
         }
         Ok(html.finish())
     }
 
-    /// A fault of the component at that byte of `mjml`.
-    pub(super) fn fault(&self, at: usize, reason: &str) -> Fault {
+    /// Creates an error for the component at byte `at` of `mjml`.
+    pub(super) fn error_at(&self, at: usize, reason: &str) -> LiquidError {
         match self.components.range(..=at).next_back() {
-            Some((_, Component { at, name, .. })) => Fault::new(*at, format!("`<{name}>` {reason}")),
-            None => Fault::new(0, reason),
+            Some((_, Component { at, name, .. })) => LiquidError::new(*at, format!("`<{name}>` {reason}")),
+            None => LiquidError::new(0, reason),
         }
     }
 
-    /// The component, if it can stand here.
-    fn admit(&mut self, at: usize, name: &'a str, shape: Shape) -> Result<Component<'a>, Fault> {
-        let refused = |reason: String| Fault::new(at, reason);
-        let holds = components::holds(name).map_err(refused)?;
+    /// Returns the component, if it is allowed at this position.
+    fn admit(&mut self, at: usize, name: &'a str, shape: MjmlShape) -> Result<Component<'a>, LiquidError> {
+        let refused = |reason: String| LiquidError::new(at, reason);
+        let allowed = components::allowed_content(name).map_err(refused)?;
         if self.components.len() == COMPONENTS_MAX {
             return Err(refused(format!("the email has more than {COMPONENTS_MAX} components: loop over fewer items")));
         }
         match self.open.last() {
-            None if name != "mjml" && shape != Shape::Piece => return Err(Fault::new(at, NO_MAIL)),
+            None if name != "mjml" && shape != MjmlShape::Fragment => {
+                return Err(LiquidError::new(at, INCOMPLETE_DOCUMENT));
+            }
             None => {}
-            Some(parent) => match parent.holds {
-                Holds::Components(names) if names.contains(&name) => {}
-                Holds::Components(_) if parent.name != name => {
-                    return Err(refused(components::misplaced(name, parent.name)));
+            Some(parent) => match parent.allowed {
+                AllowedContent::Components(names) if names.contains(&name) => {}
+                AllowedContent::Components(_) if parent.name != name => {
+                    return Err(refused(components::misplaced_message(name, parent.name)));
                 }
-                Holds::Defaults => return Ok(Component { at, name, holds: Holds::Nothing }),
+                AllowedContent::Defaults => return Ok(Component { at, name, allowed: AllowedContent::Nothing }),
                 _ => return Err(parent.not_closed()),
             },
         }
         self.count(name).map_err(refused)?;
-        Ok(Component { at, name, holds })
+        Ok(Component { at, name, allowed })
     }
 
     fn count(&mut self, name: &'a str) -> Result<(), String> {
@@ -127,7 +139,7 @@ impl<'a> Skeleton<'a> {
         }
     }
 
-    fn open(&mut self, component: Component<'a>, tag: &Tag<'a>, tags: &mut Tags<'a>) {
+    fn open(&mut self, component: Component<'a>, tag: &MjmlTag<'a>, tags: &mut MjmlLexer<'a>) {
         self.components.insert(self.mjml.len(), component);
         self.mjml.extend(["<", tag.name]);
         for (name, value) in &tag.attributes {
@@ -135,36 +147,36 @@ impl<'a> Skeleton<'a> {
             self.value(value);
             self.mjml.push('"');
         }
-        self.mjml.push_str(if tag.is_closed || component.holds == Holds::Nothing { "/>" } else { ">" });
+        self.mjml.push_str(if tag.is_closed || component.allowed == AllowedContent::Nothing { "/>" } else { ">" });
         if tag.is_closed {
             return;
         }
         self.open.push(component);
-        if component.holds == Holds::Content {
+        if component.allowed == AllowedContent::Raw {
             let content = tags.content();
             // The title is also the value of an attribute.
-            self.keep(if tag.name == "mj-title" { without_quotes(content) } else { content.into() });
+            self.extract(if tag.name == "mj-title" { without_quotes(content) } else { content.into() });
         }
     }
 
-    fn close(&mut self, at: usize, name: &str) -> Result<(), Fault> {
+    fn close(&mut self, at: usize, name: &str) -> Result<(), LiquidError> {
         match self.open.pop() {
             Some(open) if open.name == name => {
-                if open.holds != Holds::Nothing {
+                if open.allowed != AllowedContent::Nothing {
                     self.mjml.extend(["</", name, ">"]);
                 }
                 Ok(())
             }
             Some(open) if self.open.iter().any(|outer| outer.name == name) => Err(open.not_closed()),
-            _ => Err(Fault::new(at, format!("`</{name}>` has no matching opening tag"))),
+            _ => Err(LiquidError::new(at, format!("`</{name}>` has no matching opening tag"))),
         }
     }
 
-    /// `mrml` prints values as `Debug` does. So what that would write with a `\`, such as a quote or a vowel of Hindi, becomes a
-    /// character reference.
+    /// Appends an attribute value. `mrml` prints values with `Debug`, so characters that this would escape with a
+    /// backslash, such as quotes and Hindi vowels, become character references.
     fn value(&mut self, value: &'a str) {
         if value.len() > VALUE_BYTES_MAX {
-            return self.keep(without_quotes(value));
+            return self.extract(without_quotes(value));
         }
         for char in value.chars() {
             if char == MARK || (char != '\'' && char.escape_debug().len() > 1) {
@@ -175,20 +187,23 @@ impl<'a> Skeleton<'a> {
         }
     }
 
-    fn keep(&mut self, text: Cow<'a, str>) {
+    fn extract(&mut self, text: Cow<'a, str>) {
         if !text.is_empty() {
-            write!(self.mjml, "{MARK}{}{MARK}", self.kept.len()).unwrap_or_default();
-            self.kept.push(text);
+            write!(self.mjml, "{MARK}{}{MARK}", self.extracted.len()).unwrap_or_default();
+            self.extracted.push(text);
         }
     }
 }
 
 impl Component<'_> {
-    fn not_closed(&self) -> Fault {
-        let Self { at, name, holds } = *self;
-        let advice =
-            if holds == Holds::Nothing { "end it with `/>`".to_owned() } else { format!("`</{name}>` is missing") };
-        Fault::new(at, format!("`<{name}>` is not closed: {advice}"))
+    fn not_closed(&self) -> LiquidError {
+        let Self { at, name, allowed } = *self;
+        let advice = if allowed == AllowedContent::Nothing {
+            "end it with `/>`".to_owned()
+        } else {
+            format!("`</{name}>` is missing")
+        };
+        LiquidError::new(at, format!("`<{name}>` is not closed: {advice}"))
     }
 }
 

@@ -1,17 +1,17 @@
-//! MJML, cut into the tags of its components and what stands between them.
+//! Splits MJML into component tags and the text between them.
 
-use crate::fault::Fault;
+use crate::error::LiquidError;
 
 #[derive(Debug)]
-pub(super) enum Token<'a> {
-    Open(Tag<'a>),
-    /// With its name.
+pub(super) enum MjmlToken<'a> {
+    Open(MjmlTag<'a>),
+    /// A closing tag, with its name.
     Close(&'a str),
     Text,
 }
 
 #[derive(Debug)]
-pub(super) struct Tag<'a> {
+pub(super) struct MjmlTag<'a> {
     pub(super) name: &'a str,
     /// Names, and values without their quotes.
     pub(super) attributes: Vec<(&'a str, &'a str)>,
@@ -20,87 +20,89 @@ pub(super) struct Tag<'a> {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Tags<'a> {
+pub(super) struct MjmlLexer<'a> {
     source: &'a str,
     at: usize,
 }
 
-impl<'a> Tags<'a> {
+impl<'a> MjmlLexer<'a> {
     pub(super) fn new(source: &'a str) -> Self {
         Self { source, at: 0 }
     }
 
-    /// The next token that is no comment, and the byte at which it starts.
-    pub(super) fn next(&mut self) -> Result<Option<(usize, Token<'a>)>, Fault> {
+    /// Returns the byte offset of the next token and the token, skipping comments.
+    pub(super) fn next(&mut self) -> Result<Option<(usize, MjmlToken<'a>)>, LiquidError> {
         loop {
-            self.pass_spaces();
+            self.skip_spaces();
             let at = self.at;
             if self.rest().is_empty() {
                 return Ok(None);
             }
-            if self.takes("<!--") {
-                self.until("-->").ok_or_else(|| Fault::new(at, "the comment is not closed: `-->` is missing"))?;
-            } else if !self.takes_empty_raw() {
+            if self.eat("<!--") {
+                self.until("-->").ok_or_else(|| LiquidError::new(at, "the comment is not closed: `-->` is missing"))?;
+            } else if !self.skip_empty_raw() {
                 return Ok(Some((at, self.token()?)));
             }
         }
     }
 
-    /// What stands before the next tag of a component, whatever it is.
+    /// Consumes everything up to the next component tag.
     pub(super) fn content(&mut self) -> &'a str {
         self.take(next_component(self.rest()).unwrap_or(self.rest().len())).trim_ascii()
     }
 
-    /// People write `<mj-raw>{% if … %}</mj-raw>` for systems in which Liquid comes last. What is left of it may stand anywhere.
-    fn takes_empty_raw(&mut self) -> bool {
+    /// Skips an empty `mj-raw`, which is allowed anywhere. It remains from `<mj-raw>{% if … %}</mj-raw>`, which authors
+    /// write for systems that run Liquid after MJML.
+    fn skip_empty_raw(&mut self) -> bool {
         let mut ahead = *self;
-        let is_empty = ahead.takes("<mj-raw>") && ahead.content().is_empty() && ahead.takes("</mj-raw>");
+        let is_empty = ahead.eat("<mj-raw>") && ahead.content().is_empty() && ahead.eat("</mj-raw>");
         if is_empty {
             *self = ahead;
         }
         is_empty
     }
 
-    fn token(&mut self) -> Result<Token<'a>, Fault> {
+    fn token(&mut self) -> Result<MjmlToken<'a>, LiquidError> {
         let at = self.at;
-        if !self.takes("<") {
+        if !self.eat("<") {
             self.take_while(|char| char != '<');
-            return Ok(Token::Text);
+            return Ok(MjmlToken::Text);
         }
-        let is_close = self.takes("/");
-        let name = self.name().ok_or_else(|| Fault::new(at, "expected the name of a component after `<`"))?;
+        let is_close = self.eat("/");
+        let name = self.name().ok_or_else(|| LiquidError::new(at, "expected the name of a component after `<`"))?;
         if !is_close {
-            return self.tag(name).map(Token::Open);
+            return self.tag(name).map(MjmlToken::Open);
         }
-        self.pass_spaces();
-        if self.takes(">") {
-            Ok(Token::Close(name))
+        self.skip_spaces();
+        if self.eat(">") {
+            Ok(MjmlToken::Close(name))
         } else {
-            Err(Fault::new(at, format!("invalid closing tag: expected `</{name}>`")))
+            Err(LiquidError::new(at, format!("invalid closing tag: expected `</{name}>`")))
         }
     }
 
-    fn tag(&mut self, name: &'a str) -> Result<Tag<'a>, Fault> {
+    fn tag(&mut self, name: &'a str) -> Result<MjmlTag<'a>, LiquidError> {
         let mut attributes = Vec::new();
         loop {
-            self.pass_spaces();
+            self.skip_spaces();
             let at = self.at;
-            let is_closed = self.takes("/>");
-            if is_closed || self.takes(">") {
-                return Ok(Tag { name, attributes, is_closed });
+            let is_closed = self.eat("/>");
+            if is_closed || self.eat(">") {
+                return Ok(MjmlTag { name, attributes, is_closed });
             }
             let advice =
                 || format!("invalid attribute: expected `name=\"value\"` with both quotes, or `>` to end `<{name}`");
-            attributes.push(self.attribute().ok_or_else(|| Fault::new(at, advice()))?);
+            attributes.push(self.attribute().ok_or_else(|| LiquidError::new(at, advice()))?);
         }
     }
 
-    /// Values of customers have no quotes, so they make no attribute and end none.
+    /// Parses a name and its value. Quotes in customer data are already escaped, so that data cannot start or end an
+    /// attribute.
     fn attribute(&mut self) -> Option<(&'a str, &'a str)> {
         let name = self.name()?;
-        self.pass_spaces();
-        self.takes("=").then(|| self.pass_spaces())?;
-        let quote = ["\"", "'"].into_iter().find(|quote| self.takes(quote))?;
+        self.skip_spaces();
+        self.eat("=").then(|| self.skip_spaces())?;
+        let quote = ["\"", "'"].into_iter().find(|quote| self.eat(quote))?;
         // A quote that is left open would end at that of a later tag.
         let value = self.until(quote).filter(|value| next_component(value).is_none())?;
         Some((name, value))
@@ -111,14 +113,14 @@ impl<'a> Tags<'a> {
         name.starts_with(|char: char| char.is_ascii_alphabetic()).then_some(name)
     }
 
-    /// What stands before `end`, which is passed, too.
+    /// Consumes input through `end`, and returns the text before it.
     fn until(&mut self, end: &str) -> Option<&'a str> {
         let before = self.take(self.rest().find(end)?);
         self.take(end.len());
         Some(before)
     }
 
-    fn pass_spaces(&mut self) {
+    fn skip_spaces(&mut self) {
         self.take_while(char::is_whitespace);
     }
 
@@ -126,7 +128,7 @@ impl<'a> Tags<'a> {
         self.take(self.rest().find(|char| !is_in(char)).unwrap_or(self.rest().len()))
     }
 
-    fn takes(&mut self, text: &str) -> bool {
+    fn eat(&mut self, text: &str) -> bool {
         let is_there = self.rest().starts_with(text);
         if is_there {
             self.take(text.len());

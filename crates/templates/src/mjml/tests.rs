@@ -1,8 +1,8 @@
-//! Templates in MJML, from their source to their faults and their HTML.
+//! Tests the compile errors and the rendered HTML of MJML templates.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use baton_journey::template::Texts;
+use baton_journey::template::TemplateContent;
 use baton_model::ids::DefinitionsVersion;
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{MessageFormat, RenderRequest, RenderedMessage, TemplateVariables};
@@ -11,23 +11,23 @@ use proptest::prelude::*;
 use super::*;
 use crate::set::{TemplateSet, TemplateSource};
 
-/// The template `mail`, and some that it can render.
+/// Compiles `mjml` as the template `mail`, together with shared templates that it can render.
 fn compile(mjml: &str) -> TemplateSet {
     let some = |text: &str| Some(text.to_owned());
-    let of_mjml = |mjml: &str| Texts { mjml: some(mjml), ..Texts::default() };
+    let of_mjml = |mjml: &str| TemplateContent { mjml: some(mjml), ..TemplateContent::default() };
     let templates = [
-        ("mail", Texts { subject: some("Hello"), ..of_mjml(mjml) }),
+        ("mail", TemplateContent { subject: some("Hello"), ..of_mjml(mjml) }),
         ("card", of_mjml("<mj-column><mj-text>card {{ card }}</mj-text></mj-column>{% assign card = 0 %}")),
         ("layout", of_mjml("<mjml><mj-body>{{ content }}</mj-body></mjml>{% assign content = 0 %}")),
-        ("sign", Texts { html: some("<i>Your shop</i>"), ..Texts::default() }),
-        ("plain", Texts::default()),
+        ("sign", TemplateContent { html: some("<i>Your shop</i>"), ..TemplateContent::default() }),
+        ("plain", TemplateContent::default()),
     ];
-    TemplateSet::compile(templates.map(|(id, texts)| TemplateSource {
+    TemplateSet::compile(templates.map(|(id, content)| TemplateSource {
         id: id.parse().unwrap(),
-        texts,
+        content,
         languages: BTreeMap::new(),
         variables: BTreeSet::new(),
-        written: BTreeSet::new(),
+        trusted_literals: BTreeSet::new(),
     }))
 }
 
@@ -90,7 +90,7 @@ fn every_component_is_laid_out_as_by_mrml_alone() {
 }
 
 #[test]
-fn liquid_stands_where_people_write_it() {
+fn liquid_is_allowed_in_the_usual_positions() {
     let check = |mjml: String, expected: &[&str]| {
         let html = render(&mjml, "Ada L").unwrap();
         for expected in expected {
@@ -121,7 +121,7 @@ fn liquid_stands_where_people_write_it() {
 }
 
 #[test]
-fn contents_and_values_go_out_as_they_are() {
+fn content_and_attribute_values_are_preserved() {
     let check = |mjml: String, name: &str, expected: &str| {
         let html = render(&mjml, name).unwrap();
         assert!(html.contains(expected), "{expected} in\n{html}");
@@ -140,7 +140,7 @@ fn contents_and_values_go_out_as_they_are() {
 }
 
 #[test]
-fn a_fault_is_told_at_publish_with_its_place() {
+fn errors_are_reported_at_publish_with_positions() {
     let check = |mjml: String, expected: &str| {
         let set = compile(&mjml);
         let [error] = set.errors() else { panic!("{mjml}: {:?}", set.errors()) };
@@ -185,7 +185,7 @@ fn a_fault_is_told_at_publish_with_its_place() {
 }
 
 #[test]
-fn a_message_fails_for_what_only_its_values_show() {
+fn value_dependent_errors_fail_at_rendering() {
     let check = |mjml: String, name: &str, expected: &str| {
         let error = render(&mjml, name).unwrap_err();
         assert!(error.starts_with("mjml of template `mail`") && error.contains(expected), "{error}");
@@ -204,7 +204,7 @@ fn a_message_fails_for_what_only_its_values_show() {
 }
 
 #[test]
-fn a_preview_shows_the_mail_whatever_is_missing() {
+fn preview_renders_despite_missing_values() {
     let mjml = "{% for item in customer.items %}<mj-divider/>{% endfor %}<mj-text>{{ customer.city }}</mj-text>";
     let preview = compile(&in_column(mjml)).preview(&request("Ada")).unwrap();
     let holes: Vec<_> = preview.problems.iter().map(|hole| (&*hole.part, &*hole.variable)).collect();

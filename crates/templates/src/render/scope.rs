@@ -1,52 +1,52 @@
-//! What names stand for while a template renders.
+//! The variables and the state of tags while a template renders.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::number::Number;
-use crate::value::Value;
+use crate::number::LiquidNumber;
+use crate::value::LiquidValue;
 
-/// What every template may refer to.
+/// The variables that every template can use.
 #[derive(Debug, Default)]
-pub(crate) struct Roots {
-    pub(crate) values: BTreeMap<&'static str, Value>,
+pub(crate) struct GlobalVariables {
+    pub(crate) values: BTreeMap<&'static str, LiquidValue>,
     /// When the message goes out.
-    pub(crate) now: Option<Value>,
+    pub(crate) now: Option<LiquidValue>,
 }
 
-/// What a template has made so far.
+/// The local variables and tag state of one template.
 #[derive(Debug, Default)]
-pub(crate) struct Scope {
-    /// Of loops, the innermost last.
-    frames: Vec<(Arc<str>, Value)>,
-    assigned: BTreeMap<Arc<str>, Value>,
+pub(crate) struct RenderScope {
+    /// The loop variables, innermost last.
+    frames: Vec<(Arc<str>, LiquidValue)>,
+    assigned: BTreeMap<Arc<str>, LiquidValue>,
     counters: BTreeMap<Arc<str>, i64>,
-    /// The next turn of each cycle.
+    /// The next index of each `cycle` group.
     cycles: BTreeMap<String, usize>,
-    /// Where the last loop of each label ended.
+    /// Where the last loop with each label ended, for `offset: continue`.
     ends: BTreeMap<Arc<str>, usize>,
-    /// What the last `ifchanged` made.
+    /// The output of the last `ifchanged`.
     last: Option<String>,
 }
 
-impl Scope {
-    pub(crate) fn with(names: impl Iterator<Item = (Arc<str>, Value)>) -> Self {
+impl RenderScope {
+    pub(crate) fn with(names: impl Iterator<Item = (Arc<str>, LiquidValue)>) -> Self {
         Self { assigned: names.collect(), ..Self::default() }
     }
 
-    /// The innermost value of that name. One that counts is found last.
-    pub(crate) fn find(&self, name: &str) -> Option<Value> {
+    /// Looks up a name among the loop variables (innermost first), then the assigned variables, then the counters.
+    pub(crate) fn find(&self, name: &str) -> Option<LiquidValue> {
         let frame = self.frames.iter().rev().find(|(known, _)| **known == *name).map(|(_, value)| value);
         let value = frame.or_else(|| self.assigned.get(name)).cloned();
-        value.or_else(|| self.counters.get(name).map(|count| Value::Number(Number::Whole(*count))))
+        value.or_else(|| self.counters.get(name).map(|count| LiquidValue::Number(LiquidNumber::Integer(*count))))
     }
 
-    pub(crate) fn assign(&mut self, name: &Arc<str>, value: Value) -> Option<Value> {
+    pub(crate) fn assign(&mut self, name: &Arc<str>, value: LiquidValue) -> Option<LiquidValue> {
         self.assigned.insert(name.clone(), value)
     }
 
-    /// Takes names over those that are known; gives how to leave them again.
-    pub(crate) fn enter(&mut self, names: impl IntoIterator<Item = (Arc<str>, Value)>) -> usize {
+    /// Pushes variables that shadow existing ones. Returns the depth to pass to `leave`.
+    pub(crate) fn enter(&mut self, names: impl IntoIterator<Item = (Arc<str>, LiquidValue)>) -> usize {
         let depth = self.frames.len();
         self.frames.extend(names);
         depth
@@ -66,8 +66,8 @@ impl Scope {
         *count
     }
 
-    /// Which of so many values a cycle shows now.
-    pub(crate) fn turn(&mut self, group: String, values: usize) -> usize {
+    /// Advances a cycle with `values` entries, and returns the index to print.
+    pub(crate) fn advance_cycle(&mut self, group: String, values: usize) -> usize {
         let next = self.cycles.entry(group).or_default();
         let turn = if *next < values { *next } else { 0 };
         *next = (turn + 1) % values;
@@ -82,8 +82,8 @@ impl Scope {
         self.ends.insert(label.clone(), end);
     }
 
-    /// Whether a text differs from the one before it.
-    pub(crate) fn changes(&mut self, text: &str) -> bool {
+    /// Remembers the output of an `ifchanged`, and returns whether it differs from the previous one.
+    pub(crate) fn record_if_changed(&mut self, text: &str) -> bool {
         let is_new = self.last.as_deref() != Some(text);
         if is_new {
             self.last = Some(text.to_owned());

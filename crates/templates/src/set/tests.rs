@@ -1,8 +1,8 @@
-//! Whole messages from published templates.
+//! Tests compiling a `TemplateSet` and rendering whole messages from it.
 
 use std::collections::BTreeSet;
 
-use baton_journey::template::Texts;
+use baton_journey::template::TemplateContent;
 use baton_model::text_id::TemplateId;
 use baton_model::value::{Fields, Value};
 use baton_ports::channel::{EmailMessage, MessageFormat, ShortMessage, TemplateVariables};
@@ -13,18 +13,18 @@ fn id(text: &str) -> TemplateId {
     TemplateId::new(text).unwrap()
 }
 
-fn texts(subject: Option<&str>, text: &str, html: Option<&str>) -> Texts {
+fn texts(subject: Option<&str>, text: &str, html: Option<&str>) -> TemplateContent {
     let [subject, html] = [subject, html].map(|text| text.map(str::to_owned));
-    Texts { subject, text: text.to_owned(), html, ..Texts::default() }
+    TemplateContent { subject, text: text.to_owned(), html, ..TemplateContent::default() }
 }
 
 fn source(name: &str, subject: Option<&str>, text: &str, html: Option<&str>) -> TemplateSource {
     TemplateSource {
         id: id(name),
-        texts: texts(subject, text, html),
+        content: texts(subject, text, html),
         languages: BTreeMap::new(),
         variables: BTreeSet::from(["link".to_owned(), "list".to_owned()]),
-        written: BTreeSet::from(["<b>10 % off</b>".to_owned()]),
+        trusted_literals: BTreeSet::from(["<b>10 % off</b>".to_owned()]),
     }
 }
 
@@ -57,7 +57,7 @@ fn request(template: &str, form: MessageFormat) -> RenderRequest {
 const EMAIL: MessageFormat = MessageFormat::Email { from: None };
 
 #[test]
-fn one_template_is_a_mail_and_a_note() {
+fn one_template_renders_as_email_and_short_message() {
     let text = "{{ event.name }} {{ context.cart }} {{ message.id }}";
     let set = compiled([source(
         "cart",
@@ -87,7 +87,7 @@ fn one_template_is_a_mail_and_a_note() {
 }
 
 #[test]
-fn what_cannot_be_rendered_is_named() {
+fn render_errors_name_their_cause() {
     let set = compiled([
         source("plain", None, "hello", None),
         source("missing", Some("{{ customer.first_name }}"), "x", None),
@@ -106,7 +106,7 @@ fn what_cannot_be_rendered_is_named() {
 }
 
 #[test]
-fn in_html_the_markup_of_customers_is_text_and_that_of_documents_is_not() {
+fn html_escapes_customer_data_but_not_document_literals() {
     let html = "<p>{{ customer.name }} {{ vars.link }} {{ vars.list }}</p>";
     let set = compiled([source("offer", Some("{{ customer.name }}"), "{{ customer.name }}", Some(html))]);
     let mut request = request("offer", EMAIL);
@@ -144,18 +144,18 @@ fn a_template_is_compiled_with_those_that_it_renders() {
 }
 
 #[test]
-fn every_fault_of_a_set_is_told_at_once() {
+fn all_errors_of_a_set_are_reported_together() {
     let sources = [
         source("good", None, "hello", None),
         source("bad", Some("{{ customer.name"), "line 1\n{{ customer.name | loud }}", Some("{% if %}")),
     ];
     let set = TemplateSet::compile(sources);
-    let errors: Vec<String> = set.errors().iter().map(CompileError::to_string).collect();
+    let errors: Vec<String> = set.errors().iter().map(TemplateCompileError::to_string).collect();
     assert_eq!(errors.len(), 3, "{errors:?}");
     assert!(errors[0].starts_with("subject of template `bad`, line 1, column 1: "), "{errors:?}");
     assert!(errors[1].starts_with("text of template `bad`, line 2, column 20: "), "{errors:?}");
     assert!(errors[2].starts_with("html of template `bad`, line 1, column 6: "), "{errors:?}");
-    // What is published already goes on, but for the template that cannot be read.
+    // A published set keeps working, except for the template that cannot be parsed.
     assert!(set.render(&request("good", MessageFormat::Note)).is_ok());
     let error = set.render(&request("bad", MessageFormat::Note)).unwrap_err().to_string();
     assert!(error.starts_with("subject of template `bad`: "), "{error}");

@@ -1,22 +1,22 @@
-//! `if`, `unless`, `case`, `capture` and `ifchanged`.
+//! Parses the blocks `if`, `unless`, `case`, `capture` and `ifchanged`.
 
-use crate::fault::Fault;
-use crate::syntax::expression::Expression;
-use crate::syntax::node::{Arm, Branch, Node, without_blanks};
-use crate::syntax::parser::Parser;
-use crate::syntax::pieces::{Markup, Tag};
-use crate::syntax::tokens::Token;
+use crate::error::LiquidError;
+use crate::syntax::expression::LiquidExpression;
+use crate::syntax::node::{CaseArm, IfBranch, LiquidNode, strip_blank_bodies};
+use crate::syntax::parser::LiquidParser;
+use crate::syntax::pieces::{LiquidTag, TagContent};
+use crate::syntax::tokens::LiquidToken;
 
-impl<'a> Parser<'a> {
-    /// After the first `else` nothing can come any more, as in Liquid.
-    pub(super) fn conditional(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+impl<'a> LiquidParser<'a> {
+    /// Parses `if` or `unless`. As in Liquid, branches after the first `else` are never taken.
+    pub(super) fn conditional(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         let end = if tag.name == "if" { "endif" } else { "endunless" };
         let mut branches = Vec::new();
         let mut condition = Some(self.condition(tag.rest)?);
         let mut is_met_by = tag.name == "if";
         loop {
             let (body, next) = self.body(tag, &["elsif", "else", end])?;
-            branches.push(Branch { condition, is_met_by, body });
+            branches.push(IfBranch { condition, expected: is_met_by, body });
             condition = match next.name {
                 "elsif" => Some(self.condition(next.rest)?),
                 "else" => None,
@@ -24,12 +24,12 @@ impl<'a> Parser<'a> {
             };
             is_met_by = true;
         }
-        without_blanks(branches.iter_mut().map(|branch| &mut branch.body));
-        Ok(Node::If(branches))
+        strip_blank_bodies(branches.iter_mut().map(|branch| &mut branch.body));
+        Ok(LiquidNode::If(branches))
     }
 
-    /// What stands before the first `when` is dropped.
-    pub(super) fn case(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+    /// Parses `case`. Content before the first `when` is dropped.
+    pub(super) fn case(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         const ENDS: [&str; 3] = ["when", "else", "endcase"];
         let subject = self.expression(tag.rest)?;
         let (_, mut next) = self.body(tag, &ENDS)?;
@@ -37,28 +37,28 @@ impl<'a> Parser<'a> {
         while next.name != "endcase" {
             let values = if next.name == "when" { Some(self.values(next.rest)?) } else { None };
             let (body, after) = self.body(tag, &ENDS)?;
-            arms.push(Arm { values, body });
+            arms.push(CaseArm { values, body });
             next = after;
         }
-        without_blanks(arms.iter_mut().map(|arm| &mut arm.body));
-        Ok(Node::Case(subject, arms))
+        strip_blank_bodies(arms.iter_mut().map(|arm| &mut arm.body));
+        Ok(LiquidNode::Case(subject, arms))
     }
 
-    /// `'a', 'b' or 'c'`
-    fn values(&self, markup: Markup<'a>) -> Result<Vec<Expression>, Fault> {
+    /// Parses the values of a `when`, such as `'a', 'b' or 'c'`.
+    fn values(&self, markup: TagContent<'a>) -> Result<Vec<LiquidExpression>, LiquidError> {
         let mut tokens = self.tokens(markup)?;
-        let mut values = vec![Expression::read(&mut tokens)?];
-        while tokens.takes_sign(",") || tokens.takes(Token::Name("or")) {
-            values.push(Expression::read(&mut tokens)?);
+        let mut values = vec![LiquidExpression::parse(&mut tokens)?];
+        while tokens.eat_symbol(",") || tokens.eat(LiquidToken::Name("or")) {
+            values.push(LiquidExpression::parse(&mut tokens)?);
         }
         tokens.finish()?;
         Ok(values)
     }
 
-    pub(super) fn capture(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+    pub(super) fn capture(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         let mut tokens = self.tokens(tag.rest)?;
         let name = match tokens.peek() {
-            Token::Text(name) => {
+            LiquidToken::Text(name) => {
                 tokens.take();
                 name
             }
@@ -66,12 +66,12 @@ impl<'a> Parser<'a> {
         };
         tokens.finish()?;
         let (body, _) = self.body(tag, &["endcapture"])?;
-        Ok(Node::Capture(name.into(), body))
+        Ok(LiquidNode::Capture(name.into(), body))
     }
 
-    pub(super) fn changed(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+    pub(super) fn if_changed(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         self.tokens(tag.rest)?.finish()?;
         let (body, _) = self.body(tag, &["endifchanged"])?;
-        Ok(Node::Changed(body))
+        Ok(LiquidNode::IfChanged(body))
     }
 }

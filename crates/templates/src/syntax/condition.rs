@@ -1,37 +1,37 @@
-//! What `if` asks: comparisons joined with `and` and `or`.
+//! Parses conditions: comparisons joined with `and` and `or`.
 
-use crate::fault::Fault;
-use crate::syntax::expression::Expression;
-use crate::syntax::pieces::Markup;
-use crate::syntax::tokens::{Token, Tokens};
+use crate::error::LiquidError;
+use crate::syntax::expression::LiquidExpression;
+use crate::syntax::pieces::TagContent;
+use crate::syntax::tokens::{LiquidToken, TokenCursor};
 
-/// Comparisons and how each is joined to the one before it. As in Liquid they are grouped from the right: `a and b or c` is
-/// `a and (b or c)`.
+/// Comparisons and how each is joined to the one before it. As in Liquid they are grouped from the right:
+/// `a and b or c` is `a and (b or c)`.
 #[derive(Debug)]
-pub(crate) struct Condition {
-    pub(crate) comparisons: Vec<(Joint, Comparison)>,
+pub(crate) struct LiquidCondition {
+    pub(crate) comparisons: Vec<(Connective, LiquidComparison)>,
 }
 
-/// How a comparison hangs on the one before it.
+/// How a comparison is joined to the previous one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Joint {
-    /// It is the first.
+pub(crate) enum Connective {
+    /// There is no previous comparison.
     None,
     And,
     Or,
 }
 
 #[derive(Debug)]
-pub(crate) struct Comparison {
+pub(crate) struct LiquidComparison {
     /// The byte of the source at which it starts.
     pub(crate) at: usize,
-    pub(crate) left: Expression,
-    /// Without it, the question is whether there is something on the left.
-    pub(crate) right: Option<(Operator, Expression)>,
+    pub(crate) left: LiquidExpression,
+    /// With `None`, the comparison tests whether `left` is truthy.
+    pub(crate) right: Option<(ComparisonOperator, LiquidExpression)>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Operator {
+pub(crate) enum ComparisonOperator {
     Equal,
     Unequal,
     Less,
@@ -41,40 +41,40 @@ pub(crate) enum Operator {
     Contains,
 }
 
-impl Condition {
-    /// All that is in the markup.
-    pub(crate) fn read(markup: Markup<'_>, is_html: bool) -> Result<Self, Fault> {
-        let mut tokens = Tokens::new(markup, is_html)?;
-        let mut comparisons = vec![(Joint::None, Comparison::read(&mut tokens)?)];
+impl LiquidCondition {
+    /// Parses all of `markup` as a condition.
+    pub(crate) fn parse(markup: TagContent<'_>, is_html: bool) -> Result<Self, LiquidError> {
+        let mut tokens = TokenCursor::new(markup, is_html)?;
+        let mut comparisons = vec![(Connective::None, LiquidComparison::parse(&mut tokens)?)];
         loop {
             let joint = match tokens.peek() {
-                Token::End => return Ok(Self { comparisons }),
-                Token::Name("and") => Joint::And,
-                Token::Name("or") => Joint::Or,
-                Token::Sign("=") => return Err(tokens.unexpected("`==`")),
+                LiquidToken::End => return Ok(Self { comparisons }),
+                LiquidToken::Name("and") => Connective::And,
+                LiquidToken::Name("or") => Connective::Or,
+                LiquidToken::Symbol("=") => return Err(tokens.unexpected("`==`")),
                 _ => return Err(tokens.unexpected("`and`, `or` or a comparison such as `==`")),
             };
             tokens.take();
-            comparisons.push((joint, Comparison::read(&mut tokens)?));
+            comparisons.push((joint, LiquidComparison::parse(&mut tokens)?));
         }
     }
 }
 
-impl Comparison {
-    fn read(tokens: &mut Tokens<'_>) -> Result<Self, Fault> {
+impl LiquidComparison {
+    fn parse(tokens: &mut TokenCursor<'_>) -> Result<Self, LiquidError> {
         let at = tokens.at();
-        let left = Expression::read(tokens)?;
+        let left = LiquidExpression::parse(tokens)?;
         let operator = match tokens.peek() {
-            Token::Sign("==") => Operator::Equal,
-            Token::Sign("!=" | "<>") => Operator::Unequal,
-            Token::Sign("<") => Operator::Less,
-            Token::Sign(">") => Operator::Greater,
-            Token::Sign("<=") => Operator::AtMost,
-            Token::Sign(">=") => Operator::AtLeast,
-            Token::Name("contains") => Operator::Contains,
+            LiquidToken::Symbol("==") => ComparisonOperator::Equal,
+            LiquidToken::Symbol("!=" | "<>") => ComparisonOperator::Unequal,
+            LiquidToken::Symbol("<") => ComparisonOperator::Less,
+            LiquidToken::Symbol(">") => ComparisonOperator::Greater,
+            LiquidToken::Symbol("<=") => ComparisonOperator::AtMost,
+            LiquidToken::Symbol(">=") => ComparisonOperator::AtLeast,
+            LiquidToken::Name("contains") => ComparisonOperator::Contains,
             _ => return Ok(Self { at, left, right: None }),
         };
         tokens.take();
-        Ok(Self { at, left, right: Some((operator, Expression::read(tokens)?)) })
+        Ok(Self { at, left, right: Some((operator, LiquidExpression::parse(tokens)?)) })
     }
 }

@@ -2,88 +2,88 @@
 
 use std::sync::Arc;
 
-use crate::fault::Fault;
-use crate::filters::Filter;
+use crate::error::LiquidError;
+use crate::filters::LiquidFilter;
 use crate::html;
-use crate::number::Number;
-use crate::syntax::condition::Condition;
-use crate::syntax::pieces::Markup;
-use crate::syntax::tokens::{Token, Tokens};
-use crate::value::Value;
+use crate::number::LiquidNumber;
+use crate::syntax::condition::LiquidCondition;
+use crate::syntax::pieces::TagContent;
+use crate::syntax::tokens::{LiquidToken, TokenCursor};
+use crate::value::LiquidValue;
 
 #[derive(Debug)]
-pub(crate) enum Expression {
-    Literal(Value),
-    Path(Path),
-    Range(Box<(Expression, Expression)>),
+pub(crate) enum LiquidExpression {
+    Literal(LiquidValue),
+    Path(LiquidPath),
+    Range(Box<(LiquidExpression, LiquidExpression)>),
 }
 
-/// `customer.items[0].name`.
+/// A variable with its fields and indices, such as `customer.items[0].name`.
 #[derive(Debug)]
-pub(crate) struct Path {
+pub(crate) struct LiquidPath {
     /// The byte of the source at which it starts.
     pub(crate) at: usize,
-    pub(crate) root: Step,
-    pub(crate) steps: Vec<Step>,
+    pub(crate) root: PathStep,
+    pub(crate) steps: Vec<PathStep>,
 }
 
 #[derive(Debug)]
-pub(crate) enum Step {
+pub(crate) enum PathStep {
     Name(Arc<str>),
-    /// What is computed in brackets.
-    Key(Box<Expression>),
+    /// A computed key in brackets.
+    Key(Box<LiquidExpression>),
 }
 
-/// A value and what becomes of it.
+/// An expression with its chain of filters.
 #[derive(Debug)]
-pub(crate) struct Filtered {
-    pub(crate) value: Expression,
-    pub(crate) calls: Vec<Call>,
+pub(crate) struct FilteredExpression {
+    pub(crate) value: LiquidExpression,
+    pub(crate) calls: Vec<FilterCall>,
 }
 
-/// `| truncate: 20, "…"`
+/// One application of a filter, such as `| truncate: 20, "…"`.
 #[derive(Debug)]
-pub(crate) struct Call {
+pub(crate) struct FilterCall {
     pub(crate) at: usize,
-    pub(crate) filter: &'static Filter,
-    pub(crate) arguments: Vec<Expression>,
-    /// `allow_false` of `default`.
-    pub(crate) allow_false: Option<Expression>,
-    /// The name of an item and what must hold of it, of `where_exp`.
-    pub(crate) condition: Option<(Arc<str>, Condition)>,
+    pub(crate) filter: &'static LiquidFilter,
+    pub(crate) arguments: Vec<LiquidExpression>,
+    /// The `allow_false` argument of the `default` filter.
+    pub(crate) allow_false: Option<LiquidExpression>,
+    /// The item variable and the condition of the `where_exp` filter.
+    pub(crate) condition: Option<(Arc<str>, LiquidCondition)>,
 }
 
-impl Expression {
-    pub(crate) fn read(tokens: &mut Tokens<'_>) -> Result<Self, Fault> {
+impl LiquidExpression {
+    pub(crate) fn parse(tokens: &mut TokenCursor<'_>) -> Result<Self, LiquidError> {
         let at = tokens.at();
         match tokens.peek() {
-            Token::Text(text) => {
+            LiquidToken::Text(text) => {
                 tokens.take();
                 Ok(Self::Literal(tokens.literal(text)))
             }
-            Token::Number(digits) => {
+            LiquidToken::Number(digits) => {
                 tokens.take();
-                let number = Number::read(digits)
-                    .ok_or_else(|| Fault::new(at, format!("the number `{digits}` is too large")))?;
-                Ok(Self::Literal(Value::Number(number)))
+                let number = LiquidNumber::parse(digits)
+                    .ok_or_else(|| LiquidError::new(at, format!("the number `{digits}` is too large")))?;
+                Ok(Self::Literal(LiquidValue::Number(number)))
             }
-            Token::Name(name) => {
+            LiquidToken::Name(name) => {
                 tokens.take();
-                let is_alone = !matches!(tokens.peek(), Token::Sign("." | "["));
+                let is_alone = !matches!(tokens.peek(), LiquidToken::Symbol("." | "["));
                 match constant(name).filter(|_| is_alone) {
                     Some(value) => Ok(Self::Literal(value)),
-                    None => Path::read(at, Step::Name(name.into()), tokens).map(Self::Path),
+                    None => LiquidPath::parse(at, PathStep::Name(name.into()), tokens).map(Self::Path),
                 }
             }
-            Token::Sign("[") => {
-                let root = Step::read(tokens)?;
-                Path::read(at, root, tokens).map(Self::Path)
+            LiquidToken::Symbol("[") => {
+                let root = PathStep::parse(tokens)?;
+                LiquidPath::parse(at, root, tokens).map(Self::Path)
             }
-            Token::Sign("(") => tokens.inside(|tokens| {
+            LiquidToken::Symbol("(") => tokens.inside(|tokens| {
                 tokens.expect("(")?;
-                let first = Self::read(tokens)?;
+                let first = Self::parse(tokens)?;
                 tokens.expect("..")?;
-                let last = Self::read(tokens)?;
+                let last = Self::parse(tokens)?;
                 tokens.expect(")")?;
                 Ok(Self::Range(Box::new((first, last))))
             }),
@@ -91,32 +91,32 @@ impl Expression {
         }
     }
 
-    pub(crate) fn literal(&self) -> Option<&Value> {
+    pub(crate) fn literal(&self) -> Option<&LiquidValue> {
         if let Self::Literal(value) = self { Some(value) } else { None }
     }
 }
 
-fn constant(name: &str) -> Option<Value> {
+fn constant(name: &str) -> Option<LiquidValue> {
     Some(match name {
-        "true" => Value::Bool(true),
-        "false" => Value::Bool(false),
-        "nil" | "null" => Value::Nil,
-        "empty" => Value::Empty,
-        "blank" => Value::Blank,
+        "true" => LiquidValue::Bool(true),
+        "false" => LiquidValue::Bool(false),
+        "nil" | "null" => LiquidValue::Nil,
+        "empty" => LiquidValue::Empty,
+        "blank" => LiquidValue::Blank,
         _ => return None,
     })
 }
 
-impl Path {
-    fn read(at: usize, root: Step, tokens: &mut Tokens<'_>) -> Result<Self, Fault> {
+impl LiquidPath {
+    fn parse(at: usize, root: PathStep, tokens: &mut TokenCursor<'_>) -> Result<Self, LiquidError> {
         let mut steps = Vec::new();
         loop {
-            if tokens.takes_sign(".") {
-                let Token::Name(name) = tokens.peek() else { return Err(tokens.unexpected("a name")) };
+            if tokens.eat_symbol(".") {
+                let LiquidToken::Name(name) = tokens.peek() else { return Err(tokens.unexpected("a name")) };
                 tokens.take();
-                steps.push(Step::Name(name.into()));
-            } else if tokens.peek() == Token::Sign("[") {
-                steps.push(Step::read(tokens)?);
+                steps.push(PathStep::Name(name.into()));
+            } else if tokens.peek() == LiquidToken::Symbol("[") {
+                steps.push(PathStep::parse(tokens)?);
             } else {
                 return Ok(Self { at, root, steps });
             }
@@ -124,85 +124,85 @@ impl Path {
     }
 }
 
-impl Step {
-    /// `[…]`. A text in it is a name.
-    fn read(tokens: &mut Tokens<'_>) -> Result<Self, Fault> {
+impl PathStep {
+    /// Parses `[…]`. A string literal in it becomes a field name.
+    fn parse(tokens: &mut TokenCursor<'_>) -> Result<Self, LiquidError> {
         tokens.inside(|tokens| {
             tokens.expect("[")?;
-            let key = Expression::read(tokens)?;
+            let key = LiquidExpression::parse(tokens)?;
             tokens.expect("]")?;
             Ok(match key {
-                Expression::Literal(Value::Text(name)) => Self::Name(html::plain(&name).into()),
+                LiquidExpression::Literal(LiquidValue::Text(name)) => Self::Name(html::plain(&name).into()),
                 key => Self::Key(Box::new(key)),
             })
         })
     }
 }
 
-impl Filtered {
-    /// All that is in the markup.
-    pub(crate) fn read(markup: Markup<'_>, is_html: bool) -> Result<Self, Fault> {
-        let mut tokens = Tokens::new(markup, is_html)?;
-        Self::read_rest(&mut tokens, is_html)
+impl FilteredExpression {
+    /// Parses all of `markup`.
+    pub(crate) fn parse(markup: TagContent<'_>, is_html: bool) -> Result<Self, LiquidError> {
+        let mut tokens = TokenCursor::new(markup, is_html)?;
+        Self::parse_rest(&mut tokens, is_html)
     }
 
-    /// All that is left.
-    pub(crate) fn read_rest(tokens: &mut Tokens<'_>, is_html: bool) -> Result<Self, Fault> {
-        let value = Expression::read(tokens)?;
+    /// Parses all remaining tokens.
+    pub(crate) fn parse_rest(tokens: &mut TokenCursor<'_>, is_html: bool) -> Result<Self, LiquidError> {
+        let value = LiquidExpression::parse(tokens)?;
         let mut calls = Vec::new();
-        while tokens.takes_sign("|") {
-            calls.push(Call::read(tokens, is_html)?);
+        while tokens.eat_symbol("|") {
+            calls.push(FilterCall::parse(tokens, is_html)?);
         }
         tokens.finish()?;
         Ok(Self { value, calls })
     }
 }
 
-impl Call {
-    fn read(tokens: &mut Tokens<'_>, is_html: bool) -> Result<Self, Fault> {
+impl FilterCall {
+    fn parse(tokens: &mut TokenCursor<'_>, is_html: bool) -> Result<Self, LiquidError> {
         let at = tokens.at();
-        let Token::Name(name) = tokens.peek() else { return Err(tokens.unexpected("the name of a filter")) };
+        let LiquidToken::Name(name) = tokens.peek() else { return Err(tokens.unexpected("the name of a filter")) };
         tokens.take();
-        let filter = Filter::named(name).map_err(|reason| Fault::new(at, reason))?;
+        let filter = LiquidFilter::from_name(name).map_err(|reason| LiquidError::new(at, reason))?;
         let mut call = Self { at, filter, arguments: Vec::new(), allow_false: None, condition: None };
-        if tokens.takes_sign(":") {
+        if tokens.eat_symbol(":") {
             if filter.name == "where_exp" {
                 call.condition = Some(condition(tokens, is_html)?);
                 return Ok(call);
             }
-            call.read_arguments(tokens)?;
+            call.parse_arguments(tokens)?;
         }
-        filter.check_count(call.arguments.len()).map_err(|reason| Fault::new(at, reason))?;
+        filter.check_count(call.arguments.len()).map_err(|reason| LiquidError::new(at, reason))?;
         Ok(call)
     }
 
-    fn read_arguments(&mut self, tokens: &mut Tokens<'_>) -> Result<(), Fault> {
+    fn parse_arguments(&mut self, tokens: &mut TokenCursor<'_>) -> Result<(), LiquidError> {
         loop {
             let at = tokens.at();
             match tokens.key() {
                 Some("allow_false") if self.filter.name == "default" => {
-                    self.allow_false = Some(Expression::read(tokens)?);
+                    self.allow_false = Some(LiquidExpression::parse(tokens)?);
                 }
                 Some(key) => {
-                    return Err(Fault::new(at, format!("`{}` has no argument `{key}`", self.filter.name)));
+                    return Err(LiquidError::new(at, format!("`{}` has no argument `{key}`", self.filter.name)));
                 }
-                None => self.arguments.push(Expression::read(tokens)?),
+                None => self.arguments.push(LiquidExpression::parse(tokens)?),
             }
-            if !tokens.takes_sign(",") {
+            if !tokens.eat_symbol(",") {
                 return Ok(());
             }
         }
     }
 }
 
-/// `"item", "item.price > 3"`
-fn condition(tokens: &mut Tokens<'_>, is_html: bool) -> Result<(Arc<str>, Condition), Fault> {
+/// Parses the arguments of `where_exp`, such as `"item", "item.price > 3"`.
+fn condition(tokens: &mut TokenCursor<'_>, is_html: bool) -> Result<(Arc<str>, LiquidCondition), LiquidError> {
     let wanted = "an item name and a condition, such as `\"item\", \"item.price > 3\"`";
-    let Token::Text(item) = tokens.peek() else { return Err(tokens.unexpected(wanted)) };
+    let LiquidToken::Text(item) = tokens.peek() else { return Err(tokens.unexpected(wanted)) };
     tokens.take();
     tokens.expect(",")?;
-    let Token::Text(text) = tokens.peek() else { return Err(tokens.unexpected("a condition in quotes")) };
-    let inside = Markup { at: tokens.at() + 1, text };
+    let LiquidToken::Text(text) = tokens.peek() else { return Err(tokens.unexpected("a condition in quotes")) };
+    let inside = TagContent { at: tokens.at() + 1, text };
     tokens.take();
-    Ok((item.into(), Condition::read(inside, is_html)?))
+    Ok((item.into(), LiquidCondition::parse(inside, is_html)?))
 }

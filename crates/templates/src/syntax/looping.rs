@@ -1,63 +1,63 @@
 //! `for` and `tablerow`: `{% for item in list limit: 2 offset: 1 reversed %}…{% else %}…{% endfor %}`.
 
-use crate::fault::Fault;
-use crate::syntax::expression::Expression;
-use crate::syntax::node::{Body, Loop, Node, Offset, without_blanks};
-use crate::syntax::parser::Parser;
-use crate::syntax::pieces::Tag;
-use crate::syntax::tokens::{Token, Tokens};
+use crate::error::LiquidError;
+use crate::syntax::expression::LiquidExpression;
+use crate::syntax::node::{LiquidBody, LiquidNode, LoopOffset, LoopTag, strip_blank_bodies};
+use crate::syntax::parser::LiquidParser;
+use crate::syntax::pieces::LiquidTag;
+use crate::syntax::tokens::{LiquidToken, TokenCursor};
 
-impl<'a> Parser<'a> {
-    pub(super) fn looping(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+impl<'a> LiquidParser<'a> {
+    pub(super) fn looping(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         let is_table = tag.name == "tablerow";
         let mut tokens = self.tokens(tag.rest)?;
         let name = tokens.name()?;
-        if !tokens.takes(Token::Name("in")) {
+        if !tokens.eat(LiquidToken::Name("in")) {
             return Err(tokens.unexpected("`in`"));
         }
         let start = tokens.at();
-        let list = Expression::read(&mut tokens)?;
-        let mut each = Loop {
+        let list = LiquidExpression::parse(&mut tokens)?;
+        let mut each = LoopTag {
             name: name.into(),
             list,
             label: format!("{name}-{}", tokens.since(start)).into(),
             limit: None,
-            offset: Offset::None,
+            offset: LoopOffset::None,
             is_reversed: false,
             columns: None,
-            body: Body::default(),
+            body: LiquidBody::default(),
             otherwise: None,
         };
-        while tokens.peek() != Token::End {
-            window(&mut tokens, &mut each, is_table)?;
+        while tokens.peek() != LiquidToken::End {
+            parse_loop_option(&mut tokens, &mut each, is_table)?;
         }
         if is_table {
             each.body = self.body(tag, &["endtablerow"])?.0;
-            return Ok(Node::Table(Box::new(each)));
+            return Ok(LiquidNode::Table(Box::new(each)));
         }
         let (body, next) = self.body(tag, &["else", "endfor"])?;
         each.body = body;
         if next.name == "else" {
             each.otherwise = Some(self.body(tag, &["endfor"])?.0);
         }
-        without_blanks([Some(&mut each.body), each.otherwise.as_mut()].into_iter().flatten());
-        Ok(Node::For(Box::new(each)))
+        strip_blank_bodies([Some(&mut each.body), each.otherwise.as_mut()].into_iter().flatten());
+        Ok(LiquidNode::For(Box::new(each)))
     }
 }
 
-/// One word about which items come, and in which order.
-fn window(tokens: &mut Tokens<'_>, each: &mut Loop, is_table: bool) -> Result<(), Fault> {
-    tokens.takes_sign(",");
-    if tokens.takes(Token::Name("reversed")) {
+/// Parses one option of a loop, such as `limit`, `offset` or `reversed`.
+fn parse_loop_option(tokens: &mut TokenCursor<'_>, each: &mut LoopTag, is_table: bool) -> Result<(), LiquidError> {
+    tokens.eat_symbol(",");
+    if tokens.eat(LiquidToken::Name("reversed")) {
         each.is_reversed = true;
         return Ok(());
     }
     let unexpected = tokens.unexpected("`limit: n`, `offset: n` or `reversed`");
     match tokens.key() {
-        Some("limit") => each.limit = Some(Expression::read(tokens)?),
-        Some("offset") if tokens.takes(Token::Name("continue")) => each.offset = Offset::Continue,
-        Some("offset") => each.offset = Offset::At(Expression::read(tokens)?),
-        Some("cols") if is_table => each.columns = Some(Expression::read(tokens)?),
+        Some("limit") => each.limit = Some(LiquidExpression::parse(tokens)?),
+        Some("offset") if tokens.eat(LiquidToken::Name("continue")) => each.offset = LoopOffset::Continue,
+        Some("offset") => each.offset = LoopOffset::At(LiquidExpression::parse(tokens)?),
+        Some("cols") if is_table => each.columns = Some(LiquidExpression::parse(tokens)?),
         _ => return Err(unexpected),
     }
     Ok(())

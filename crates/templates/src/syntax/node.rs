@@ -1,118 +1,119 @@
-//! The tree of a template.
+//! The syntax tree of a Liquid template.
 
 use std::sync::Arc;
 
 use baton_model::text_id::TemplateId;
 
-use crate::syntax::condition::Condition;
-use crate::syntax::expression::{Expression, Filtered};
+use crate::syntax::condition::LiquidCondition;
+use crate::syntax::expression::{FilteredExpression, LiquidExpression};
 
-/// What is rendered one after the other.
+/// A sequence of nodes that are rendered in order.
 #[derive(Debug, Default)]
-pub(crate) struct Body {
-    pub(crate) nodes: Vec<Node>,
-    /// Whether it can make nothing but white space.
+pub(crate) struct LiquidBody {
+    pub(crate) nodes: Vec<LiquidNode>,
+    /// Whether the body can output only white space.
     is_blank: bool,
 }
 
 #[derive(Debug)]
-pub(crate) enum Node {
+pub(crate) enum LiquidNode {
     Text {
         /// The byte of the source at which it starts.
         at: usize,
         text: String,
     },
-    Output(Filtered),
-    Assign(Arc<str>, Filtered),
-    Capture(Arc<str>, Body),
-    /// The first that holds.
-    If(Vec<Branch>),
-    Case(Expression, Vec<Arm>),
-    For(Box<Loop>),
-    Table(Box<Loop>),
-    Cycle(Cycle),
+    Output(FilteredExpression),
+    Assign(Arc<str>, FilteredExpression),
+    Capture(Arc<str>, LiquidBody),
+    /// Renders the first branch whose condition is met.
+    If(Vec<IfBranch>),
+    Case(LiquidExpression, Vec<CaseArm>),
+    For(Box<LoopTag>),
+    Table(Box<LoopTag>),
+    Cycle(CycleTag),
     /// `increment` shows its number and then adds 1, `decrement` takes 1 away and then shows it.
     Count {
         name: Arc<str>,
         is_up: bool,
     },
-    /// What is inside, unless it is what the last one made.
-    Changed(Body),
-    Render(Box<Render>),
+    /// Renders its body, unless the output equals that of the previous `ifchanged`.
+    IfChanged(LiquidBody),
+    Render(Box<RenderTag>),
     Break,
     Continue,
 }
 
 #[derive(Debug)]
-pub(crate) struct Branch {
-    /// None is the last one's.
-    pub(crate) condition: Option<Condition>,
-    /// Whether the condition has to be true; that of `unless` has to be false.
-    pub(crate) is_met_by: bool,
-    pub(crate) body: Body,
+pub(crate) struct IfBranch {
+    /// `None` for `else`.
+    pub(crate) condition: Option<LiquidCondition>,
+    /// The result that selects this branch: false for `unless`, and true otherwise.
+    pub(crate) expected: bool,
+    pub(crate) body: LiquidBody,
 }
 
 #[derive(Debug)]
-pub(crate) struct Arm {
-    /// None are those of `else`.
-    pub(crate) values: Option<Vec<Expression>>,
-    pub(crate) body: Body,
+pub(crate) struct CaseArm {
+    /// `None` for `else`.
+    pub(crate) values: Option<Vec<LiquidExpression>>,
+    pub(crate) body: LiquidBody,
 }
 
 #[derive(Debug)]
-pub(crate) struct Loop {
+pub(crate) struct LoopTag {
     /// The name of the item.
     pub(crate) name: Arc<str>,
-    pub(crate) list: Expression,
-    /// The name and the list, as they are written; by it `offset: continue` finds the loop before.
+    pub(crate) list: LiquidExpression,
+    /// The item name and the list as written. `offset: continue` uses it to find the previous loop.
     pub(crate) label: Arc<str>,
-    pub(crate) limit: Option<Expression>,
-    pub(crate) offset: Offset,
+    pub(crate) limit: Option<LiquidExpression>,
+    pub(crate) offset: LoopOffset,
     pub(crate) is_reversed: bool,
-    /// Of a table.
-    pub(crate) columns: Option<Expression>,
-    pub(crate) body: Body,
-    pub(crate) otherwise: Option<Body>,
+    /// The number of columns of a `tablerow`.
+    pub(crate) columns: Option<LiquidExpression>,
+    pub(crate) body: LiquidBody,
+    pub(crate) otherwise: Option<LiquidBody>,
 }
 
 #[derive(Debug)]
-pub(crate) enum Offset {
+pub(crate) enum LoopOffset {
     None,
     /// Where the last loop of that label ended.
     Continue,
-    At(Expression),
+    At(LiquidExpression),
 }
 
 #[derive(Debug)]
-pub(crate) struct Cycle {
-    /// Cycles of one group take turns; without one, those of the same values do.
-    pub(crate) group: Option<Expression>,
+pub(crate) struct CycleTag {
+    /// Cycles in the same group share their position. Without a group, cycles with the same values do.
+    pub(crate) group: Option<LiquidExpression>,
     pub(crate) label: Arc<str>,
-    pub(crate) values: Vec<Expression>,
+    pub(crate) values: Vec<LiquidExpression>,
 }
 
-/// Another template as a part of this one.
+/// A `render` tag, which includes another template.
 #[derive(Debug)]
-pub(crate) struct Render {
+pub(crate) struct RenderTag {
     /// The byte of the source at which its name starts.
     pub(crate) at: usize,
     pub(crate) template: TemplateId,
-    /// A value under a name, or each item of a list in turn.
-    pub(crate) item: Option<(Arc<str>, Expression, IsEach)>,
-    pub(crate) arguments: Vec<(Arc<str>, Expression)>,
+    /// The variable name and the value of a `with` or `for` clause.
+    pub(crate) item: Option<(Arc<str>, LiquidExpression, IsEach)>,
+    pub(crate) arguments: Vec<(Arc<str>, LiquidExpression)>,
 }
 
+/// True for `render … for`, which renders once per item, and false for `render … with`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct IsEach(pub(crate) bool);
 
-impl Body {
-    pub(crate) fn new(nodes: Vec<Node>) -> Self {
-        let is_blank = nodes.iter().all(Node::is_blank);
+impl LiquidBody {
+    pub(crate) fn new(nodes: Vec<LiquidNode>) -> Self {
+        let is_blank = nodes.iter().all(LiquidNode::is_blank);
         Self { nodes, is_blank }
     }
 }
 
-impl Node {
+impl LiquidNode {
     fn is_blank(&self) -> bool {
         match self {
             Self::Text { text, .. } => text.trim().is_empty(),
@@ -120,18 +121,18 @@ impl Node {
             Self::If(branches) => branches.iter().all(|branch| branch.body.is_blank),
             Self::Case(_, arms) => arms.iter().all(|arm| arm.body.is_blank),
             Self::For(each) => each.body.is_blank && each.otherwise.as_ref().is_none_or(|body| body.is_blank),
-            Self::Changed(body) => body.is_blank,
+            Self::IfChanged(body) => body.is_blank,
             _ => false,
         }
     }
 }
 
-/// Takes the white space out of a block that can make nothing else: it makes nothing, as in Liquid.
-pub(crate) fn without_blanks<'a>(bodies: impl Iterator<Item = &'a mut Body>) {
+/// Removes the white space from a block that can output nothing else, as Liquid does.
+pub(crate) fn strip_blank_bodies<'a>(bodies: impl Iterator<Item = &'a mut LiquidBody>) {
     let mut bodies: Vec<_> = bodies.collect();
     if bodies.iter().all(|body| body.is_blank) {
         for body in &mut bodies {
-            body.nodes.retain(|node| !matches!(node, Node::Text { .. }));
+            body.nodes.retain(|node| !matches!(node, LiquidNode::Text { .. }));
         }
     }
 }

@@ -1,21 +1,21 @@
-//! Pieces to a tree. Each block calls the parser for what is inside it, to a bounded depth.
+//! Parses text, outputs and tags into a syntax tree, by recursive descent with a bounded depth.
 
 use std::sync::Arc;
 
-use baton_journey::nearest::nearest;
+use baton_journey::suggestions::closest_name;
 
-use crate::fault::Fault;
+use crate::error::LiquidError;
 use crate::html;
-use crate::syntax::condition::Condition;
-use crate::syntax::expression::{Expression, Filtered};
-use crate::syntax::node::{Body, Node};
-use crate::syntax::pieces::{Markup, Piece, Pieces, Tag};
-use crate::syntax::tokens::Tokens;
+use crate::syntax::condition::LiquidCondition;
+use crate::syntax::expression::{FilteredExpression, LiquidExpression};
+use crate::syntax::node::{LiquidBody, LiquidNode};
+use crate::syntax::pieces::{LiquidTag, PieceLexer, SourcePiece, TagContent};
+use crate::syntax::tokens::TokenCursor;
 
 /// The most blocks inside one another.
 const DEPTH_MAX: usize = 64;
 
-/// The tags that stand by themselves or open a block.
+/// The tags that are self-contained or open a block.
 const TAGS: [&str; 20] = [
     "assign",
     "break",
@@ -40,34 +40,39 @@ const TAGS: [&str; 20] = [
 ];
 
 #[derive(Debug)]
-pub(crate) struct Parser<'a> {
+pub(crate) struct LiquidParser<'a> {
     source: &'a str,
-    pub(super) pieces: Pieces<'a>,
+    pub(super) pieces: PieceLexer<'a>,
     is_html: bool,
     depth: usize,
-    /// The first fault that keeps a template from being published, and not from being rendered.
-    tolerated: Option<Fault>,
+    /// The first error that prevents publishing, but not rendering an already published template.
+    tolerated: Option<LiquidError>,
 }
 
-impl<'a> Parser<'a> {
-    /// The tree of a part, and a fault that it renders with. In an HTML part, texts are marked as their author's.
-    pub(crate) fn read(source: &'a str, is_html: bool) -> Result<(Body, Option<Fault>), Fault> {
-        let mut parser = Self { source, pieces: Pieces::new(source), is_html, depth: 0, tolerated: None };
-        Ok((Body::new(parser.all()?), parser.tolerated))
+impl<'a> LiquidParser<'a> {
+    /// Parses a part, and returns its tree with any error that does not prevent rendering. In an HTML part, literal
+    /// text is marked as trusted markup.
+    pub(crate) fn parse(source: &'a str, is_html: bool) -> Result<(LiquidBody, Option<LiquidError>), LiquidError> {
+        let mut parser = Self { source, pieces: PieceLexer::new(source), is_html, depth: 0, tolerated: None };
+        Ok((LiquidBody::new(parser.all()?), parser.tolerated))
     }
 
-    /// What is inside a block, and the tag that ends it: one of `ends`.
-    pub(super) fn body(&mut self, block: &Tag<'a>, ends: &[&str]) -> Result<(Body, Tag<'a>), Fault> {
+    /// Parses the content of a block up to one of the tags in `ends`, and returns both.
+    pub(super) fn body(
+        &mut self,
+        block: &LiquidTag<'a>,
+        ends: &[&str],
+    ) -> Result<(LiquidBody, LiquidTag<'a>), LiquidError> {
         if self.depth == DEPTH_MAX {
-            return Err(Fault::new(block.at, format!("blocks are nested more than {DEPTH_MAX} levels deep")));
+            return Err(LiquidError::new(block.at, format!("blocks are nested more than {DEPTH_MAX} levels deep")));
         }
         self.depth += 1;
         let mut nodes = Vec::new();
         while let Some(piece) = self.pieces.next()? {
             match piece {
-                Piece::Tag(tag) if ends.contains(&tag.name) => {
+                SourcePiece::Tag(tag) if ends.contains(&tag.name) => {
                     self.depth -= 1;
-                    return Ok((Body::new(nodes), tag));
+                    return Ok((LiquidBody::new(nodes), tag));
                 }
                 piece => self.piece(piece, &mut nodes)?,
             }
@@ -75,7 +80,7 @@ impl<'a> Parser<'a> {
         Err(not_closed(block))
     }
 
-    fn all(&mut self) -> Result<Vec<Node>, Fault> {
+    fn all(&mut self) -> Result<Vec<LiquidNode>, LiquidError> {
         let mut nodes = Vec::new();
         while let Some(piece) = self.pieces.next()? {
             self.piece(piece, &mut nodes)?;
@@ -83,25 +88,26 @@ impl<'a> Parser<'a> {
         Ok(nodes)
     }
 
-    fn piece(&mut self, piece: Piece<'a>, nodes: &mut Vec<Node>) -> Result<(), Fault> {
+    fn piece(&mut self, piece: SourcePiece<'a>, nodes: &mut Vec<LiquidNode>) -> Result<(), LiquidError> {
         match piece {
-            Piece::Text(text) => nodes.push(self.text(text)),
-            Piece::Output(inside) => nodes.push(Node::Output(self.filtered(inside)?)),
-            Piece::Tag(tag) => return self.tag(&tag, nodes),
+            SourcePiece::Text(text) => nodes.push(self.text(text)),
+            SourcePiece::Output(inside) => nodes.push(LiquidNode::Output(self.filtered(inside)?)),
+            SourcePiece::Tag(tag) => return self.tag(&tag, nodes),
         }
         Ok(())
     }
 
     /// A slice of the source as a node.
-    fn text(&self, text: &'a str) -> Node {
+    fn text(&self, text: &'a str) -> LiquidNode {
         let at = text.as_ptr().addr() - self.source.as_ptr().addr();
-        Node::Text { at, text: if self.is_html { html::markup(text) } else { text.to_owned() } }
+        LiquidNode::Text { at, text: if self.is_html { html::markup(text) } else { text.to_owned() } }
     }
 
-    /// A tag that is left open in a comment swallows its end. Published templates may have one: there the first `endcomment` counts.
-    fn comment(&mut self, tag: &Tag<'a>) -> Result<(), Fault> {
+    /// Skips a comment. An unclosed tag inside it would swallow `endcomment`. Published templates may contain one, so
+    /// in that case the first `endcomment` ends the comment.
+    fn comment(&mut self, tag: &LiquidTag<'a>) -> Result<(), LiquidError> {
         let inside = self.pieces.clone();
-        if self.tolerated.is_none() && self.pieces.pass_comment().is_some() {
+        if self.tolerated.is_none() && self.pieces.skip_comment().is_some() {
             return Ok(());
         }
         self.pieces = inside;
@@ -109,7 +115,7 @@ impl<'a> Parser<'a> {
         self.pieces.until("endcomment").map(drop).ok_or_else(|| not_closed(tag))
     }
 
-    fn tag(&mut self, tag: &Tag<'a>, nodes: &mut Vec<Node>) -> Result<(), Fault> {
+    fn tag(&mut self, tag: &LiquidTag<'a>, nodes: &mut Vec<LiquidNode>) -> Result<(), LiquidError> {
         let node = match tag.name {
             "#" => return Ok(()),
             "comment" => return self.comment(tag),
@@ -117,7 +123,7 @@ impl<'a> Parser<'a> {
             "liquid" => return self.liquid(tag, nodes),
             "raw" => self.pieces.until("endraw").map(|text| self.text(text)).ok_or_else(|| not_closed(tag))?,
             "echo" if tag.rest.text.is_empty() => return Ok(()),
-            "echo" => Node::Output(self.filtered(tag.rest)?),
+            "echo" => LiquidNode::Output(self.filtered(tag.rest)?),
             "assign" => self.assign(tag)?,
             "break" | "continue" => self.jump(tag)?,
             "capture" => self.capture(tag)?,
@@ -125,67 +131,68 @@ impl<'a> Parser<'a> {
             "cycle" => self.cycle(tag)?,
             "for" | "tablerow" => self.looping(tag)?,
             "if" | "unless" => self.conditional(tag)?,
-            "ifchanged" => self.changed(tag)?,
+            "ifchanged" => self.if_changed(tag)?,
             "increment" | "decrement" => self.count(tag)?,
             "render" => self.render(tag)?,
-            name => return Err(Fault::new(tag.at, unknown(name))),
+            name => return Err(LiquidError::new(tag.at, unknown(name))),
         };
         nodes.push(node);
         Ok(())
     }
 
-    /// Each line is a tag. They stand where the `liquid` stands, so that `break` in them leaves the loop around it.
-    fn liquid(&mut self, tag: &Tag<'a>, nodes: &mut Vec<Node>) -> Result<(), Fault> {
+    /// Parses a `liquid` tag, in which each line is a tag. The nodes are added inline, so that `break` leaves the
+    /// enclosing loop.
+    fn liquid(&mut self, tag: &LiquidTag<'a>, nodes: &mut Vec<LiquidNode>) -> Result<(), LiquidError> {
         if self.depth == DEPTH_MAX {
-            return Err(Fault::new(tag.at, format!("blocks are nested more than {DEPTH_MAX} levels deep")));
+            return Err(LiquidError::new(tag.at, format!("blocks are nested more than {DEPTH_MAX} levels deep")));
         }
-        let pieces = Pieces::lines(self.source, tag.rest);
+        let pieces = PieceLexer::lines(self.source, tag.rest);
         let mut lines =
             Self { source: self.source, pieces, is_html: self.is_html, depth: self.depth + 1, tolerated: None };
         nodes.extend(lines.all()?);
         Ok(())
     }
 
-    fn doc(&mut self, tag: &Tag<'a>) -> Result<(), Fault> {
+    fn doc(&mut self, tag: &LiquidTag<'a>) -> Result<(), LiquidError> {
         self.tokens(tag.rest)?.finish()?;
         let text = self.pieces.until("enddoc").ok_or_else(|| not_closed(tag))?;
-        if text.contains("{% doc") { Err(Fault::new(tag.at, "`doc` blocks cannot be nested")) } else { Ok(()) }
+        if text.contains("{% doc") { Err(LiquidError::new(tag.at, "`doc` blocks cannot be nested")) } else { Ok(()) }
     }
 
-    pub(super) fn tokens(&self, markup: Markup<'a>) -> Result<Tokens<'a>, Fault> {
-        Tokens::new(markup, self.is_html)
+    pub(super) fn tokens(&self, markup: TagContent<'a>) -> Result<TokenCursor<'a>, LiquidError> {
+        TokenCursor::new(markup, self.is_html)
     }
 
-    pub(super) fn filtered(&self, markup: Markup<'a>) -> Result<Filtered, Fault> {
-        Filtered::read(markup, self.is_html)
+    pub(super) fn filtered(&self, markup: TagContent<'a>) -> Result<FilteredExpression, LiquidError> {
+        FilteredExpression::parse(markup, self.is_html)
     }
 
-    pub(super) fn condition(&self, markup: Markup<'a>) -> Result<Condition, Fault> {
-        Condition::read(markup, self.is_html)
+    pub(super) fn condition(&self, markup: TagContent<'a>) -> Result<LiquidCondition, LiquidError> {
+        LiquidCondition::parse(markup, self.is_html)
     }
 
-    /// The only value in a markup.
-    pub(super) fn expression(&self, markup: Markup<'a>) -> Result<Expression, Fault> {
+    /// Parses `markup` as exactly one expression.
+    pub(super) fn expression(&self, markup: TagContent<'a>) -> Result<LiquidExpression, LiquidError> {
         let mut tokens = self.tokens(markup)?;
-        let value = Expression::read(&mut tokens)?;
+        let value = LiquidExpression::parse(&mut tokens)?;
         tokens.finish()?;
         Ok(value)
     }
 
-    fn assign(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+    fn assign(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         let mut tokens = self.tokens(tag.rest)?;
         let at = tokens.at();
         let name: Arc<str> = tokens.name()?.into();
         if name.ends_with('?') {
-            return Err(Fault::new(at, format!("invalid variable name `{name}`: remove the `?`")));
+            return Err(LiquidError::new(at, format!("invalid variable name `{name}`: remove the `?`")));
         }
         tokens.expect("=")?;
-        Ok(Node::Assign(name, Filtered::read_rest(&mut tokens, self.is_html)?))
+        Ok(LiquidNode::Assign(name, FilteredExpression::parse_rest(&mut tokens, self.is_html)?))
     }
 }
 
-pub(super) fn not_closed(tag: &Tag<'_>) -> Fault {
-    Fault::new(tag.at, format!("`{name}` is not closed: `{{% end{name} %}}` is missing", name = tag.name))
+pub(super) fn not_closed(tag: &LiquidTag<'_>) -> LiquidError {
+    LiquidError::new(tag.at, format!("`{name}` is not closed: `{{% end{name} %}}` is missing", name = tag.name))
 }
 
 fn unknown(name: &str) -> String {
@@ -194,7 +201,7 @@ fn unknown(name: &str) -> String {
         "include" => "the `include` tag is not supported: use `render` instead".to_owned(),
         "else" | "elsif" | "when" => format!("unexpected `{name}`: it is not inside a block that supports it"),
         _ if name.starts_with("end") => format!("unexpected `{name}`: there is no matching block to close here"),
-        _ => match nearest(name, &TAGS) {
+        _ => match closest_name(name, &TAGS) {
             Some(meant) => format!("unknown tag `{name}`: did you mean `{meant}`?"),
             None => format!("unknown tag `{name}`"),
         },

@@ -2,17 +2,17 @@
 //!
 //! A hyphen inside the braces takes away the white space on that side. In `{% liquid … %}` each line is a tag.
 
-use crate::fault::Fault;
+use crate::error::LiquidError;
 
-/// What is inside a pair of braces, or a part of it.
+/// The source between a pair of Liquid delimiters, or a part of it. Liquid calls this "markup".
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub(crate) struct Markup<'a> {
+pub(crate) struct TagContent<'a> {
     /// The byte of the source at which it starts.
     pub(crate) at: usize,
     pub(crate) text: &'a str,
 }
 
-impl Markup<'_> {
+impl TagContent<'_> {
     fn trimmed(self) -> Self {
         let text = self.text.trim_start();
         Self { at: self.at + self.text.len() - text.len(), text: text.trim_end() }
@@ -24,22 +24,22 @@ impl Markup<'_> {
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Tag<'a> {
+pub(crate) struct LiquidTag<'a> {
     /// The byte of the source at which it starts.
     pub(crate) at: usize,
     pub(crate) name: &'a str,
-    pub(crate) rest: Markup<'a>,
+    pub(crate) rest: TagContent<'a>,
 }
 
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Piece<'a> {
+pub(crate) enum SourcePiece<'a> {
     Text(&'a str),
-    Output(Markup<'a>),
-    Tag(Tag<'a>),
+    Output(TagContent<'a>),
+    Tag(LiquidTag<'a>),
 }
 
 #[derive(Debug, Clone)]
-pub(crate) struct Pieces<'a> {
+pub(crate) struct PieceLexer<'a> {
     source: &'a str,
     at: usize,
     end: usize,
@@ -51,17 +51,17 @@ pub(crate) struct Pieces<'a> {
 /// Tags inside which quotes mean nothing.
 const UNQUOTED: [&str; 6] = ["#", "comment", "doc", "else", "liquid", "raw"];
 
-impl<'a> Pieces<'a> {
+impl<'a> PieceLexer<'a> {
     pub(crate) fn new(source: &'a str) -> Self {
         Self { source, at: 0, end: source.len(), is_lines: false, trims: false }
     }
 
     /// The lines of a `liquid` tag.
-    pub(crate) fn lines(source: &'a str, inside: Markup<'a>) -> Self {
+    pub(crate) fn lines(source: &'a str, inside: TagContent<'a>) -> Self {
         Self { source, at: inside.at, end: inside.at + inside.text.len(), is_lines: true, trims: false }
     }
 
-    pub(crate) fn next(&mut self) -> Result<Option<Piece<'a>>, Fault> {
+    pub(crate) fn next(&mut self) -> Result<Option<SourcePiece<'a>>, LiquidError> {
         if self.is_lines {
             return self.line();
         }
@@ -83,12 +83,12 @@ impl<'a> Pieces<'a> {
                 text = text.trim_end_matches(is_space);
             }
             if !text.is_empty() {
-                return Ok(Some(Piece::Text(text)));
+                return Ok(Some(SourcePiece::Text(text)));
             }
         }
     }
 
-    /// What stands before the tag `end`, as it is; `None` if there is no such tag.
+    /// Returns the raw source before the tag `end`, or `None` if there is no such tag.
     pub(crate) fn until(&mut self, end: &str) -> Option<&'a str> {
         let rest = self.rest();
         let (start, length, trims) = rest.match_indices("{%").find_map(|(start, _)| {
@@ -109,11 +109,11 @@ impl<'a> Pieces<'a> {
         Some(text)
     }
 
-    /// Passes over a comment, with the comments in it. `None` if it does not end.
-    pub(crate) fn pass_comment(&mut self) -> Option<()> {
+    /// Skips a comment, including nested ones. Returns `None` if it is not closed.
+    pub(crate) fn skip_comment(&mut self) -> Option<()> {
         let mut depth = 1_usize;
         while depth > 0 {
-            let name = if self.is_lines { self.next_line()?.1.name } else { self.pass_tag()? };
+            let name = if self.is_lines { self.next_line()?.1.name } else { self.skip_tag()? };
             match name {
                 "comment" => depth += 1,
                 "endcomment" => depth -= 1,
@@ -126,8 +126,8 @@ impl<'a> Pieces<'a> {
         Some(())
     }
 
-    /// The name of the next tag, whatever stands in it.
-    fn pass_tag(&mut self) -> Option<&'a str> {
+    /// Skips the next tag without parsing its content, and returns its name.
+    fn skip_tag(&mut self) -> Option<&'a str> {
         let rest = self.rest();
         let inside = &rest[rest.find("{%")? + 2..];
         let length = inside.find("%}")?;
@@ -141,15 +141,15 @@ impl<'a> Pieces<'a> {
         &self.source[self.at..self.end]
     }
 
-    fn markup(&mut self) -> Result<Piece<'a>, Fault> {
+    fn markup(&mut self) -> Result<SourcePiece<'a>, LiquidError> {
         let at = self.at;
         let rest = &self.rest()[2..];
         let is_tag = self.rest().starts_with("{%");
         let close = if is_tag { "%}" } else { "}}" };
         let name = word(rest.trim_start_matches('-').trim_start());
-        let minds_quotes = !(is_tag && (UNQUOTED.contains(&name) || name.starts_with("end")));
-        let Some(length) = closing(rest, close, minds_quotes) else {
-            return Err(Fault::new(at, format!("`{}` is not closed: `{close}` is missing", &self.rest()[..2])));
+        let respect_quotes = !(is_tag && (UNQUOTED.contains(&name) || name.starts_with("end")));
+        let Some(length) = closing(rest, close, respect_quotes) else {
+            return Err(LiquidError::new(at, format!("`{}` is not closed: `{close}` is missing", &self.rest()[..2])));
         };
         self.at += 2 + length + 2;
         let inside = &rest[..length];
@@ -157,27 +157,27 @@ impl<'a> Pieces<'a> {
         let at_text = at + 2 + inside.len() - text.len();
         self.trims = text.ends_with('-');
         let text = text.strip_suffix('-').unwrap_or(text);
-        let inside = Markup { at: at_text, text }.trimmed();
-        Ok(if is_tag { Piece::Tag(tag(at, inside)) } else { Piece::Output(inside) })
+        let inside = TagContent { at: at_text, text }.trimmed();
+        Ok(if is_tag { SourcePiece::Tag(tag(at, inside)) } else { SourcePiece::Output(inside) })
     }
 
-    fn line(&mut self) -> Result<Option<Piece<'a>>, Fault> {
+    fn line(&mut self) -> Result<Option<SourcePiece<'a>>, LiquidError> {
         match self.next_line() {
             Some((at, tag)) if tag.name.is_empty() => {
-                Err(Fault::new(at, "each line inside `liquid` must start with a tag name"))
+                Err(LiquidError::new(at, "each line inside `liquid` must start with a tag name"))
             }
-            line => Ok(line.map(|(_, tag)| Piece::Tag(tag))),
+            line => Ok(line.map(|(_, tag)| SourcePiece::Tag(tag))),
         }
     }
 
-    /// The next line that says something.
-    fn next_line(&mut self) -> Option<(usize, Tag<'a>)> {
+    /// Returns the next line that has content, as a tag.
+    fn next_line(&mut self) -> Option<(usize, LiquidTag<'a>)> {
         while self.at < self.end {
             let at = self.at;
             let rest = self.rest();
             let text = rest.split('\n').next().unwrap_or_default();
             self.at = (at + text.len() + 1).min(self.end);
-            let line = Markup { at, text }.trimmed();
+            let line = TagContent { at, text }.trimmed();
             if !line.text.is_empty() && !line.text.starts_with('#') {
                 return Some((line.at, tag(line.at, line)));
             }
@@ -186,9 +186,9 @@ impl<'a> Pieces<'a> {
     }
 }
 
-fn tag(at: usize, inside: Markup<'_>) -> Tag<'_> {
+fn tag(at: usize, inside: TagContent<'_>) -> LiquidTag<'_> {
     let name = word(inside.text);
-    Tag { at, name, rest: inside.after(name.len()) }
+    LiquidTag { at, name, rest: inside.after(name.len()) }
 }
 
 /// The first word of a markup.
@@ -205,9 +205,10 @@ fn opening(text: &str) -> Option<usize> {
     braces.find(|at| matches!(text.as_bytes().get(at + 1), Some(b'{' | b'%')))
 }
 
-/// How much stands before `close`. In quotes it closes nothing, unless a quote is open: then whoever reads the markup says so.
-fn closing(rest: &str, close: &str, minds_quotes: bool) -> Option<usize> {
-    if !minds_quotes {
+/// Returns the offset of `close`. With `respect_quotes`, it is ignored inside quotes, unless a quote is never closed:
+/// the tokeniser then reports that.
+fn closing(rest: &str, close: &str, respect_quotes: bool) -> Option<usize> {
+    if !respect_quotes {
         return rest.find(close);
     }
     let mut quote = None;

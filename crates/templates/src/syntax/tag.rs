@@ -1,77 +1,81 @@
-//! Tags that stand by themselves: `cycle`, `increment`, `decrement`, `break`, `continue` and `render`.
+//! Parses the tags without a body: `cycle`, `increment`, `decrement`, `break`, `continue` and `render`.
 
 use std::sync::Arc;
 
 use baton_model::text_id::TemplateId;
 
-use crate::fault::Fault;
-use crate::syntax::expression::Expression;
-use crate::syntax::node::{Cycle, IsEach, Node, Render};
-use crate::syntax::parser::Parser;
-use crate::syntax::pieces::Tag;
-use crate::syntax::tokens::{Token, Tokens};
+use crate::error::LiquidError;
+use crate::syntax::expression::LiquidExpression;
+use crate::syntax::node::{CycleTag, IsEach, LiquidNode, RenderTag};
+use crate::syntax::parser::LiquidParser;
+use crate::syntax::pieces::LiquidTag;
+use crate::syntax::tokens::{LiquidToken, TokenCursor};
 
-impl<'a> Parser<'a> {
-    /// `'odd', 'even'`, or `group: 'odd', 'even'`
-    pub(super) fn cycle(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+impl<'a> LiquidParser<'a> {
+    /// Parses `cycle 'odd', 'even'` or `cycle group: 'odd', 'even'`.
+    pub(super) fn cycle(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         let mut tokens = self.tokens(tag.rest)?;
-        let first = Expression::read(&mut tokens)?;
-        let (group, mut values) = if tokens.takes_sign(":") {
-            (Some(first), vec![Expression::read(&mut tokens)?])
+        let first = LiquidExpression::parse(&mut tokens)?;
+        let (group, mut values) = if tokens.eat_symbol(":") {
+            (Some(first), vec![LiquidExpression::parse(&mut tokens)?])
         } else {
             (None, vec![first])
         };
-        while tokens.takes_sign(",") {
-            values.push(Expression::read(&mut tokens)?);
+        while tokens.eat_symbol(",") {
+            values.push(LiquidExpression::parse(&mut tokens)?);
         }
         tokens.finish()?;
-        Ok(Node::Cycle(Cycle { group, label: tag.rest.text.into(), values }))
+        Ok(LiquidNode::Cycle(CycleTag { group, label: tag.rest.text.into(), values }))
     }
 
-    pub(super) fn count(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+    pub(super) fn count(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         let mut tokens = self.tokens(tag.rest)?;
         let name = tokens.name()?.into();
         tokens.finish()?;
-        Ok(Node::Count { name, is_up: tag.name == "increment" })
+        Ok(LiquidNode::Count { name, is_up: tag.name == "increment" })
     }
 
-    pub(super) fn jump(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+    pub(super) fn jump(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         self.tokens(tag.rest)?.finish()?;
-        Ok(if tag.name == "break" { Node::Break } else { Node::Continue })
+        Ok(if tag.name == "break" { LiquidNode::Break } else { LiquidNode::Continue })
     }
 
-    /// `'footer' with customer as reader, link: vars.link`
-    pub(super) fn render(&mut self, tag: &Tag<'a>) -> Result<Node, Fault> {
+    /// Parses a tag such as `render 'footer' with customer as reader, link: vars.link`.
+    pub(super) fn render(&mut self, tag: &LiquidTag<'a>) -> Result<LiquidNode, LiquidError> {
         let mut tokens = self.tokens(tag.rest)?;
         let at = tokens.at();
-        let Token::Text(name) = tokens.take() else {
-            return Err(Fault::new(at, "expected the id of a template, in quotes"));
+        let LiquidToken::Text(name) = tokens.take() else {
+            return Err(LiquidError::new(at, "expected the id of a template, in quotes"));
         };
-        let template = TemplateId::new(name).map_err(|error| Fault::new(at, error.to_string()))?;
+        let template = TemplateId::new(name).map_err(|error| LiquidError::new(at, error.to_string()))?;
         let item = item(&mut tokens, name)?;
         let mut arguments = Vec::new();
-        while tokens.peek() != Token::End {
-            tokens.takes_sign(",");
+        while tokens.peek() != LiquidToken::End {
+            tokens.eat_symbol(",");
             let unexpected = tokens.unexpected("a name and a value, such as `link: vars.link`");
             let name: Arc<str> = tokens.key().ok_or(unexpected)?.into();
-            arguments.push((name, Expression::read(&mut tokens)?));
+            arguments.push((name, LiquidExpression::parse(&mut tokens)?));
         }
-        Ok(Node::Render(Box::new(Render { at, template, item, arguments })))
+        Ok(LiquidNode::Render(Box::new(RenderTag { at, template, item, arguments })))
     }
 }
 
-/// `with value`, or `for list`, and the name under which the other template has it: its own, unless there is an `as`.
-fn item(tokens: &mut Tokens<'_>, template: &str) -> Result<Option<(Arc<str>, Expression, IsEach)>, Fault> {
+/// Parses `with value` or `for list`. The variable is named after the rendered template, unless `as` gives another
+/// name.
+fn item(
+    tokens: &mut TokenCursor<'_>,
+    template: &str,
+) -> Result<Option<(Arc<str>, LiquidExpression, IsEach)>, LiquidError> {
     let is_each = match tokens.peek() {
-        Token::Name("with") => IsEach(false),
-        Token::Name("for") => IsEach(true),
+        LiquidToken::Name("with") => IsEach(false),
+        LiquidToken::Name("for") => IsEach(true),
         _ => return Ok(None),
     };
     if tokens.key().is_some() {
         return Err(tokens.unexpected("a value"));
     }
     tokens.take();
-    let value = Expression::read(tokens)?;
-    let name = if tokens.takes(Token::Name("as")) { tokens.name()? } else { template };
+    let value = LiquidExpression::parse(tokens)?;
+    let name = if tokens.eat(LiquidToken::Name("as")) { tokens.name()? } else { template };
     Ok(Some((name.into(), value, is_each)))
 }

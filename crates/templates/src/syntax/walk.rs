@@ -1,112 +1,112 @@
-//! Everything that a template names, for those who check it.
+//! Traverses a template's syntax tree, for static checks.
 
 use std::sync::Arc;
 
-use crate::syntax::condition::{Comparison, Condition};
-use crate::syntax::expression::{Call, Expression, Filtered, Path, Step};
-use crate::syntax::node::{Body, Loop, Node, Offset, Render};
+use crate::syntax::condition::{LiquidComparison, LiquidCondition};
+use crate::syntax::expression::{FilterCall, FilteredExpression, LiquidExpression, LiquidPath, PathStep};
+use crate::syntax::node::{LiquidBody, LiquidNode, LoopOffset, LoopTag, RenderTag};
 
-/// One thing that is there.
+/// An element of the tree that is passed to the visitor.
 #[derive(Debug, Clone, Copy)]
-pub(crate) enum Seen<'a> {
+pub(crate) enum SyntaxItem<'a> {
     /// A name to which the template gives a value.
-    Made(&'a Arc<str>),
-    Path(&'a Path),
-    Filtered(&'a Filtered),
-    Comparison(&'a Comparison),
-    Render(&'a Render),
+    Assigned(&'a Arc<str>),
+    Path(&'a LiquidPath),
+    Filtered(&'a FilteredExpression),
+    Comparison(&'a LiquidComparison),
+    Render(&'a RenderTag),
 }
 
-type See<'s, 'a> = &'s mut dyn FnMut(Seen<'a>);
+type Visitor<'s, 'a> = &'s mut dyn FnMut(SyntaxItem<'a>);
 
-pub(crate) fn walk<'a>(body: &'a Body, see: See<'_, 'a>) {
+pub(crate) fn walk<'a>(body: &'a LiquidBody, visit: Visitor<'_, 'a>) {
     for node in &body.nodes {
-        self::node(node, see);
+        self::node(node, visit);
     }
 }
 
-fn node<'a>(node: &'a Node, see: See<'_, 'a>) {
+fn node<'a>(node: &'a LiquidNode, visit: Visitor<'_, 'a>) {
     match node {
-        Node::Text { .. } | Node::Break | Node::Continue => {}
-        Node::Output(value) => filtered(value, see),
-        Node::Assign(name, value) => {
-            see(Seen::Made(name));
-            filtered(value, see);
+        LiquidNode::Text { .. } | LiquidNode::Break | LiquidNode::Continue => {}
+        LiquidNode::Output(value) => filtered(value, visit),
+        LiquidNode::Assign(name, value) => {
+            visit(SyntaxItem::Assigned(name));
+            filtered(value, visit);
         }
-        Node::Capture(name, body) => {
-            see(Seen::Made(name));
-            walk(body, see);
+        LiquidNode::Capture(name, body) => {
+            visit(SyntaxItem::Assigned(name));
+            walk(body, visit);
         }
-        Node::If(branches) => {
+        LiquidNode::If(branches) => {
             for branch in branches {
-                branch.condition.iter().for_each(|asked| condition(asked, see));
-                walk(&branch.body, see);
+                branch.condition.iter().for_each(|asked| condition(asked, visit));
+                walk(&branch.body, visit);
             }
         }
-        Node::Case(subject, arms) => {
-            expression(subject, see);
+        LiquidNode::Case(subject, arms) => {
+            expression(subject, visit);
             for arm in arms {
-                arm.values.iter().flatten().for_each(|value| expression(value, see));
-                walk(&arm.body, see);
+                arm.values.iter().flatten().for_each(|value| expression(value, visit));
+                walk(&arm.body, visit);
             }
         }
-        Node::For(each) | Node::Table(each) => looping(each, see),
-        Node::Cycle(cycle) => cycle.group.iter().chain(&cycle.values).for_each(|value| expression(value, see)),
-        Node::Count { name, .. } => see(Seen::Made(name)),
-        Node::Changed(body) => walk(body, see),
-        Node::Render(render) => {
-            see(Seen::Render(render));
+        LiquidNode::For(each) | LiquidNode::Table(each) => looping(each, visit),
+        LiquidNode::Cycle(cycle) => cycle.group.iter().chain(&cycle.values).for_each(|value| expression(value, visit)),
+        LiquidNode::Count { name, .. } => visit(SyntaxItem::Assigned(name)),
+        LiquidNode::IfChanged(body) => walk(body, visit),
+        LiquidNode::Render(render) => {
+            visit(SyntaxItem::Render(render));
             let item = render.item.iter().map(|(_, value, _)| value);
-            item.chain(render.arguments.iter().map(|(_, value)| value)).for_each(|value| expression(value, see));
+            item.chain(render.arguments.iter().map(|(_, value)| value)).for_each(|value| expression(value, visit));
         }
     }
 }
 
-fn looping<'a>(each: &'a Loop, see: See<'_, 'a>) {
-    see(Seen::Made(&each.name));
-    let offset = if let Offset::At(offset) = &each.offset { Some(offset) } else { None };
+fn looping<'a>(each: &'a LoopTag, visit: Visitor<'_, 'a>) {
+    visit(SyntaxItem::Assigned(&each.name));
+    let offset = if let LoopOffset::At(offset) = &each.offset { Some(offset) } else { None };
     let values = [Some(&each.list), each.limit.as_ref(), offset, each.columns.as_ref()];
-    values.into_iter().flatten().for_each(|value| expression(value, see));
-    walk(&each.body, see);
-    each.otherwise.iter().for_each(|body| walk(body, see));
+    values.into_iter().flatten().for_each(|value| expression(value, visit));
+    walk(&each.body, visit);
+    each.otherwise.iter().for_each(|body| walk(body, visit));
 }
 
-fn filtered<'a>(value: &'a Filtered, see: See<'_, 'a>) {
-    see(Seen::Filtered(value));
-    expression(&value.value, see);
-    value.calls.iter().for_each(|filter| call(filter, see));
+fn filtered<'a>(value: &'a FilteredExpression, visit: Visitor<'_, 'a>) {
+    visit(SyntaxItem::Filtered(value));
+    expression(&value.value, visit);
+    value.calls.iter().for_each(|filter| call(filter, visit));
 }
 
-fn call<'a>(call: &'a Call, see: See<'_, 'a>) {
-    call.arguments.iter().chain(&call.allow_false).for_each(|argument| expression(argument, see));
+fn call<'a>(call: &'a FilterCall, visit: Visitor<'_, 'a>) {
+    call.arguments.iter().chain(&call.allow_false).for_each(|argument| expression(argument, visit));
     if let Some((item, asked)) = &call.condition {
-        see(Seen::Made(item));
-        condition(asked, see);
+        visit(SyntaxItem::Assigned(item));
+        condition(asked, visit);
     }
 }
 
-fn condition<'a>(condition: &'a Condition, see: See<'_, 'a>) {
+fn condition<'a>(condition: &'a LiquidCondition, visit: Visitor<'_, 'a>) {
     for (_, comparison) in &condition.comparisons {
-        see(Seen::Comparison(comparison));
-        expression(&comparison.left, see);
-        comparison.right.iter().for_each(|(_, right)| expression(right, see));
+        visit(SyntaxItem::Comparison(comparison));
+        expression(&comparison.left, visit);
+        comparison.right.iter().for_each(|(_, right)| expression(right, visit));
     }
 }
 
-fn expression<'a>(value: &'a Expression, see: See<'_, 'a>) {
+fn expression<'a>(value: &'a LiquidExpression, visit: Visitor<'_, 'a>) {
     match value {
-        Expression::Literal(_) => {}
-        Expression::Path(path) => {
-            see(Seen::Path(path));
+        LiquidExpression::Literal(_) => {}
+        LiquidExpression::Path(path) => {
+            visit(SyntaxItem::Path(path));
             for step in std::iter::once(&path.root).chain(&path.steps) {
-                if let Step::Key(key) = step {
-                    expression(key, see);
+                if let PathStep::Key(key) = step {
+                    expression(key, visit);
                 }
             }
         }
-        Expression::Range(ends) => {
-            expression(&ends.0, see);
-            expression(&ends.1, see);
+        LiquidExpression::Range(ends) => {
+            expression(&ends.0, visit);
+            expression(&ends.1, visit);
         }
     }
 }

@@ -5,7 +5,7 @@ mod listening;
 use std::ops::Range;
 use std::path::Path;
 
-use baton_journey::text::Source;
+use baton_journey::text::SourceText;
 use baton_model::ids::DefinitionsVersion;
 use jiff::{SignedDuration, Timestamp};
 
@@ -169,7 +169,7 @@ fn words(text: &str) -> Vec<Range<usize>> {
 }
 
 fn is_valid(documents: &str) -> bool {
-    let parsed = baton_journey::parse(&Source::new("changed.yaml", documents));
+    let parsed = baton_journey::parse(&SourceText::new("changed.yaml", documents));
     parsed.is_ok_and(|parsed| baton_journey::publish(&parsed, DefinitionsVersion(1), "400d".parse().unwrap()).is_ok())
 }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use baton_journey::library::Library;
-use baton_journey::text::Source;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::text::SourceText;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::DefinitionsVersion;
 use baton_model::text_id::{CustomerId, EventName, MessageId};
@@ -47,15 +47,15 @@ steps:
 ";
 
 /// The documents as they are published, one version after the other.
-pub(super) fn libraries() -> Vec<Arc<Library>> {
+pub(super) fn libraries() -> Vec<Arc<DefinitionsLibrary>> {
     publish(DOCUMENTS)
 }
 
 /// Publishes documents twice, and returns the library after each time.
-pub(super) fn publish(documents: &str) -> Vec<Arc<Library>> {
-    let parsed = baton_journey::parse(&Source::new("simulation.yaml", documents)).expect("the documents parse");
+pub(super) fn publish(documents: &str) -> Vec<Arc<DefinitionsLibrary>> {
+    let parsed = baton_journey::parse(&SourceText::new("simulation.yaml", documents)).expect("the documents parse");
     let retention = "400d".parse().expect("it is a duration");
-    let mut library = Library::new();
+    let mut library = DefinitionsLibrary::new();
     let mut publish = |number| {
         let version = DefinitionsVersion(number);
         let definitions = baton_journey::publish(&parsed, version, retention).expect("the documents validate");

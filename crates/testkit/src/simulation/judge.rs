@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use baton_customer::{Customer, DecisionEnvironment, DecisionSettings, HistoryRow, TimerKey};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_shard_protocol::entry::{ApplyOutcome, GroupEntry, RowBatch};
@@ -60,7 +60,12 @@ impl Judge {
     }
 
     /// Takes what a replica says is committed.
-    pub fn learn(&mut self, raft: &Raft, customers: &[CustomerId], library: &Arc<Library>) -> Result<(), String> {
+    pub fn learn(
+        &mut self,
+        raft: &Raft,
+        customers: &[CustomerId],
+        library: &Arc<DefinitionsLibrary>,
+    ) -> Result<(), String> {
         let known = self.log.len();
         let committed = &raft.log[..offset(raft.commit)];
         let (old, new) = committed.split_at(known.min(committed.len()));
@@ -135,7 +140,12 @@ impl Judge {
         versions.max().unwrap_or_default()
     }
 
-    fn take(&mut self, batch: &RowBatch, customers: &[CustomerId], library: &Arc<Library>) -> Result<(), String> {
+    fn take(
+        &mut self,
+        batch: &RowBatch,
+        customers: &[CustomerId],
+        library: &Arc<DefinitionsLibrary>,
+    ) -> Result<(), String> {
         self.taken.insert((batch.epoch, batch.seq));
         self.rows.write(&batch.writes);
         for customer in customers.iter().filter(|customer| touches(batch, customer)) {

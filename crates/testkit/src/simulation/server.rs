@@ -14,7 +14,7 @@ use std::time::Duration;
 use baton_customer::{
     CommandResponse, Customer, CustomerCommand, DecisionSettings, OutboxChange, TimerChange, TimerKey,
 };
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::{Epoch, SendId, Seq};
 use baton_model::text_id::{CustomerId, MessageId};
 use baton_shard_protocol::attempts::AttemptTracker;
@@ -54,7 +54,7 @@ pub(super) struct Setting<'a> {
     pub now: u64,
     /// Customer time, as the clock of this node shows it.
     pub at: Timestamp,
-    pub newest: &'a Arc<Library>,
+    pub newest: &'a Arc<DefinitionsLibrary>,
     pub settings: &'a DecisionSettings,
     pub fault: Option<Fault>,
     pub seeded: &'a mut Seeded,
@@ -92,7 +92,7 @@ enum Heard {
 /// All that lives as long as one epoch.
 struct Reign {
     chain: BatchChain<Item>,
-    library: Arc<Library>,
+    library: Arc<DefinitionsLibrary>,
     clock: Timestamp,
     active_customers: BTreeMap<CustomerId, ActiveCustomer>,
     timers: BTreeSet<(Timestamp, CustomerId, TimerKey)>,
@@ -177,7 +177,14 @@ pub(super) enum Task {
 
 impl Server {
     /// What it can do now. `restless`: also what nothing calls for.
-    pub fn tasks(&self, replica: &Replica, now: u64, at: Timestamp, newest: &Library, restless: bool) -> Vec<Task> {
+    pub fn tasks(
+        &self,
+        replica: &Replica,
+        now: u64,
+        at: Timestamp,
+        newest: &DefinitionsLibrary,
+        restless: bool,
+    ) -> Vec<Task> {
         let mut tasks = Vec::new();
         let mut add = |possible: bool, task: Task| {
             if possible {

@@ -8,7 +8,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use baton_customer::{AttemptOutcome, DecisionSettings};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::ids::SendId;
 use baton_model::reason::{Reason, ReasonCode};
 use baton_model::text_id::{CustomerId, MessageId};
@@ -57,7 +57,7 @@ pub(super) struct World {
     /// Attempts that are in flight or were accepted, by the node and the start of its process.
     open_attempts: BTreeSet<(usize, u64, SendId)>,
     pub clients: Vec<Client>,
-    libraries: Vec<Arc<Library>>,
+    libraries: Vec<Arc<DefinitionsLibrary>>,
     settings: DecisionSettings,
     start: Timestamp,
     calls: u64,

@@ -138,7 +138,7 @@ async fn write(served: &ServedShard, epoch: Epoch, rows: Vec<RowWrite>) -> Resul
 
 #[cfg(test)]
 mod tests {
-    use baton_journey::library::Library;
+    use baton_journey::library::DefinitionsLibrary;
     use baton_model::ids::DefinitionsVersion;
     use baton_model::source::{PartitionId, PartitionProgress, ReplayPin, ResolvedCustomers, SourceCounts};
 
@@ -156,7 +156,7 @@ mod tests {
         };
         let stored = progress(ResolvedCustomers::from([((7, 0), "ada".parse().ok())]));
         assert_eq!(
-            forget_lookups(vec![stored], Library::new().current()),
+            forget_lookups(vec![stored], DefinitionsLibrary::new().current()),
             [progress_write(&progress(ResolvedCustomers::new()))]
         );
     }

@@ -1,7 +1,7 @@
 //! Builds the template variables of a message that is permitted to be sent.
 
 use baton_customer::DeliveryPermit;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::form_link::FormLink;
 use baton_model::taxonomy::ChannelKind;
 use baton_model::text_id::CustomerId;
@@ -14,7 +14,7 @@ pub fn render_request(
     customer: &CustomerId,
     kind: Option<ChannelKind>,
     permitted: DeliveryPermit,
-    library: &Library,
+    library: &DefinitionsLibrary,
     form_link: impl Fn(FormLink) -> Option<String>,
 ) -> RenderRequest {
     let text = |text: &str| Value::from(text);

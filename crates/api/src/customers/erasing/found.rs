@@ -68,7 +68,7 @@ impl Found {
 
     /// Adds the addresses in the traits that templates send copies to. Other traits may name other people.
     pub fn add_copies(&mut self, documents: &Definitions) {
-        let emails = documents.templates.values().map(|template| &template.texts.email);
+        let emails = documents.templates.values().map(|template| &template.content.email);
         let copies: Vec<&String> = emails.flat_map(|email| email.cc.iter().chain(&email.bcc)).collect();
         for (name, value) in self.profile.traits.clone() {
             if copies.iter().any(|copy| copy.contains(&name)) {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use baton_control::suppression::{ListHasher, SuppressionList};
 use baton_customer::{Customer, HistoryInput, HistoryRow};
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::decision::DecisionOutcome;
 use baton_model::ids::SendId;
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, may_contact};
@@ -93,7 +93,7 @@ impl StateReader<'_> {
         let pb::Customer { consents, subscriptions, .. } = baton_wire::profile::to_pb(profile);
         let stated =
             |all: &[pb::Statement]| all.iter().map(|one| (one.subject.clone(), one.value.clone())).collect::<Value>();
-        let channels = self.taxonomy.channels.values().filter(|channel| channel.id.as_str() != CALL);
+        let channels = self.taxonomy.channels.values().filter(|channel| channel.id.as_str() != CALL_CHANNEL);
         let stand_in = channels
             .clone()
             .all(|channel| channel.kind != ChannelKind::Email)

@@ -8,7 +8,7 @@ use baton_control::definitions::template_source;
 use baton_customer::{AttemptOutcome, CustomerForecast, DeliveryPermit, PredictedOutcome};
 use baton_delivery::links::Links;
 use baton_journey::journey::Journey;
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_journey::step::StepKind;
 use baton_model::ids::{DefinitionsVersion, ShardId};
 use baton_model::permission::{ContactIntent, ContactTarget, CustomerRecipient, RecipientSuppressions, may_contact};
@@ -115,7 +115,7 @@ impl JourneyService {
     }
 
     /// The outcome of an attempt that only reads items. Attachments are not downloaded.
-    async fn prepare(&self, library: &Library, attempt: &DeliveryPermit) -> Option<AttemptOutcome> {
+    async fn prepare(&self, library: &DefinitionsLibrary, attempt: &DeliveryPermit) -> Option<AttemptOutcome> {
         let documents = library.version(attempt.version).filter(|_| attempt.lacks_items)?;
         Some(match self.items.read(documents, &attempt.template, &attempt.vars).await {
             Ok(items) => AttemptOutcome::ItemsFetched(items.into()),

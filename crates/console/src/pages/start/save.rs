@@ -1,7 +1,7 @@
 //! Publishes one of the first steps as ordinary documents. It changes only the fields of its form.
 
 use baton_journey::text::edit;
-use baton_journey::text::path::Path;
+use baton_journey::text::path::DocumentPath;
 use baton_wire::document_faults;
 use baton_wire::pb::v1 as pb;
 use baton_wire::proposal::new_file;
@@ -28,11 +28,11 @@ pub(crate) async fn save(visitor: &Visitor, form: &Address) -> Result<(), Proble
     };
     let mut text = match published(api, kind, id).await? {
         Some(text) => text,
-        None if kind == "Topic" => edit::set(blank(kind), &Path::root().field("channels"), &json!([CHANNEL]))?,
-        None => edit::set(blank(kind), &Path::root().field("name"), &form.get("sender_name").into())?,
+        None if kind == "Topic" => edit::set(blank(kind), &DocumentPath::root().field("channels"), &json!([CHANNEL]))?,
+        None => edit::set(blank(kind), &DocumentPath::root().field("name"), &form.get("sender_name").into())?,
     };
     for field in fields {
-        let path = Path::root().field(field);
+        let path = DocumentPath::root().field(field);
         match form.get(field).trim() {
             "" if edit::get(&text, &path).is_none() => {}
             "" => text = edit::remove(&text, &path)?,

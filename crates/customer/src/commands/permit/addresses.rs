@@ -8,8 +8,8 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use baton_governance::{EnrolmentData, EventTrust, Provenance, destination};
-use baton_journey::binding::Binding;
-use baton_journey::step::message::Message;
+use baton_journey::binding::ValueBinding;
+use baton_journey::step::message::MessageStep;
 use baton_journey::template::Template;
 use baton_model::history::StoredEvent;
 use baton_model::identity::{is_from_visitor, merged_from};
@@ -22,7 +22,7 @@ use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
 
 /// The address in a step's `to`, which is empty if it has no value. `None` if the message goes to the customer.
-pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &Message, view: EvaluationView<'_>) -> Option<String> {
+pub(crate) fn other_recipient(turn: &mut Turn<'_>, message: &MessageStep, view: EvaluationView<'_>) -> Option<String> {
     let value = turn.binding_value(message.to.as_ref()?, view);
     let address = value.as_ref().and_then(text_or_number).unwrap_or_default().trim().to_owned();
     let profile = &turn.state.profile;
@@ -75,12 +75,12 @@ pub(super) fn recipient(customer: &Profile, Provenance { mut traits, trust, .. }
 /// through a variable. Anyone can set those.
 pub(super) fn with_trusted_addresses<'t, T>(
     turn: &mut Turn<'t>,
-    step: Option<(&Message, &Template)>,
+    step: Option<(&MessageStep, &Template)>,
     carried: Option<&EnrolmentData>,
     work: impl FnOnce(&mut Turn<'t>, Option<&EnrolmentData>) -> T,
 ) -> T {
     let Some((message, template)) = step else { return work(turn, carried) };
-    let email = &template.texts.email;
+    let email = &template.content.email;
     let addresses = sources(email.addresses(), message, message.to.as_ref());
     if addresses.is_empty() {
         return work(turn, carried);
@@ -134,11 +134,15 @@ fn without_addresses(value: Value) -> Value {
 
 /// Returns the source texts that determine addresses: `parts` of a template, the expressions of the variables that they
 /// mention, and that of `to`.
-fn sources<'s>(parts: impl Iterator<Item = &'s str>, message: &'s Message, to: Option<&'s Binding>) -> Vec<&'s str> {
+fn sources<'s>(
+    parts: impl Iterator<Item = &'s str>,
+    message: &'s MessageStep,
+    to: Option<&'s ValueBinding>,
+) -> Vec<&'s str> {
     let mut sources: Vec<&str> = parts.collect();
     let used = message.vars.iter().filter(|(name, _)| mentions(&sources, name)).map(|(_, binding)| binding);
     for binding in used.chain(to).collect::<Vec<_>>() {
-        if let Binding::Expression(expression) = binding {
+        if let ValueBinding::Expression(expression) = binding {
             sources.push(expression.source());
         }
     }

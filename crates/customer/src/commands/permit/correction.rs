@@ -23,7 +23,7 @@ pub(crate) fn apply(turn: &mut Turn<'_>, id: SendId) -> Option<()> {
     let earlier = turn.environment.library.version(send.kind.version)?;
     let old = earlier.journeys.get(&send.kind.journey)?;
     let new = current.journeys.get(&send.kind.journey)?;
-    let message = new.correction(old, &send.kind.step, &send.kind.channel)?;
+    let message = new.replacement_message_step(old, &send.kind.step, &send.kind.channel)?;
     let has_same_items = old.digest == new.digest
         && earlier.templates.get(&send.kind.template) == current.templates.get(&message.template);
     let kind = SendAttributes {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use baton_governance::SendLedger;
-use baton_journey::step::call::CALL;
+use baton_journey::step::call::CALL_CHANNEL;
 use baton_model::decision::DecisionOutcome;
 use baton_model::money::Money;
 use baton_model::reason::{Reason, ReasonCode};
@@ -41,7 +41,8 @@ pub(super) fn count_changes(
     ids.sort_unstable();
     ids.dedup();
     let mut charged = Vec::new();
-    for send in ids.into_iter().filter_map(|id| after.ledger.get(id)).filter(|send| send.kind.channel.as_str() != CALL)
+    for send in
+        ids.into_iter().filter_map(|id| after.ledger.get(id)).filter(|send| send.kind.channel.as_str() != CALL_CHANNEL)
     {
         let known = before.get(send.id);
         let variants = variants(&send, &after.enrolments);
@@ -175,7 +176,7 @@ fn amount_of(cost: Money) -> Amount {
 
 /// Counts the pending messages of an erased customer as not sent, or as unknown if an attempt has begun.
 pub(super) fn count_erased(facts: &mut FactCollector<'_>, at: Timestamp, ledger: &SendLedger, enrolments: &Enrolments) {
-    for send in ledger.pending().filter(|send| send.kind.channel.as_str() != CALL) {
+    for send in ledger.pending().filter(|send| send.kind.channel.as_str() != CALL_CHANNEL) {
         let is_attempted = matches!(send.state, SendState::Attempting { .. });
         let end =
             if is_attempted { Measure::Unknown } else { Measure::NotSent(ReasonCode::Erased.as_str().to_owned()) };

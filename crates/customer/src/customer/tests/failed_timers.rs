@@ -29,7 +29,7 @@ steps:
 impl Fixture {
     fn from_documents(text: &str) -> Self {
         let mut fixture = Self::new();
-        fixture.library = Library::new();
+        fixture.library = DefinitionsLibrary::new();
         fixture.library.insert(Arc::new(publish(text, 1)));
         fixture
     }

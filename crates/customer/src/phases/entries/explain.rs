@@ -2,15 +2,15 @@
 
 use std::sync::Arc;
 
-use baton_journey::journey::{JOURNEY_STARTED, Journey, Trigger};
+use baton_journey::journey::{EntryTrigger, JOURNEY_STARTED, Journey};
 use baton_model::decision::CheckRecord;
 use baton_model::history::{HistorySource as _, StoredEvent};
 use baton_model::reason::ReasonCode;
 use baton_model::text_id::{EventName, SegmentId};
 use jiff::Timestamp;
 
+use super::journey_started_by;
 use super::refusal::{AdmittedEntry, admit, check_concurrency, check_reentry};
-use super::started;
 use crate::phases::{exits, scheduled_entries};
 use crate::turn::Turn;
 use crate::turn::evaluate::EvaluationView;
@@ -23,16 +23,16 @@ const ENTRY: &str = "entry";
 /// now. Without one, only rules about the customer are checked.
 pub(crate) fn explain_entry(turn: &mut Turn<'_>, journey: &Journey) -> Vec<CheckRecord> {
     let event = match &journey.entry.on {
-        Trigger::Event(name) => {
+        EntryTrigger::Event(name) => {
             newest(turn, name, |_| true).ok_or_else(|| format!("the stored history has no event `{name}`"))
         }
-        Trigger::Started(id) => {
+        EntryTrigger::Started(id) => {
             let name = JOURNEY_STARTED.parse::<EventName>();
             let event = name.ok().and_then(|name| newest(turn, &name, |event| starts(event, journey)));
             event.ok_or_else(|| format!("`{id}` has not been started for the customer"))
         }
-        Trigger::Scheduled => return schedule_checks(turn, journey),
-        Trigger::Segment { segment, entered } => {
+        EntryTrigger::Scheduled => return schedule_checks(turn, journey),
+        EntryTrigger::Segment { segment, entered } => {
             let check = segment_check(turn, segment, *entered);
             return [check].into_iter().chain(audience(turn, journey)).collect();
         }
@@ -48,7 +48,7 @@ pub(crate) fn explain_entry(turn: &mut Turn<'_>, journey: &Journey) -> Vec<Check
 pub(crate) fn event_independent_refusal(turn: &mut Turn<'_>, journey: &Journey) -> Option<ReasonCode> {
     let view = EvaluationView { journey: Some(journey), ..EvaluationView::default() };
     let is_member = |segment| turn.state.segments.members.contains_key(segment);
-    let is_outside = matches!(&journey.entry.on, Trigger::Segment { segment, .. } if !is_member(segment));
+    let is_outside = matches!(&journey.entry.on, EntryTrigger::Segment { segment, .. } if !is_member(segment));
     let scheduled = journey.entry.schedule.as_ref().and_then(|schedule| schedule.audience.as_ref());
     let rules = [journey.entry.filter.as_ref(), scheduled, journey.audience.as_ref()].into_iter().flatten();
     let mut rules = rules.filter(|rule| !rule.reads().event && !rule.reads().context);
@@ -68,7 +68,7 @@ pub(crate) fn event_independent_refusal(turn: &mut Turn<'_>, journey: &Journey) 
 }
 
 fn starts(event: &StoredEvent, journey: &Journey) -> bool {
-    started(&event.name, &event.properties).is_some_and(|id| id == journey.id)
+    journey_started_by(&event.name, &event.properties).is_some_and(|id| id == journey.id)
 }
 
 /// Returns the newest event with this name for which `fits` is true.

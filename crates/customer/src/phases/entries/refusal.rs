@@ -1,7 +1,7 @@
 //! The checks that can refuse a customer's entry into a journey.
 
 use baton_governance::entry_refusal;
-use baton_journey::journey::{Journey, OnDuplicateKey, ReentryPolicy, Trigger};
+use baton_journey::journey::{EntryTrigger, Journey, OnDuplicateKey, ReentryPolicy};
 use baton_model::decision::CheckRecord;
 use baton_model::history::StoredEvent;
 use baton_model::ids::EnrolmentId;
@@ -38,7 +38,7 @@ pub(super) fn admit(
     checks: &mut Vec<CheckRecord>,
 ) -> Result<AdmittedEntry, Reason> {
     debug_assert!(journey.id.as_str() != PANICKING_JOURNEY, "an injected failure");
-    if matches!(&journey.entry.on, Trigger::Segment { segment, .. } if turn.state.segments.undecided.contains(segment))
+    if matches!(&journey.entry.on, EntryTrigger::Segment { segment, .. } if turn.state.segments.undecided.contains(segment))
     {
         return Err(Reason::new(ReasonCode::EntryWhere, "the segment has no value"));
     }

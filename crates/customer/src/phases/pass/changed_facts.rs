@@ -5,10 +5,10 @@
 
 use std::collections::BTreeSet;
 
-use baton_journey::index::Readers;
+use baton_journey::index::ReadersByFact;
 use baton_model::profile::Profile;
 use baton_model::text_id::{EventName, JourneyId, SegmentId};
-use baton_rules::Reads;
+use baton_rules::RuleReads;
 
 use crate::profile::zone_differs;
 
@@ -92,12 +92,12 @@ impl ChangedFacts {
     }
 
     /// Whether a rule that reads these facts may have another value.
-    pub fn affects(&self, reads: &Reads) -> bool {
+    pub fn affects(&self, reads: &RuleReads) -> bool {
         self.all || self.exhaustive || self.has_changed(reads)
     }
 
     /// Whether any fact in `reads` is known to have changed.
-    pub fn has_changed(&self, reads: &Reads) -> bool {
+    pub fn has_changed(&self, reads: &RuleReads) -> bool {
         (self.traits && reads.traits)
             || (self.consents && reads.consents)
             || (self.subscriptions && reads.subscriptions)
@@ -113,7 +113,7 @@ impl ChangedFacts {
 
     /// Returns the positions of all readers for which [`ChangedFacts::affects`] may be true, without visiting the
     /// others.
-    pub fn readers(&self, readers: &Readers) -> BTreeSet<usize> {
+    pub fn readers(&self, readers: &ReadersByFact) -> BTreeSet<usize> {
         if self.all || self.exhaustive {
             return (0..readers.count).collect();
         }
@@ -121,15 +121,15 @@ impl ChangedFacts {
         if readers.count == 0 || self.is_empty() {
             return found;
         }
-        found.extend(&readers.of_all);
-        found.extend(self.events.iter().filter_map(|event| readers.of_event.get(event)).flatten());
-        found.extend(self.segments.iter().filter_map(|segment| readers.of_segment.get(segment)).flatten());
-        found.extend(self.journeys.iter().filter_map(|journey| readers.of_journey.get(journey)).flatten());
+        found.extend(&readers.wildcard);
+        found.extend(self.events.iter().filter_map(|event| readers.by_event.get(event)).flatten());
+        found.extend(self.segments.iter().filter_map(|segment| readers.by_segment.get(segment)).flatten());
+        found.extend(self.journeys.iter().filter_map(|journey| readers.by_journey.get(journey)).flatten());
         if self.traits || self.consents || self.subscriptions || self.addresses || self.tickets || self.zone {
-            found.extend(&readers.of_profile);
+            found.extend(&readers.profile);
         }
         if self.sends {
-            found.extend(&readers.of_sends);
+            found.extend(&readers.sends);
         }
         found
     }
@@ -145,7 +145,7 @@ impl ChangedFacts {
     }
 
     /// Whether a deadline may have moved, because it is a local time or is computed from the facts in `dates`.
-    pub fn affects_deadlines(&self, dates: Option<&Reads>) -> bool {
+    pub fn affects_deadlines(&self, dates: Option<&RuleReads>) -> bool {
         let moves = |dates| self.has_changed(dates) || (self.context && dates.context);
         self.affects_local_times() || dates.is_some_and(moves)
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use baton_journey::step::StepIndex;
-use baton_journey::step::wait_for::{Condition, Edge, WaitBranch};
+use baton_journey::step::wait_for::{WaitBranch, WaitCondition, WaitEdge};
 use baton_model::decision::CheckRecord;
 use baton_model::history::StoredEvent;
 use baton_model::send::{MessageStatus, OutboundMessage};
@@ -45,8 +45,8 @@ impl WaitEvaluation {
 
     /// Whether a condition's value selects its branch. With `edge: new`, it must have been false before, and
     /// `can_trigger` must be set.
-    fn passes(&mut self, branch_index: usize, edge: Edge, value: bool, can_trigger: bool) -> bool {
-        if edge == Edge::Level {
+    fn passes(&mut self, branch_index: usize, edge: WaitEdge, value: bool, can_trigger: bool) -> bool {
+        if edge == WaitEdge::Level {
             return value;
         }
         let before = self.edges.insert(edge_key(branch_index), value);
@@ -76,9 +76,9 @@ pub(super) fn is_met_on_arrival(
     evaluation: &mut WaitEvaluation,
 ) -> bool {
     let value = match &branch.condition {
-        Condition::When(rule) => evaluate_rule(turn, step_visit, rule, evaluation),
-        Condition::Message { step, statuses } => has_reached_status(turn, step_visit, *step, statuses),
-        Condition::Event(_) | Condition::SegmentEnters(_) | Condition::SegmentExits(_) => return false,
+        WaitCondition::When(rule) => evaluate_rule(turn, step_visit, rule, evaluation),
+        WaitCondition::Message { step, statuses } => has_reached_status(turn, step_visit, *step, statuses),
+        WaitCondition::Event(_) | WaitCondition::SegmentEnters(_) | WaitCondition::SegmentExits(_) => return false,
     };
     evaluation.passes(branch_index, branch.edge, value, false)
 }
@@ -93,32 +93,32 @@ pub(super) fn is_satisfied(
     evaluation: &mut WaitEvaluation,
 ) -> bool {
     let value = match &branch.condition {
-        Condition::Event(pattern) => {
+        WaitCondition::Event(pattern) => {
             let key = turn.enrolment(step_visit.id).and_then(|enrolment| enrolment.key.clone());
             return input.event.is_some_and(|event| {
                 patterns::matches(turn, pattern, step_visit.journey, step_visit.id, key.as_ref(), event)
             });
         }
-        Condition::SegmentEnters(wanted) | Condition::SegmentExits(wanted)
+        WaitCondition::SegmentEnters(wanted) | WaitCondition::SegmentExits(wanted)
             if turn.state.segments.undecided.contains(wanted) =>
         {
             turn.budget.note_failure();
             return false;
         }
-        Condition::SegmentEnters(wanted) => {
+        WaitCondition::SegmentEnters(wanted) => {
             return matches!(input.stimulus, Stimulus::Segment { segment, entered: true } if segment == wanted);
         }
-        Condition::SegmentExits(wanted) => {
+        WaitCondition::SegmentExits(wanted) => {
             return matches!(input.stimulus, Stimulus::Segment { segment, entered: false } if segment == wanted);
         }
-        Condition::When(rule) if input.due || input.touched.affects(rule.reads()) => {
+        WaitCondition::When(rule) if input.due || input.touched.affects(rule.reads()) => {
             evaluate_rule(turn, step_visit, rule, evaluation)
         }
-        Condition::When(_) => {
+        WaitCondition::When(_) => {
             evaluation.skipped = true;
             return false;
         }
-        Condition::Message { step, statuses } => has_reached_status(turn, step_visit, *step, statuses),
+        WaitCondition::Message { step, statuses } => has_reached_status(turn, step_visit, *step, statuses),
     };
     evaluation.passes(branch_index, branch.edge, value, !matches!(input.stimulus, Stimulus::Historical))
 }
@@ -133,17 +133,17 @@ pub(super) fn explain(
 ) -> CheckRecord {
     let name = format!("branch {}", branch_index + 1);
     match (&branch.condition, event) {
-        (Condition::When(rule), _) => {
+        (WaitCondition::When(rule), _) => {
             turn.check_rule(&name, rule, EvaluationView::for_enrolment(step_visit.journey, step_visit.id))
         }
-        (Condition::Event(_), Some(event)) => check(name, true, format!("{} {}", event.name, event.message_id)),
-        (Condition::SegmentEnters(segment), _) => check(name, true, format!("entered {segment}")),
-        (Condition::SegmentExits(segment), _) => check(name, true, format!("left {segment}")),
-        (Condition::Message { step, .. }, _) => {
+        (WaitCondition::Event(_), Some(event)) => check(name, true, format!("{} {}", event.name, event.message_id)),
+        (WaitCondition::SegmentEnters(segment), _) => check(name, true, format!("entered {segment}")),
+        (WaitCondition::SegmentExits(segment), _) => check(name, true, format!("left {segment}")),
+        (WaitCondition::Message { step, .. }, _) => {
             let step = step_visit.journey.step(*step).map_or("", |step| step.id.as_str());
             check(name, true, format!("message {step}"))
         }
-        (Condition::Event(_), None) => check(name, true, ""),
+        (WaitCondition::Event(_), None) => check(name, true, ""),
     }
 }
 

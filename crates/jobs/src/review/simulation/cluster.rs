@@ -9,8 +9,8 @@ use baton_customer::{
     MergeCause, MergeStep, OutboxChange, ProviderReply,
 };
 use baton_journey::definitions::Definitions;
-use baton_journey::library::Library;
-use baton_journey::text::Source;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::text::SourceText;
 use baton_model::event::{Event, EventKind};
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch};
 use baton_model::value::{EncodedFields, Fields};
@@ -31,7 +31,7 @@ pub(super) struct Cluster {
     /// All documents but the journey `offer`.
     pub common: String,
     journey: String,
-    library: Library,
+    library: DefinitionsLibrary,
     settings: DecisionSettings,
     customers: BTreeMap<String, Customer>,
     journal: JournalEntry,
@@ -41,7 +41,7 @@ pub(super) struct Cluster {
 impl Cluster {
     pub fn compile(&self, journey: &str) -> Definitions {
         let documents =
-            baton_journey::parse(&Source::new("shop.yaml", &format!("{}\n---\n{journey}", self.common))).unwrap();
+            baton_journey::parse(&SourceText::new("shop.yaml", &format!("{}\n---\n{journey}", self.common))).unwrap();
         let version = DefinitionsVersion(self.library.current().version.0 + 1);
         baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap()
     }
@@ -106,7 +106,7 @@ impl Cluster {
     pub fn review(&self) -> (pb::Experiment, Vec<Finding>) {
         let calendar = Calendar { zone: TimeZone::UTC, now: self.now };
         let journey = Arc::clone(&self.library.current().journeys["offer"]);
-        let version = self.library.since(&journey.id, self.library.current().version);
+        let version = self.library.last_changed(&journey.id, self.library.current().version);
         let selection = selection(Some(&journey), None, &calendar);
         let mut participants = Participants::default();
         let mut days = Vec::new();

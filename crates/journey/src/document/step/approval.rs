@@ -1,4 +1,4 @@
-//! `approval`.
+//! The document syntax of the `approval` step of a journey.
 
 use std::collections::BTreeMap;
 

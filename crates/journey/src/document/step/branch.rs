@@ -1,9 +1,9 @@
-//! `branch`.
+//! The document syntax of the `branch` step of a journey.
 
 use baton_model::text_id::StepId;
 use baton_rules::RuleDocument;
 
-/// The most cases: more than people can follow.
+/// The maximum number of cases. A branch with more would be unreadable.
 pub(crate) const CASES_MAX: usize = 64;
 
 /// Chooses the next step by rules.

@@ -1,4 +1,4 @@
-//! `call`.
+//! The document syntax of the `call` step of a journey.
 
 use std::collections::BTreeMap;
 
@@ -67,7 +67,7 @@ pub enum MethodDocument {
 }
 
 impl MethodDocument {
-    /// As HTTP writes it.
+    /// Returns the name of the HTTP method, such as `POST`.
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Get => "GET",

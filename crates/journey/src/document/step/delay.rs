@@ -1,4 +1,4 @@
-//! `delay`.
+//! The document syntax of the `delay` step of a journey.
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::StepId;
@@ -17,24 +17,24 @@ pub struct DelayDocument {
     pub length: Option<CalendarSpan>,
     /// The time from which `for` counts. Defaults to the arrival at this step.
     #[serde(default)]
-    pub from: Option<FromDocument>,
+    pub from: Option<DelayFromDocument>,
     /// Waits until a date or a time of day.
     #[serde(default)]
-    pub until: Option<UntilDocument>,
+    pub until: Option<DelayUntilDocument>,
     /// Waits for a random duration, for example to spread a large send.
     #[serde(default)]
-    pub random: Option<RandomDocument>,
+    pub random: Option<RandomDelayDocument>,
     /// What happens if the time has already passed.
     #[serde(default)]
-    #[schemars(extend("default" = PastDocument::default()))]
-    pub past: Option<PastDocument>,
+    #[schemars(extend("default" = OnPastDocument::default()))]
+    pub past: Option<OnPastDocument>,
 }
 
 /// The time from which a delay counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "DelayFrom")]
-pub enum FromDocument {
+pub enum DelayFromDocument {
     /// The customer's entry into the journey.
     Entry,
 }
@@ -42,7 +42,8 @@ pub enum FromDocument {
 /// How a date repeats.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Deserialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
-pub enum Every {
+#[schemars(rename = "Every")]
+pub enum DateRepetition {
     /// Every year. Only the month and the day count, and 29 February becomes the 28th in other years.
     Year,
 }
@@ -51,14 +52,14 @@ pub enum Every {
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "DelayUntil")]
-pub struct UntilDocument {
+pub struct DelayUntilDocument {
     /// A fixed date or timestamp, or a CEL expression that returns one, such as `customer.traits.renews`. If the value
     /// changes during the delay, the delay follows it.
     #[serde(default)]
     pub at: Option<String>,
     /// Repeats the date, so that the delay ends at its next occurrence. Requires `at`.
     #[serde(default)]
-    pub every: Option<Every>,
+    pub every: Option<DateRepetition>,
     /// A duration that is added to the date, such as `-7d` for a week earlier. Requires `at`.
     #[serde(default)]
     pub offset: Option<CalendarSpan>,
@@ -74,7 +75,7 @@ pub struct UntilDocument {
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "RandomDelay")]
-pub struct RandomDocument {
+pub struct RandomDelayDocument {
     /// The shortest delay.
     pub min: CalendarSpan,
     /// The longest delay.
@@ -85,7 +86,7 @@ pub struct RandomDocument {
 #[derive(Debug, Clone, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "OnPast", transform = allow_shorthand)]
-pub enum PastDocument {
+pub enum OnPastDocument {
     /// Continues at the next step.
     #[default]
     Continue,

@@ -1,12 +1,12 @@
-//! `digest`.
+//! The document syntax of the `digest` step of a journey.
 
 use baton_model::span::CalendarSpan;
 use baton_model::weekdays::Weekdays;
 
 use crate::document::clock_time::ClockTime;
-use crate::step::digest::Order;
+use crate::step::digest::DigestOrder;
 
-/// The most items that are kept, because they stand in the context.
+/// The maximum number of items in a digest. They are stored in the enrolment's context.
 pub(crate) const ITEMS_MAX: u32 = 100;
 
 /// Combines several of a customer's enrolments. The first to arrive waits for the window to close, and later ones add
@@ -20,21 +20,21 @@ pub struct DigestDocument {
     #[serde(default)]
     pub key: Option<String>,
     /// How long the digest collects items.
-    pub window: WindowDocument,
+    pub window: DigestWindowDocument,
     /// The maximum number of items to keep. Further items are only counted.
     #[serde(default)]
     #[schemars(range(min = 1, max = ITEMS_MAX), extend("default" = ITEMS_MAX))]
     pub max_items: Option<u32>,
     /// Which items come first, and are kept if there are too many.
     #[serde(default)]
-    pub order: Order,
+    pub order: DigestOrder,
 }
 
 /// How long a digest collects items. Set exactly one of `fixed`, `sliding` and `local_time`.
 #[derive(Debug, Clone, serde::Deserialize, schemars::JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(rename = "DigestWindow")]
-pub struct WindowDocument {
+pub struct DigestWindowDocument {
     /// Closes this long after the first item.
     #[serde(default)]
     pub fixed: Option<CalendarSpan>,

@@ -1,4 +1,4 @@
-//! `emit`.
+//! The document syntax of the `emit` step of a journey.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! `escalate`.
+//! The document syntax of the `escalate` step of a journey.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -29,19 +29,20 @@ pub struct EscalateDocument {
     /// Which messages wait until the conversation is closed.
     #[serde(default)]
     pub pause: Option<PauseScope>,
-    /// If `true`, all of the customer's journeys and messages are paused while the request is open, even transactional ones.
+    /// If `true`, all of the customer's journeys and messages are paused while the request is open, even transactional
+    /// ones.
     #[serde(default)]
     pub pause_customer: bool,
     /// `resolved` waits until the person responds. A duration such as `2d` waits at most that long.
     #[serde(default)]
     #[schemars(extend("default" = RESOLVED))]
-    pub until: UntilDocument,
+    pub until: EscalateUntilDocument,
 }
 
 /// When an escalation ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, schemars::JsonSchema)]
 #[schemars(inline, with = "String")]
-pub enum UntilDocument {
+pub enum EscalateUntilDocument {
     /// When the person says so.
     #[default]
     Resolved,
@@ -49,7 +50,7 @@ pub enum UntilDocument {
     For(CalendarSpan),
 }
 
-impl<'de> Deserialize<'de> for UntilDocument {
+impl<'de> Deserialize<'de> for EscalateUntilDocument {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         let text = Cow::<'de, str>::deserialize(deserializer)?;
         if text == RESOLVED {

@@ -7,7 +7,7 @@ use serde::de::value::MapAccessDeserializer;
 use serde::de::{Deserialize, Deserializer, Error, MapAccess, Visitor};
 
 use crate::document::WORD_BYTES_MAX;
-use crate::document::journey::Meaning;
+use crate::document::journey::ExitMeaning;
 
 /// Ends the enrolment.
 #[derive(Debug, Clone, schemars::JsonSchema)]
@@ -16,7 +16,7 @@ pub struct ExitDocument {
     /// The exit reason.
     pub reason: String,
     /// How the exit is counted.
-    pub meaning: Option<Meaning>,
+    pub meaning: Option<ExitMeaning>,
 }
 
 /// The long form of the step.
@@ -29,10 +29,10 @@ struct Fields {
     reason: String,
     /// Counts the exit as a conversion.
     #[serde(rename = "as", default)]
-    meaning: Option<Meaning>,
+    meaning: Option<ExitMeaning>,
 }
 
-/// The schema of both forms.
+/// Returns the JSON Schema of the short and the long form.
 fn forms(generator: &mut SchemaGenerator) -> Schema {
     let short = json_schema!({"type": "string", "description": "The exit reason, such as `completed`."});
     json_schema!({"anyOf": [short, generator.subschema_for::<Fields>()]})
@@ -44,7 +44,7 @@ impl<'de> Deserialize<'de> for ExitDocument {
     }
 }
 
-/// Takes either form.
+/// Deserialises the short or the long form.
 struct ExitVisitor;
 
 impl<'de> Visitor<'de> for ExitVisitor {

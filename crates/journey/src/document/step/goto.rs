@@ -25,7 +25,7 @@ struct Fields {
     to: StepId,
 }
 
-/// The schema of both forms.
+/// Returns the JSON Schema of the short and the long form.
 fn forms(generator: &mut SchemaGenerator) -> Schema {
     let short = json_schema!({"type": "string", "description": "The id of the step to continue at."});
     json_schema!({"anyOf": [short, generator.subschema_for::<Fields>()]})
@@ -37,7 +37,7 @@ impl<'de> Deserialize<'de> for GotoDocument {
     }
 }
 
-/// Takes either form.
+/// Deserialises the short or the long form.
 struct GotoVisitor;
 
 impl<'de> Visitor<'de> for GotoVisitor {

@@ -1,4 +1,4 @@
-//! `message`.
+//! The document syntax of the `message` step of a journey.
 
 use std::collections::BTreeMap;
 
@@ -41,8 +41,9 @@ pub struct MessageDocument {
     #[serde(default)]
     #[schemars(extend("default" = Devices::default()))]
     pub devices: Option<Devices>,
-    /// The address of a recipient other than the customer, such as `customer.traits.manager_email` or `{value: "#sales"}`.
-    /// The customer's consent, subscriptions, quiet hours and caps do not apply, and the suppression list applies to this address.
+    /// The address of a recipient other than the customer, such as `customer.traits.manager_email` or
+    /// `{value: "#sales"}`. The customer's consent, subscriptions, quiet hours and caps do not apply, and the
+    /// suppression list applies to this address.
     #[serde(default)]
     pub to: Option<BindingDocument>,
     /// How long the message stays in an inbox.
@@ -71,8 +72,8 @@ pub struct MessageDocument {
     /// The providers to try, in order. Defaults to the channel's providers.
     #[serde(default)]
     pub providers: Vec<String>,
-    /// What the message costs in addition to the price of its channel, such as the expected cost of a voucher. It counts
-    /// once, even if the message goes to several channels or devices.
+    /// What the message costs in addition to the price of its channel, such as the expected cost of a voucher. It
+    /// counts once, even if the message goes to several channels or devices.
     #[serde(default)]
     pub cost: Option<Money>,
     /// A survey question that the message asks.

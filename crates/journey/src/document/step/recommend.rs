@@ -1,4 +1,4 @@
-//! `recommend`.
+//! The document syntax of the `recommend` step of a journey.
 
 use std::collections::BTreeMap;
 
@@ -7,9 +7,9 @@ use baton_model::span::CalendarSpan;
 use crate::document::WORD_BYTES_MAX;
 use crate::document::binding::BindingDocument;
 
-/// The most candidates, because each is shown every time.
+/// The maximum number of candidates. Every request to the model includes all of them.
 pub(crate) const CANDIDATES_MAX: usize = 100;
-/// The most other values that are shown.
+/// The maximum number of values in `show`.
 pub(crate) const SHOWN_MAX: usize = 32;
 
 /// Lets an external model choose one of several candidates. The model polls `ApprovalService` for requests and responds

@@ -1,4 +1,4 @@
-//! `split`.
+//! The document syntax of the `split` step of a journey.
 
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{SegmentId, StepId};
@@ -6,15 +6,16 @@ use serde::{Deserialize, Deserializer};
 
 use crate::document::WORD_BYTES_MAX;
 
-/// The most variants: more would need more customers than anybody has to tell them apart.
+/// The maximum number of variants. Comparing more would need an unrealistic number of customers.
 pub(crate) const VARIANTS_MAX: usize = 20;
 /// An experiment compares at least two variants.
 pub(crate) const VARIANTS_MIN: usize = 2;
 /// By default, all units take part.
 pub(crate) const COVERAGE_DEFAULT: f64 = 1.0;
-/// The hash function of a step that names none.
+/// The default of `hash_version`.
 pub(crate) const HASH_VERSION_DEFAULT: u8 = 2;
-/// The least weight of a variant that learns, unless there are so many variants that half of all weight would be fixed.
+/// The default minimum weight of a variant in a learning split. It is lowered if the minimums would add up to more than
+/// half of all weight.
 pub(crate) const FLOOR_DEFAULT: f64 = 0.05;
 /// The most segments that learn separately.
 pub(crate) const GROUPS_MAX: usize = 8;
@@ -92,14 +93,14 @@ pub struct LearnDocument {
     pub by: Vec<SegmentId>,
     /// How new weights take effect.
     #[serde(default)]
-    pub approve: Approve,
+    pub approve: FitApproval,
 }
 
 /// How a new fit takes effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "FitApproval")]
-pub enum Approve {
+pub enum FitApproval {
     /// It becomes a proposal, which a person approves.
     #[default]
     Manual,

@@ -1,4 +1,4 @@
-//! `start_journey`.
+//! The document syntax of the `start_journey` step of a journey.
 
 use std::collections::BTreeMap;
 
@@ -21,14 +21,14 @@ pub struct StartJourneyDocument {
     pub key: Option<BindingDocument>,
     /// When this enrolment continues.
     #[serde(default)]
-    pub wait: WaitDocument,
+    pub wait: StartJourneyWaitDocument,
 }
 
 /// When an enrolment continues after starting another journey.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "StartJourneyWait")]
-pub enum WaitDocument {
+pub enum StartJourneyWaitDocument {
     /// Immediately.
     #[default]
     None,

@@ -1,8 +1,8 @@
-//! `throttle`.
+//! The document syntax of the `throttle` step of a journey.
 
 use baton_model::span::CalendarSpan;
 
-/// The most that pass within a window, because each is kept.
+/// The maximum `limit`. Each pass within the window has to be stored.
 pub(crate) const LIMIT_MAX: u32 = 100;
 
 /// Limits how often one customer's enrolments pass this step.
@@ -21,14 +21,14 @@ pub struct ThrottleDocument {
     pub window: CalendarSpan,
     /// What happens to an enrolment that exceeds the limit.
     #[serde(default)]
-    pub over: OverDocument,
+    pub over: OverLimitDocument,
 }
 
 /// What happens to an enrolment that exceeds the limit of a throttle.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Deserialize, serde::Serialize, schemars::JsonSchema)]
 #[serde(rename_all = "snake_case")]
 #[schemars(rename = "OverLimit")]
-pub enum OverDocument {
+pub enum OverLimitDocument {
     /// It skips the next step.
     #[default]
     Skip,

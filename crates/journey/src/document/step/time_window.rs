@@ -1,4 +1,4 @@
-//! `time_window`.
+//! The document syntax of the `time_window` step of a journey.
 
 use baton_model::weekdays::Weekdays;
 use jiff::civil::Date;

@@ -1,4 +1,4 @@
-//! `update_profile`.
+//! The document syntax of the `update_profile` step of a journey.
 
 use std::collections::BTreeMap;
 

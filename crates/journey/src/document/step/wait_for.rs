@@ -1,4 +1,4 @@
-//! `wait_for`.
+//! The document syntax of the `wait_for` step of a journey.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use baton_model::span::CalendarSpan;
 use baton_model::text_id::{EventName, SegmentId, StepId};
 use baton_rules::{OneOrMany, RuleDocument};
 
-use crate::document::journey::Matching;
+use crate::document::journey::EnrolmentMatch;
 use crate::schema::allow_shorthand;
-use crate::step::wait_for::{Edge, OnRepeat};
+use crate::step::wait_for::{OnRepeat, WaitEdge};
 
-/// The most things one step waits for, because each is looked at on every input.
+/// The maximum number of branches. Each is evaluated on every input.
 pub(crate) const BRANCHES_MAX: usize = 32;
-/// The most values one branch keeps of its event.
+/// The maximum number of values that a branch captures from its event.
 pub(crate) const CAPTURE_MAX: usize = 32;
 
 /// Waits for a condition. Set exactly one of `event`, `when`, `message` and `segment`, or list several conditions in
@@ -44,7 +44,7 @@ pub struct WaitForDocument {
     pub filter: Option<RuleDocument>,
     /// Which of the customer's enrolments the event applies to. Required with `event` if the entry has a `key`.
     #[serde(rename = "match", default)]
-    pub matching: Option<Matching>,
+    pub matching: Option<EnrolmentMatch>,
     /// Waits until this rule is true.
     #[serde(default)]
     pub when: Option<RuleDocument>,
@@ -71,8 +71,8 @@ pub struct WaitForDocument {
     pub on_repeat: Option<OnRepeat>,
     /// Whether a condition that is already true on arrival counts. Requires `when` or `message`.
     #[serde(default)]
-    #[schemars(extend("default" = Edge::default()))]
-    pub edge: Option<Edge>,
+    #[schemars(extend("default" = WaitEdge::default()))]
+    pub edge: Option<WaitEdge>,
 }
 
 /// One condition of a `wait_for` step. Set exactly one of `event`, `when`, `message` and `segment`.
@@ -88,7 +88,7 @@ pub struct WaitBranchDocument {
     pub filter: Option<RuleDocument>,
     /// Which of the customer's enrolments the event applies to. Required with `event` if the entry has a `key`.
     #[serde(rename = "match", default)]
-    pub matching: Option<Matching>,
+    pub matching: Option<EnrolmentMatch>,
     /// Waits until this rule is true.
     #[serde(default)]
     pub when: Option<RuleDocument>,
@@ -115,13 +115,13 @@ pub struct WaitBranchDocument {
     pub on_repeat: Option<OnRepeat>,
     /// Whether a condition that is already true on arrival counts. Requires `when` or `message`.
     #[serde(default)]
-    #[schemars(extend("default" = Edge::default()))]
-    pub edge: Option<Edge>,
+    #[schemars(extend("default" = WaitEdge::default()))]
+    pub edge: Option<WaitEdge>,
 }
 
 impl WaitBranchDocument {
-    /// Whether any field of it was written.
-    pub fn says_something(&self) -> bool {
+    /// Whether any field is set.
+    pub fn has_any_field(&self) -> bool {
         let Self { event, filter, matching, when, message, status, segment, then, capture, on_repeat, edge } = self;
         let condition = event.is_some() || when.is_some() || message.is_some() || segment.is_some();
         let detail = filter.is_some() || matching.is_some() || status.is_some() || capture.is_some();

@@ -1,50 +1,50 @@
-//! What lets customers in.
+//! Validates and compiles a journey's `entry`.
 
 use std::collections::BTreeSet;
 
 use baton_model::format::DataFormat;
 use baton_model::text_id::SegmentId;
-use baton_rules::{Reads, Rule, RuleDocument, RulePlace};
+use baton_rules::{Rule, RuleDocument, RuleReads, RuleSite};
 
 use super::check_positive;
 use crate::broadcast::{Broadcast, NOW};
 use crate::document::journey::{EntryDocument, JourneyDocument, RULE_FROM, ScheduleDocument};
 use crate::document::step::wait_for::SegmentChange;
-use crate::journey::{Entry, Existing, Trigger};
+use crate::journey::{EntryTrigger, ExistingMembers, JourneyEntry};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::due_date::{self, DateDocument};
-use crate::schedule::{Calendar, Candidates, Recurrence, Schedule};
-use crate::text::path::Path;
+use crate::schedule::{EntrySchedule, Recurrence, ScheduleCandidates, ScheduleKind};
+use crate::text::path::DocumentPath;
 
-/// An entry without a fault.
-pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<Entry> {
-    let path = Path::root().field("entry");
+/// Compiles the entry, and reports its errors.
+pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Option<JourneyEntry> {
+    let path = DocumentPath::root().field("entry");
     let entry = &body.entry;
-    let filter = cx.rule_if(entry.filter.as_ref(), RulePlace::ENTRY, &path.field("where"));
-    let key = cx.expression_if(entry.key.as_deref(), RulePlace::ENTRY, &path.field("key"));
+    let filter = cx.optional_rule(entry.filter.as_ref(), RuleSite::ENTRY, &path.field("where"));
+    let key = cx.optional_expression(entry.key.as_deref(), RuleSite::ENTRY, &path.field("key"));
     check_existing(entry, &path, cx);
     let mut schedule = None;
     let on = match (&entry.event, &entry.segment, entry.api, &entry.schedule) {
         (Some(event), None, None, None) => {
-            cx.reporter.event(&path.field("event"), event);
-            Some(Trigger::Event(event.clone()))
+            cx.reporter.add_event_reference(&path.field("event"), event);
+            Some(EntryTrigger::Event(event.clone()))
         }
-        (None, None, Some(true), None) => Some(Trigger::Started(body.id.clone())),
+        (None, None, Some(true), None) => Some(EntryTrigger::Started(body.id.clone())),
         (None, None, None, Some(document)) => {
             let path = path.field("schedule");
-            let audience = cx.rule_if(document.audience.as_ref(), RulePlace::ENTRY, &path.field("audience"));
+            let audience = cx.optional_rule(document.audience.as_ref(), RuleSite::ENTRY, &path.field("audience"));
             let calendar = compile_calendar(document, &path, cx)?;
-            if document.spread.is_some() && !matches!(calendar, Calendar::Once(_)) {
+            if document.spread.is_some() && !matches!(calendar, ScheduleKind::Once(_)) {
                 let message = "only a broadcast, whose `at` is a fixed date or `now`, can have `spread`: for other \
                                schedules, make a random `delay` the first step";
-                cx.fault(&path.field("spread"), message);
+                cx.error(&path.field("spread"), message);
             }
             check_positive(document.spread, &path.field("spread"), cx);
             let mut candidates = candidates([&document.audience, &body.audience, &entry.filter], cx);
             // In another time zone, a broadcast that had passed can still be ahead.
-            candidates.reads.zone |= matches!(calendar, Calendar::Once(_));
-            schedule = Some(Schedule { calendar, audience: audience.ok()?, candidates });
-            Some(Trigger::Scheduled)
+            candidates.reads.zone |= matches!(calendar, ScheduleKind::Once(_));
+            schedule = Some(EntrySchedule { kind: calendar, audience: audience.ok()?, candidates });
+            Some(EntryTrigger::Scheduled)
         }
         (None, Some(change), None, None) => {
             let (segment, entered) = match change {
@@ -52,30 +52,30 @@ pub(super) fn compile(body: &JourneyDocument, cx: &mut CompileContext<'_>) -> Op
                 SegmentChange::Exits(segment) => (segment, false),
             };
             cx.check_segment(segment, &path.field("segment"));
-            Some(Trigger::Segment { segment: segment.clone(), entered })
+            Some(EntryTrigger::Segment { segment: segment.clone(), entered })
         }
         _ => {
             let message = "the entry needs exactly one trigger: `event`, `segment`, `schedule` or `api: true`";
-            cx.fault(&path, message);
+            cx.error(&path, message);
             None
         }
     };
-    let existing = entry.existing.map(|_| Existing { spread: entry.spread });
+    let existing = entry.existing.map(|_| ExistingMembers { spread: entry.spread });
     let filter = filter.ok()?;
     let event_filter = filter.as_ref().and_then(Rule::event_part);
-    Some(Entry { on: on?, filter, event_filter, key: key.ok()?, schedule, existing })
+    Some(JourneyEntry { on: on?, filter, event_filter, key: key.ok()?, schedule, existing })
 }
 
-/// Only a segment has people in it when a journey is published.
-fn check_existing(entry: &EntryDocument, path: &Path, cx: &mut CompileContext<'_>) {
+/// Checks `existing`, which needs a segment trigger: only a segment already has members when a journey is published.
+fn check_existing(entry: &EntryDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) {
     if entry.existing.is_some() && !matches!(entry.segment, Some(SegmentChange::Enters(_))) {
-        cx.fault(
+        cx.error(
             &path.field("existing"),
             "`existing` can only be used with `segment: {enters: ...}`: use that trigger, or remove `existing`",
         );
     }
     if entry.spread.is_some() && entry.existing.is_none() {
-        cx.fault(
+        cx.error(
             &path.field("spread"),
             "`spread` can only be used with `existing: enter`: add that, or remove `spread`",
         );
@@ -84,16 +84,16 @@ fn check_existing(entry: &EntryDocument, path: &Path, cx: &mut CompileContext<'_
 }
 
 /// The customers who may pass all of these rules.
-fn candidates(rules: [&Option<RuleDocument>; 3], cx: &CompileContext<'_>) -> Candidates {
+fn candidates(rules: [&Option<RuleDocument>; 3], cx: &CompileContext<'_>) -> ScheduleCandidates {
     let conjuncts: Vec<_> = rules.into_iter().flatten().flat_map(conjuncts).collect();
     // A conjunct that reads the event, or uses `now` freely, is only evaluated at the scheduled time.
-    let compile = |rule: &&RuleDocument| Rule::compile(rule, RulePlace::SEGMENT, &cx.shared.names).ok();
+    let compile = |rule: &&RuleDocument| Rule::compile(rule, RuleSite::SEGMENT, &cx.shared.names).ok();
     let conditions: Vec<_> = conjuncts.iter().filter_map(compile).collect();
-    let mut reads = Reads::default();
+    let mut reads = RuleReads::default();
     for condition in &conditions {
         reads.merge(condition.reads());
     }
-    Candidates { conditions, reads, segments: conjuncts.into_iter().find_map(required_segments) }
+    ScheduleCandidates { conditions, reads, segments: conjuncts.into_iter().find_map(required_segments) }
 }
 
 fn conjuncts(rule: &RuleDocument) -> Vec<&RuleDocument> {
@@ -116,36 +116,40 @@ fn required_segments(rule: &RuleDocument) -> Option<BTreeSet<SegmentId>> {
     }
 }
 
-fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Calendar> {
+fn compile_calendar(
+    document: &ScheduleDocument,
+    path: &DocumentPath,
+    cx: &mut CompileContext<'_>,
+) -> Option<ScheduleKind> {
     let ScheduleDocument { cron, rrule, from, at, every, offset, local_time, spread, audience: _ } = document;
-    cx.reporter.require(DataFormat::BROADCASTS, path, &["spread"]);
+    cx.reporter.require_format(DataFormat::BROADCASTS, path, &["spread"]);
     if let Some(at) = at {
         if cron.is_some() || rrule.is_some() || from.is_some() {
-            cx.fault(
+            cx.error(
                 path,
                 "`at` cannot be combined with `cron`, `rrule` or `from`: use `at` for a customer-specific date, or \
                  `cron` or `rrule` for a recurring schedule",
             );
         }
         if at == NOW {
-            cx.reporter.require(DataFormat::BROADCASTS, path, &["at"]);
+            cx.reporter.require_format(DataFormat::BROADCASTS, path, &["at"]);
             if every.is_some() || offset.is_some() || local_time.is_some() {
-                cx.fault(path, "`at: now` cannot be combined with `every`, `offset` or `local_time`: use a fixed date");
+                cx.error(path, "`at: now` cannot be combined with `every`, `offset` or `local_time`: use a fixed date");
             }
-            return Some(Calendar::Once(Box::new(Broadcast::new(None, *spread))));
+            return Some(ScheduleKind::Once(Box::new(Broadcast::new(None, *spread))));
         }
         let date = DateDocument { at, every: *every, offset: *offset, local_time: *local_time };
-        let date = due_date::compile(&date, RulePlace::SEGMENT, path, cx)?;
-        if let Some(message) = due_date::fault(&date) {
-            cx.fault(&path.field("at"), message);
+        let date = due_date::compile(&date, RuleSite::SEGMENT, path, cx)?;
+        if let Some(message) = due_date::date_error(&date) {
+            cx.error(&path.field("at"), message);
         }
         if date.reads().is_none() && !date.yearly {
-            return Some(Calendar::Once(Box::new(Broadcast::new(Some(date), *spread))));
+            return Some(ScheduleKind::Once(Box::new(Broadcast::new(Some(date), *spread))));
         }
-        return Some(Calendar::Own(Box::new(date)));
+        return Some(ScheduleKind::CustomerDate(Box::new(date)));
     }
     if every.is_some() || offset.is_some() || local_time.is_some() {
-        cx.fault(
+        cx.error(
             path,
             "`every`, `offset` and `local_time` can only be used with `at`: add `at` with the customer's date, or \
              remove them",
@@ -162,7 +166,7 @@ fn compile_calendar(document: &ScheduleDocument, path: &Path, cx: &mut CompileCo
         _ => ("", Err("the schedule needs exactly one of `cron`, `rrule` or `at`".to_owned())),
     };
     let recurrence = recurrence.map_err(|message| {
-        cx.fault(&if field.is_empty() { path.clone() } else { path.field(field) }, message);
+        cx.error(&if field.is_empty() { path.clone() } else { path.field(field) }, message);
     });
-    Some(Calendar::Common(recurrence.ok()?))
+    Some(ScheduleKind::Recurring(recurrence.ok()?))
 }

@@ -1,13 +1,12 @@
-//! `emit`.
+//! Validates and compiles the `emit` step of a journey.
 
 use crate::document::step::emit::{EmitDocument, PROPERTIES_MAX};
 use crate::publish::compile_context::CompileContext;
-use crate::step::emit::Emit;
-use crate::text::path::Path;
+use crate::step::emit::EmitStep;
+use crate::text::path::DocumentPath;
 
-/// An event without a fault.
-pub(crate) fn compile(document: &EmitDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Emit> {
+pub(crate) fn compile(document: &EmitDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<EmitStep> {
     let at = path.field("properties");
     cx.check_at_most(&at, document.properties.len(), "properties", PROPERTIES_MAX);
-    Some(Emit { event: document.event.clone(), properties: cx.bindings(&document.properties, &at)? })
+    Some(EmitStep { event: document.event.clone(), properties: cx.bindings(&document.properties, &at)? })
 }

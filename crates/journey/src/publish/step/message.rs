@@ -1,4 +1,4 @@
-//! `message`.
+//! Validates and compiles the `message` step of a journey.
 
 use baton_model::confirmation::{Confirmation, proven_trait};
 use baton_model::format::DataFormat;
@@ -7,37 +7,40 @@ use baton_model::span::CalendarSpan;
 use baton_model::survey::SurveyQuestion;
 use baton_model::taxonomy::{Channel, ChannelKind};
 use baton_model::text_id::{ChannelId, PurposeId, TemplateId, TopicId};
-use baton_rules::{Referent, Referrer, Rule, RulePlace};
+use baton_rules::{HasReferences, ReferenceTarget, Rule, RuleSite};
 
-use crate::binding::Binding;
+use crate::binding::ValueBinding;
 use crate::document::DocumentKind;
 use crate::document::binding::BindingDocument;
 use crate::document::step::message::{
     AdvanceDocument, CHANNELS_MAX, MessageDocument, ON_BLOCKED_DEFAULT, ON_UNDELIVERABLE_DEFAULT, OnRefusalDocument,
     SendTimeDocument, StrategyDocument,
 };
-use crate::nearest::one_of;
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::step::message::{Advance, ChannelStrategy, Message, OnRefusal};
-use crate::text::path::Path;
+use crate::step::message::{ChannelStrategy, MessageAdvance, MessageStep, OnNotSent};
+use crate::suggestions::one_of;
+use crate::text::path::DocumentPath;
 
-/// A message without a fault.
-pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Message> {
-    cx.reporter.require(DataFormat::SURVEYS, path, &["ask"]);
-    cx.reporter.require(DataFormat::RECIPIENT_PAGES, path, &["confirm"]);
-    cx.reporter.require(DataFormat::ANALYTICS, path, &["cost"]);
-    cx.reporter.require(DataFormat::DEVICES, path, &["devices"]);
-    cx.reporter.require(DataFormat::MESSAGE_OPTIONS, path, &["expires_after", "to"]);
+pub(crate) fn compile(
+    document: &MessageDocument,
+    path: &DocumentPath,
+    cx: &mut CompileContext<'_>,
+) -> Option<MessageStep> {
+    cx.reporter.require_format(DataFormat::SURVEYS, path, &["ask"]);
+    cx.reporter.require_format(DataFormat::RECIPIENT_PAGES, path, &["confirm"]);
+    cx.reporter.require_format(DataFormat::ANALYTICS, path, &["cost"]);
+    cx.reporter.require_format(DataFormat::DEVICES, path, &["devices"]);
+    cx.reporter.require_format(DataFormat::MESSAGE_OPTIONS, path, &["expires_after", "to"]);
     let channels = channels(document, path, cx);
     check_channels(document, &channels, path, cx);
     if let Some(role) = &document.role {
         cx.check_word(&path.field("role"), role);
         if role == SendAttributes::OTHER_RECIPIENT {
-            cx.fault(&path.field("role"), format!("the role `{role}` is reserved: set `to`, or use another role"));
+            cx.error(&path.field("role"), format!("the role `{role}` is reserved: set `to`, or use another role"));
         }
     }
-    let guard = cx.rule_if(document.guard.as_ref(), RulePlace::GUARD, &path.field("guard"));
+    let guard = cx.optional_rule(document.guard.as_ref(), RuleSite::GUARD, &path.field("guard"));
     check_template(document, &channels, guard.as_ref().ok().and_then(Option::as_ref), path, cx);
     if let Some(confirm) = &document.confirm {
         check_confirmation(confirm, &channels, &path.field("confirm"), cx);
@@ -54,12 +57,12 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
     let [on_capped, on_suppressed, on_unreachable, on_failed] = refusals
         .map(|(field, written, default)| on_refusal(written.as_ref().unwrap_or(&default), &path.field(field), cx));
     if matches!(document.on_failed, Some(OnRefusalDocument::Defer)) {
-        cx.fault(
+        cx.error(
             &path.field("on_failed"),
             "a message that failed permanently cannot be deferred: expected `drop`, `alternate`, `exit` or `goto`",
         );
     }
-    Some(Message {
+    Some(MessageStep {
         channels: channels.into_iter().map(|(_, channel)| channel).collect(),
         strategy: match document.strategy {
             None | Some(StrategyDocument::FirstReachable) => ChannelStrategy::FirstReachable,
@@ -78,7 +81,7 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
         send_within: send_within(document, path, cx),
         providers: document.providers.clone(),
         cost: document.cost.unwrap_or_default(),
-        ask: document.ask.as_ref().map(|ask| question(ask, &path.field("ask"), cx)),
+        question: document.ask.as_ref().map(|ask| question(ask, &path.field("ask"), cx)),
         confirm: document.confirm.clone(),
         advance: advance(document, path, cx),
         on_capped,
@@ -88,26 +91,26 @@ pub(crate) fn compile(document: &MessageDocument, path: &Path, cx: &mut CompileC
     })
 }
 
-fn is_of_form(document: &MessageDocument) -> bool {
+fn is_form_confirmation(document: &MessageDocument) -> bool {
     document.confirm.as_ref().is_some_and(|confirm| confirm.form)
 }
 
 fn has_own_recipient(document: &MessageDocument) -> bool {
-    document.to.is_some() || is_of_form(document)
+    document.to.is_some() || is_form_confirmation(document)
 }
 
 fn role(document: &MessageDocument) -> Option<&str> {
     if has_own_recipient(document) { Some(SendAttributes::OTHER_RECIPIENT) } else { document.role.as_deref() }
 }
 
-/// `to`, which rules out the fields that are about the customer as a recipient.
+/// Compiles `to`, and rejects the fields that apply only when the customer is the recipient.
 fn recipient(
     document: &MessageDocument,
-    channels: &[(Path, ChannelId)],
-    path: &Path,
+    channels: &[(DocumentPath, ChannelId)],
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
-) -> Option<Binding> {
-    if document.to.is_none() && is_of_form(document) {
+) -> Option<ValueBinding> {
+    if document.to.is_none() && is_form_confirmation(document) {
         return cx.binding(&BindingDocument::Expression("context.email".to_owned()), &path.field("confirm"));
     }
     let to = document.to.as_ref()?;
@@ -122,51 +125,51 @@ fn recipient(
         ("confirm", confirm.is_some()),
     ];
     for (field, _) in others.into_iter().filter(|(_, is_set)| *is_set) {
-        cx.fault(&path.field(field), format!("`{field}` cannot be combined with `to`: remove one of them"));
+        cx.error(&path.field(field), format!("`{field}` cannot be combined with `to`: remove one of them"));
     }
     let mut known = channels.iter().filter_map(|(_, id)| cx.shared.names.taxonomy.channels.get(id));
     if known.any(|channel| !baton_model::suppression::SUPPRESSIBLE_KINDS.contains(&channel.kind)) {
-        cx.fault(&at, "`to` needs a channel of type `email`, `sms`, `whatsapp` or `chat`");
+        cx.error(&at, "`to` needs a channel of type `email`, `sms`, `whatsapp` or `chat`");
     }
     if let BindingDocument::Expression(text) = to
         && text.contains(['@', '#'])
         && !text.contains(['"', '\''])
     {
-        cx.fault(&at, format!("`to` is an expression: for a fixed address, write `{{value: \"{text}\"}}`"));
+        cx.error(&at, format!("`to` is an expression: for a fixed address, write `{{value: \"{text}\"}}`"));
         return None;
     }
     cx.binding(to, &at)
 }
 
-fn question(ask: &SurveyQuestion, path: &Path, cx: &mut CompileContext<'_>) -> SurveyQuestion {
+fn question(ask: &SurveyQuestion, path: &DocumentPath, cx: &mut CompileContext<'_>) -> SurveyQuestion {
     cx.check_word(&path.field("question"), &ask.question);
     if !matches!(ask.scale[..], [lowest, highest] if lowest < highest && highest <= SurveyQuestion::ANSWER_MAX) {
         let highest = SurveyQuestion::ANSWER_MAX;
         let message =
             format!("invalid scale: expected the lowest and the highest answer, from 0 to {highest}, such as `[1, 7]`");
-        cx.fault(&path.field("scale"), message);
+        cx.error(&path.field("scale"), message);
     }
     ask.clone()
 }
 
 fn check_confirmation(
     confirm: &Confirmation,
-    channels: &[(Path, ChannelId)],
-    path: &Path,
+    channels: &[(DocumentPath, ChannelId)],
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) {
     let taxonomy = cx.shared.names.taxonomy;
     let Confirmation { purpose, topic, form } = confirm;
-    cx.reporter.require(DataFormat::BLOCKS, path, &["form"]);
+    cx.reporter.require_format(DataFormat::BLOCKS, path, &["form"]);
     let is_email = matches!(channels, [(_, id)] if taxonomy.channels.get(id).is_none_or(|channel| channel.kind == ChannelKind::Email));
-    if *form && (topic.is_none() || !is_email || !cx.shared.started.contains(&cx.journey.id)) {
-        cx.fault(
+    if *form && (topic.is_none() || !is_email || !cx.shared.api_journeys.contains(&cx.journey.id)) {
+        cx.error(
             &path.field("form"),
             "a sign-up form needs a `topic`, one channel of type `email`, and `entry: {api: true}`",
         );
     }
 
-    cx.reporter.document(
+    cx.reporter.check_document_reference(
         &path.field("purpose"),
         DocumentKind::Purpose,
         purpose.as_str(),
@@ -174,7 +177,7 @@ fn check_confirmation(
     );
 
     if let Some(topic) = topic {
-        cx.reporter.document(
+        cx.reporter.check_document_reference(
             &path.field("topic"),
             DocumentKind::Topic,
             topic.as_str(),
@@ -186,10 +189,10 @@ fn check_confirmation(
         .filter_map(|(_, id)| taxonomy.channels.get(id))
         .any(|channel| proven_trait(channel.kind).is_none())
     {
-        cx.fault(path, "a confirmation proves an address: use a channel of type `email`, `sms` or `whatsapp`");
+        cx.error(path, "a confirmation proves an address: use a channel of type `email`, `sms` or `whatsapp`");
     }
     if cx.journey.category != Category::Transactional {
-        cx.fault(
+        cx.error(
             path,
             "the message must reach customers who have not consented or subscribed: use `category: transactional`",
         );
@@ -197,11 +200,15 @@ fn check_confirmation(
 }
 
 /// The channels that the message names, each with its path.
-fn channels(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Vec<(Path, ChannelId)> {
+fn channels(
+    document: &MessageDocument,
+    path: &DocumentPath,
+    cx: &mut CompileContext<'_>,
+) -> Vec<(DocumentPath, ChannelId)> {
     match (&document.channel, &document.channels) {
         (Some(channel), None) => {
             if document.strategy.is_some() {
-                cx.fault(&path.field("strategy"), "`strategy` can only be used with `channels`: remove it");
+                cx.error(&path.field("strategy"), "`strategy` can only be used with `channels`: remove it");
             }
             vec![(path.field("channel"), channel.clone())]
         }
@@ -209,7 +216,7 @@ fn channels(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>
             let list = path.field("channels");
             cx.check_len(&list, channels.len(), "channels", CHANNELS_MAX);
             if document.strategy.is_none() && channels.len() > 1 {
-                cx.fault(
+                cx.error(
                     path,
                     "a message with several channels needs a `strategy`: `first_reachable`, `preferred`, `affinity` or \
                      `all`",
@@ -218,47 +225,52 @@ fn channels(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>
             channels.iter().enumerate().map(|(index, channel)| (list.item(index), channel.clone())).collect()
         }
         (None, None) | (Some(_), Some(_)) => {
-            cx.fault(path, "a message needs exactly one of `channel` or `channels`");
+            cx.error(path, "a message needs exactly one of `channel` or `channels`");
             Vec::new()
         }
     }
 }
 
-/// The channels are there, each once, and carry the message's role.
+/// Checks that each channel exists, is listed once and allows the message's role.
 fn check_channels(
     document: &MessageDocument,
-    channels: &[(Path, ChannelId)],
-    path: &Path,
+    channels: &[(DocumentPath, ChannelId)],
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) {
     let known = &cx.shared.names.taxonomy.channels;
     for (index, (at, id)) in channels.iter().enumerate() {
-        cx.reporter.document(at, DocumentKind::Channel, id.as_str(), known.keys().map(ChannelId::as_str));
+        cx.reporter.check_document_reference(
+            at,
+            DocumentKind::Channel,
+            id.as_str(),
+            known.keys().map(ChannelId::as_str),
+        );
         let Some(channel) = known.get(id) else {
             continue;
         };
         if channels[..index].iter().any(|(_, other)| other == id) {
-            cx.fault(at, format!("channel `{id}` is listed twice: remove the duplicate"));
+            cx.error(at, format!("channel `{id}` is listed twice: remove the duplicate"));
         }
-        if let Some(message) = role_fault(channel, role(document)) {
-            cx.fault(path, message);
+        if let Some(message) = role_error(channel, role(document)) {
+            cx.error(path, message);
         }
     }
     let may_be = |kind| channels.iter().any(|(_, id)| known.get(id).is_none_or(|channel| channel.kind == kind));
     check_positive(document.expires_after, &path.field("expires_after"), cx);
     if document.expires_after.is_some() && !may_be(ChannelKind::Inbox) {
-        cx.fault(
+        cx.error(
             &path.field("expires_after"),
             "`expires_after` can only be used with a channel of type `inbox`: remove it",
         );
     }
     if document.devices.is_some() && !may_be(ChannelKind::Push) {
-        cx.fault(&path.field("devices"), "`devices` can only be used with a channel of type `push`: remove it");
+        cx.error(&path.field("devices"), "`devices` can only be used with a channel of type `push`: remove it");
     }
 }
 
-/// What is wrong with a role on a channel.
-fn role_fault(channel: &Channel, role: Option<&str>) -> Option<String> {
+/// Returns an error message if the channel does not allow the role.
+fn role_error(channel: &Channel, role: Option<&str>) -> Option<String> {
     let carried = channel.roles.is_empty() || role.is_some_and(|role| channel.roles.iter().any(|known| known == role));
     (!carried).then(|| {
         if let Some(role @ SendAttributes::OTHER_RECIPIENT) = role {
@@ -278,17 +290,17 @@ fn role_fault(channel: &Channel, role: Option<&str>) -> Option<String> {
     })
 }
 
-/// The template is there and gets its variables; an email has a subject.
+/// Checks that the template exists, that its variables are supplied, and that an email has a subject.
 fn check_template(
     document: &MessageDocument,
-    channels: &[(Path, ChannelId)],
+    channels: &[(DocumentPath, ChannelId)],
     guard: Option<&Rule>,
-    path: &Path,
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) {
     let templates = cx.shared.templates;
     let at = path.field("template");
-    cx.reporter.document(
+    cx.reporter.check_document_reference(
         &at,
         DocumentKind::Template,
         document.template.as_str(),
@@ -306,38 +318,44 @@ fn check_template(
              the template",
             name.0
         );
-        cx.fault(&at, message);
+        cx.error(&at, message);
     }
     for name in given.keys().filter(|name| !template.variables.contains_key(*name)) {
-        cx.unknown(&path.field("vars").field(name), "variable", name, template.variables.keys().map(String::as_str));
+        cx.report_unknown(
+            &path.field("vars").field(name),
+            "variable",
+            name,
+            template.variables.keys().map(String::as_str),
+        );
     }
     // A misspelt variable would make the guard false for every customer.
-    for reference in guard.into_iter().flat_map(Referrer::references) {
-        if let Referent::Variable(name) = &reference.referent
+    for reference in guard.into_iter().flat_map(HasReferences::references) {
+        if let ReferenceTarget::Variable(name) = &reference.referent
             && !template.variables.contains_key(name)
         {
-            cx.unknown(&path.field("guard"), "variable", name, template.variables.keys().map(String::as_str));
+            cx.report_unknown(&path.field("guard"), "variable", name, template.variables.keys().map(String::as_str));
         }
     }
     let known = &cx.shared.names.taxonomy.channels;
     let is_email =
-        |(_, id): &&(Path, ChannelId)| known.get(id).is_some_and(|channel| channel.kind == ChannelKind::Email);
-    if template.texts.subject.is_none() && channels.iter().any(|channel| is_email(&channel)) {
-        cx.fault(&at, format!("an email needs a subject: add `subject` to template `{}`", template.id));
+        |(_, id): &&(DocumentPath, ChannelId)| known.get(id).is_some_and(|channel| channel.kind == ChannelKind::Email);
+    if template.content.subject.is_none() && channels.iter().any(|channel| is_email(&channel)) {
+        cx.error(&at, format!("an email needs a subject: add `subject` to template `{}`", template.id));
     }
 }
 
-/// The topic of the step or of the journey; marketing has one, and a purpose, and is sent on the topic's channels.
+/// Returns the topic of the step, or else of the journey. Checks that a marketing message has a topic and a purpose,
+/// and that the topic allows the channels.
 fn topic(
     document: &MessageDocument,
-    channels: &[(Path, ChannelId)],
-    path: &Path,
+    channels: &[(DocumentPath, ChannelId)],
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) -> Option<TopicId> {
     let taxonomy = cx.shared.names.taxonomy;
     let topic = document.topic.as_ref().or(cx.journey.topic.as_ref()).cloned();
     if let Some(own) = &document.topic {
-        cx.reporter.document(
+        cx.reporter.check_document_reference(
             &path.field("topic"),
             DocumentKind::Topic,
             own.as_str(),
@@ -346,16 +364,16 @@ fn topic(
     }
     if cx.journey.category == Category::Marketing {
         if topic.is_none() {
-            cx.fault(path, "a marketing message needs a topic: add `topic` to the message or to the journey");
+            cx.error(path, "a marketing message needs a topic: add `topic` to the message or to the journey");
         }
         if cx.journey.purpose.is_none() {
-            cx.fault(path, "a marketing message needs a purpose: add `purpose` to the journey");
+            cx.error(path, "a marketing message needs a purpose: add `purpose` to the journey");
         }
     }
     let known = topic.as_ref().and_then(|topic| taxonomy.topics.get(topic));
     for (at, id) in channels {
         if let Some(topic) = known.filter(|topic| !topic.channels.is_empty() && !topic.channels.contains(id)) {
-            cx.fault(
+            cx.error(
                 at,
                 format!(
                     "topic `{}` does not allow channel `{id}`: use one of the topic's channels, or add this one to its \
@@ -368,35 +386,35 @@ fn topic(
     topic
 }
 
-/// `send_time`. Only marketing can wait for a better hour.
-fn send_within(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<CalendarSpan> {
+/// Compiles `send_time`. Only marketing messages can wait for a better hour.
+fn send_within(document: &MessageDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<CalendarSpan> {
     let SendTimeDocument::Optimise { within } = document.send_time.unwrap_or_default() else { return None };
     check_positive(Some(within), &path.join("send_time.optimise.within"), cx);
     if cx.journey.category != Category::Marketing {
         let message =
             "only marketing messages can wait for a better send time: set `category: marketing`, or remove `send_time`";
-        cx.fault(&path.field("send_time"), message);
+        cx.error(&path.field("send_time"), message);
     }
     Some(within)
 }
 
-fn advance(document: &MessageDocument, path: &Path, cx: &mut CompileContext<'_>) -> Advance {
+fn advance(document: &MessageDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> MessageAdvance {
     match document.advance.clone().unwrap_or_default() {
-        AdvanceDocument::OnAccepted => Advance::OnAccepted,
-        AdvanceDocument::OnDecision => Advance::OnDecision,
+        AdvanceDocument::OnAccepted => MessageAdvance::OnAccepted,
+        AdvanceDocument::OnDecision => MessageAdvance::OnDecision,
         AdvanceDocument::OnDelivered { timeout } => {
             check_positive(Some(timeout), &path.join("advance.on_delivered.timeout"), cx);
-            Advance::OnDelivered { timeout }
+            MessageAdvance::OnDelivered { timeout }
         }
     }
 }
 
-fn on_refusal(document: &OnRefusalDocument, path: &Path, cx: &mut CompileContext<'_>) -> OnRefusal {
+fn on_refusal(document: &OnRefusalDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> OnNotSent {
     match document {
-        OnRefusalDocument::Defer => OnRefusal::Defer,
-        OnRefusalDocument::Drop => OnRefusal::Drop,
-        OnRefusalDocument::Alternate => OnRefusal::Alternate,
-        OnRefusalDocument::Exit => OnRefusal::Exit,
-        OnRefusalDocument::Goto(id) => OnRefusal::Goto(cx.target(id, path)),
+        OnRefusalDocument::Defer => OnNotSent::Defer,
+        OnRefusalDocument::Drop => OnNotSent::Drop,
+        OnRefusalDocument::Alternate => OnNotSent::Alternate,
+        OnRefusalDocument::Exit => OnNotSent::Exit,
+        OnRefusalDocument::Goto(id) => OnNotSent::Goto(cx.target(id, path)),
     }
 }

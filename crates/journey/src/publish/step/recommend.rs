@@ -1,13 +1,16 @@
-//! `recommend`.
+//! Validates and compiles the `recommend` step of a journey.
 
 use crate::document::step::recommend::{CANDIDATES_MAX, RecommendDocument, SHOWN_MAX};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::step::recommend::{Recommend, thousandths};
-use crate::text::path::Path;
+use crate::step::recommend::{RecommendStep, thousandths};
+use crate::text::path::DocumentPath;
 
-/// A recommendation without a fault.
-pub(crate) fn compile(document: &RecommendDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Recommend> {
+pub(crate) fn compile(
+    document: &RecommendDocument,
+    path: &DocumentPath,
+    cx: &mut CompileContext<'_>,
+) -> Option<RecommendStep> {
     let RecommendDocument { model, candidates, show, output, confidence_min, fallback, requires_approval, timeout } =
         document;
     cx.check_word(&path.field("model"), model);
@@ -16,10 +19,10 @@ pub(crate) fn compile(document: &RecommendDocument, path: &Path, cx: &mut Compil
     cx.check_at_most(&path.field("show"), show.len(), "values", SHOWN_MAX);
     check_positive(Some(*timeout), &path.field("timeout"), cx);
     if !candidates.contains(fallback) {
-        cx.unknown(&path.field("fallback"), "candidate", fallback, candidates.iter().map(String::as_str));
+        cx.report_unknown(&path.field("fallback"), "candidate", fallback, candidates.iter().map(String::as_str));
     }
     if !(0.0..=1.0).contains(confidence_min) {
-        cx.fault(
+        cx.error(
             &path.field("confidence_min"),
             format!("invalid confidence `{confidence_min}`: expected a number from 0 to 1, such as 0.6"),
         );
@@ -28,13 +31,13 @@ pub(crate) fn compile(document: &RecommendDocument, path: &Path, cx: &mut Compil
         let path = path.field("requires_approval");
         cx.check_word(&path, who);
         if who == model {
-            cx.fault(
+            cx.error(
                 &path,
                 format!("the model `{who}` cannot approve its own recommendation: name a person or a team"),
             );
         }
     }
-    Some(Recommend {
+    Some(RecommendStep {
         model: model.clone(),
         candidates: candidates.clone(),
         show: cx.bindings(show, &path.field("show"))?,

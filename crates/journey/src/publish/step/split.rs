@@ -1,36 +1,35 @@
-//! `split`.
+//! Validates and compiles the `split` step of a journey.
 
 mod adaptation;
 
 use baton_model::format::DataFormat;
-use baton_rules::RulePlace;
+use baton_rules::RuleSite;
 
 use crate::document::step::split::{
     COVERAGE_DEFAULT, HASH_VERSION_DEFAULT, NamespaceDocument, SplitDocument, UnitDocument, VARIANTS_MAX, VARIANTS_MIN,
 };
 use crate::publish::compile_context::CompileContext;
-use crate::step::split::{HashVersion, Namespace, Split, Unit, Variant};
-use crate::text::path::Path;
+use crate::step::split::{HashVersion, NamespaceRange, SplitStep, SplitUnit, SplitVariant};
+use crate::text::path::DocumentPath;
 
-/// How far the sum of the weights may be from 1: what is lost when thirds are written as 0.3333.
+/// How far the sum of the weights may differ from 1, so that thirds can be written as 0.3333.
 const WEIGHT_SLACK: f64 = 0.000_5;
 
-/// A split without a fault.
-pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) -> Option<Split> {
-    cx.reporter.require(DataFormat::LEARNING, path, &["guardrails", "learn"]);
-    cx.reporter.require(DataFormat::TRIALS, path, &["winner"]);
+pub(crate) fn compile(document: &SplitDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> Option<SplitStep> {
+    cx.reporter.require_format(DataFormat::LEARNING, path, &["guardrails", "learn"]);
+    cx.reporter.require_format(DataFormat::TRIALS, path, &["winner"]);
     check_weights(document, path, cx);
     let control = control(document, path, cx);
     let coverage = document.coverage.unwrap_or(COVERAGE_DEFAULT);
     if !(0.0..=1.0).contains(&coverage) {
-        cx.fault(&path.field("coverage"), format!("invalid coverage `{coverage}`: expected a number from 0 to 1"));
+        cx.error(&path.field("coverage"), format!("invalid coverage `{coverage}`: expected a number from 0 to 1"));
     }
     cx.check_word(&path.field("experiment"), &document.experiment);
     let hash_version = match document.hash_version.unwrap_or(HASH_VERSION_DEFAULT) {
         1 => HashVersion::V1,
         2 => HashVersion::V2,
         other => {
-            cx.fault(&path.field("hash_version"), format!("unknown hash version {other}: expected 1 or 2"));
+            cx.error(&path.field("hash_version"), format!("unknown hash version {other}: expected 1 or 2"));
             HashVersion::V2
         }
     };
@@ -39,61 +38,61 @@ pub(crate) fn compile(document: &SplitDocument, path: &Path, cx: &mut CompileCon
     let mut variants = Vec::new();
     for (index, variant) in document.variants.iter().enumerate() {
         let then = cx.target(&variant.then, &list.item(index).field("then"));
-        variants.push(Variant { id: variant.id.clone(), weight: variant.weight, then });
+        variants.push(SplitVariant { id: variant.id.clone(), weight: variant.weight, then });
     }
     let winner = roll_out(document, control, &mut variants, path, cx);
     let unit = match &document.unit {
-        UnitDocument::Customer => Unit::Customer,
-        UnitDocument::Enrolment => Unit::Enrolment,
+        UnitDocument::Customer => SplitUnit::Customer,
+        UnitDocument::Enrolment => SplitUnit::Enrolment,
         UnitDocument::Expression(source) => {
-            Unit::Expression(cx.expression(source, RulePlace::STEP, &path.field("unit"))?)
+            SplitUnit::Expression(cx.expression(source, RuleSite::STEP, &path.field("unit"))?)
         }
     };
     let seed = document.seed.as_ref().unwrap_or(&document.experiment).clone();
     let experiment = document.experiment.clone();
     let adaptation = adaptation::compile(document, path, cx).map(Box::new);
     let split =
-        Split { experiment, variants, unit, namespace, coverage, control, winner, adaptation, seed, hash_version };
+        SplitStep { experiment, variants, unit, namespace, coverage, control, winner, adaptation, seed, hash_version };
     if document.learn.is_some() && split.has_shared_units() {
         let message = "a split cannot learn from customers who share a unit: use `unit: customer` or `unit: enrolment`";
-        cx.fault(&path.field("unit"), message);
+        cx.error(&path.field("unit"), message);
     }
     Some(split)
 }
 
-/// Two variants or more, each with an id of its own and a share, and the shares sum to 1.
-fn check_weights(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) {
+/// Checks that there are at least two variants, that their ids are unique, and that their weights add up to 1.
+fn check_weights(document: &SplitDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) {
     let list = path.field("variants");
     if document.variants.len() < VARIANTS_MIN {
-        cx.fault(&list, "a split needs at least two variants");
+        cx.error(&list, "a split needs at least two variants");
     }
     cx.check_at_most(&list, document.variants.len(), "variants", VARIANTS_MAX);
     for (index, variant) in document.variants.iter().enumerate() {
         cx.check_word(&list.item(index).field("id"), &variant.id);
         if !(0.0..=1.0).contains(&variant.weight) {
             let message = format!("invalid weight `{}`: expected a number from 0 to 1", variant.weight);
-            cx.fault(&list.item(index).field("weight"), message);
+            cx.error(&list.item(index).field("weight"), message);
         }
         if document.variants[..index].iter().any(|other| other.id == variant.id) {
             let message = format!("duplicate variant `{}`: choose a different id", variant.id);
-            cx.fault(&list.item(index).field("id"), message);
+            cx.error(&list.item(index).field("id"), message);
         }
     }
     let sum: f64 = document.variants.iter().map(|variant| variant.weight).sum();
     if (sum - 1.0).abs() > WEIGHT_SLACK && document.variants.len() >= VARIANTS_MIN {
-        cx.fault(&list, format!("the weights add up to {sum:.4}, but must add up to 1"));
+        cx.error(&list, format!("the weights add up to {sum:.4}, but must add up to 1"));
     }
 }
 
-/// The variant of units that do not take part.
-fn control(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) -> usize {
+/// Returns the index of the control variant, which units outside the experiment also follow.
+fn control(document: &SplitDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> usize {
     let Some(control) = &document.control else {
         return 0;
     };
     let place = document.variants.iter().position(|variant| variant.id == *control);
     if place.is_none() {
         let known = document.variants.iter().map(|variant| variant.id.as_str());
-        cx.unknown(&path.field("control"), "variant", control, known);
+        cx.report_unknown(&path.field("control"), "variant", control, known);
     }
     place.unwrap_or(0)
 }
@@ -102,26 +101,26 @@ fn control(document: &SplitDocument, path: &Path, cx: &mut CompileContext<'_>) -
 fn roll_out(
     document: &SplitDocument,
     control: usize,
-    variants: &mut [Variant],
-    path: &Path,
+    variants: &mut [SplitVariant],
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
 ) -> Option<usize> {
     let kept = document.keep_control.unwrap_or_default();
     let kept_at = path.field("keep_control");
     let Some(id) = &document.winner else {
         if document.keep_control.is_some() {
-            cx.fault(&kept_at, "`keep_control` can only be used with `winner`: add `winner`, or remove it");
+            cx.error(&kept_at, "`keep_control` can only be used with `winner`: add `winner`, or remove it");
         }
         return None;
     };
     let Some(winner) = variants.iter().position(|variant| variant.id == *id) else {
-        cx.unknown(&path.field("winner"), "variant", id, variants.iter().map(|variant| variant.id.as_str()));
+        cx.report_unknown(&path.field("winner"), "variant", id, variants.iter().map(|variant| variant.id.as_str()));
         return None;
     };
     if !(0.0..1.0).contains(&kept) {
-        cx.fault(&kept_at, format!("invalid share `{kept}`: expected a number from 0 to less than 1, such as 0.1"));
+        cx.error(&kept_at, format!("invalid share `{kept}`: expected a number from 0 to less than 1, such as 0.1"));
     } else if kept > 0.0 && winner == control {
-        cx.fault(&kept_at, format!("the winner `{id}` is the control, so there is nothing to compare: use 0"));
+        cx.error(&kept_at, format!("the winner `{id}` is the control, so there is nothing to compare: use 0"));
     }
     for (index, variant) in variants.iter_mut().enumerate() {
         variant.weight = match index {
@@ -133,12 +132,12 @@ fn roll_out(
     Some(winner)
 }
 
-/// `namespace`.
-fn namespace(document: &NamespaceDocument, path: &Path, cx: &mut CompileContext<'_>) -> Namespace {
+/// Compiles the `namespace` field.
+fn namespace(document: &NamespaceDocument, path: &DocumentPath, cx: &mut CompileContext<'_>) -> NamespaceRange {
     let NamespaceDocument { id, from, to } = document.clone();
     let share = 0.0..=1.0;
     if !share.contains(&from) || !share.contains(&to) || from >= to {
-        cx.fault(path, format!("invalid namespace range `{from}` to `{to}`: expected 0 ≤ `from` < `to` ≤ 1"));
+        cx.error(path, format!("invalid namespace range `{from}` to `{to}`: expected 0 ≤ `from` < `to` ≤ 1"));
     }
-    Namespace { id, from, to }
+    NamespaceRange { id, from, to }
 }

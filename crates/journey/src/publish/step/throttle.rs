@@ -1,40 +1,40 @@
-//! `throttle`.
+//! Validates and compiles the `throttle` step of a journey.
 
-use baton_rules::RulePlace;
+use baton_rules::RuleSite;
 
-use crate::document::step::throttle::{LIMIT_MAX, OverDocument, ThrottleDocument};
+use crate::document::step::throttle::{LIMIT_MAX, OverLimitDocument, ThrottleDocument};
 use crate::publish::compile_context::CompileContext;
 use crate::publish::journey::check_positive;
-use crate::step::throttle::{Over, Throttle};
-use crate::step::{StepIndex, Target};
-use crate::text::path::Path;
+use crate::step::throttle::{OverLimit, ThrottleStep};
+use crate::step::{StepIndex, StepTarget};
+use crate::text::path::DocumentPath;
 
-/// A throttle without a fault. `next` is the step that follows.
+/// Compiles the step. `next` is the step that follows.
 pub(crate) fn compile(
     document: &ThrottleDocument,
-    next: Target,
-    path: &Path,
+    next: StepTarget,
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
-) -> Option<Throttle> {
+) -> Option<ThrottleStep> {
     let ThrottleDocument { key, limit, window, over } = document;
     if !(1..=LIMIT_MAX).contains(limit) {
-        cx.fault(&path.field("limit"), format!("invalid limit `{limit}`: expected 1 to {LIMIT_MAX}"));
+        cx.error(&path.field("limit"), format!("invalid limit `{limit}`: expected 1 to {LIMIT_MAX}"));
     }
     check_positive(Some(*window), &path.field("window"), cx);
     let over = match over {
-        OverDocument::Defer => Over::Defer,
-        OverDocument::Exit => Over::Exit,
-        OverDocument::Skip => Over::Skip(behind(next, &path.field("over"), cx)),
+        OverLimitDocument::Defer => OverLimit::Defer,
+        OverLimitDocument::Exit => OverLimit::Exit,
+        OverLimitDocument::Skip => OverLimit::Skip(target_after(next, &path.field("over"), cx)),
     };
-    let key = cx.expression_if(key.as_deref(), RulePlace::STEP, &path.field("key")).ok()?;
-    Some(Throttle { key, limit: *limit, window: *window, over })
+    let key = cx.optional_expression(key.as_deref(), RuleSite::STEP, &path.field("key")).ok()?;
+    Some(ThrottleStep { key, limit: *limit, window: *window, over })
 }
 
-/// Where an enrolment goes on that passes over `next`.
-fn behind(next: Target, path: &Path, cx: &mut CompileContext<'_>) -> Target {
-    let Target::Step(StepIndex(index)) = next else {
-        cx.fault(path, "there is no next step to skip: set `over` to `exit` or `defer`");
-        return Target::End;
+/// Returns where an enrolment continues if it skips `next`.
+fn target_after(next: StepTarget, path: &DocumentPath, cx: &mut CompileContext<'_>) -> StepTarget {
+    let StepTarget::Step(StepIndex(index)) = next else {
+        cx.error(path, "there is no next step to skip: set `over` to `exit` or `defer`");
+        return StepTarget::End;
     };
     let step = &cx.journey.steps[usize::from(index)];
     if step.branch.is_some() || step.split.is_some() || step.goto.is_some() || step.exit.is_some() {
@@ -43,9 +43,9 @@ fn behind(next: Target, path: &Path, cx: &mut CompileContext<'_>) -> Target {
              insert another step before it",
             step.id
         );
-        cx.fault(path, message);
+        cx.error(path, message);
     }
     let is_last = usize::from(index) + 1 == cx.journey.steps.len();
-    let following = if is_last { Target::End } else { Target::Step(StepIndex(index + 1)) };
+    let following = if is_last { StepTarget::End } else { StepTarget::Step(StepIndex(index + 1)) };
     cx.target_or(step.next.as_ref(), following, path)
 }

@@ -1,18 +1,17 @@
-//! `update_profile`.
+//! Validates and compiles the `update_profile` step of a journey.
 
 use std::collections::BTreeSet;
 
 use crate::document::step::update_profile::{TRAITS_MAX, UpdateProfileDocument};
 use crate::publish::compile_context::CompileContext;
-use crate::step::update_profile::UpdateProfile;
-use crate::text::path::Path;
+use crate::step::update_profile::UpdateProfileStep;
+use crate::text::path::DocumentPath;
 
-/// A change of the profile without a fault.
 pub(crate) fn compile(
     document: &UpdateProfileDocument,
-    path: &Path,
+    path: &DocumentPath,
     cx: &mut CompileContext<'_>,
-) -> Option<UpdateProfile> {
+) -> Option<UpdateProfileStep> {
     let UpdateProfileDocument { set, unset, increment, append } = document;
     let named = [
         ("set", set.keys().collect::<Vec<_>>()),
@@ -27,14 +26,14 @@ pub(crate) fn compile(
         for name in names {
             let at = path.field(field);
             if name.is_empty() || name.contains('.') {
-                cx.fault(&at, format!("invalid trait name `{name}`: expected a non-empty name without dots"));
+                cx.error(&at, format!("invalid trait name `{name}`: expected a non-empty name without dots"));
             } else if !seen.insert(name.as_str()) {
-                cx.fault(&at, format!("trait `{name}` is changed twice in this step: remove one of the changes"));
+                cx.error(&at, format!("trait `{name}` is changed twice in this step: remove one of the changes"));
             }
         }
     }
     let set = cx.bindings(set, &path.field("set"));
     let increment = cx.bindings(increment, &path.field("increment"));
     let append = cx.bindings(append, &path.field("append"));
-    Some(UpdateProfile { set: set?, unset: unset.clone(), increment: increment?, append: append? })
+    Some(UpdateProfileStep { set: set?, unset: unset.clone(), increment: increment?, append: append? })
 }

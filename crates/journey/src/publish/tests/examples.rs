@@ -1,9 +1,9 @@
-//! The documents in `journeys/`, as a newcomer applies them.
+//! Tests that the example documents in `journeys/` can be published.
 
-use super::publish_texts;
-use crate::journey::Trigger;
+use super::publish_files;
+use crate::journey::EntryTrigger;
 
-/// The files of the folder, compiled in so that the test reads nothing else.
+/// The name and content of each example file, embedded at compile time.
 pub(super) const FILES: &[(&str, &str)] = &[
     ("catalogue.yaml", include_str!("../../../../../journeys/catalogue.yaml")),
     ("measures.yaml", include_str!("../../../../../journeys/measures.yaml")),
@@ -21,14 +21,14 @@ pub(super) const FILES: &[(&str, &str)] = &[
 
 #[test]
 fn the_examples_are_published() {
-    let definitions = match publish_texts(FILES) {
+    let definitions = match publish_files(FILES) {
         Ok(definitions) => definitions,
         Err(errors) => panic!("{}", errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n")),
     };
     assert_eq!(definitions.journeys.len(), 6);
     let order = "Order Completed".parse().unwrap();
     let entered: Vec<_> =
-        definitions.entered_by(&Trigger::Event(order)).iter().map(|journey| journey.id.as_str()).collect();
+        definitions.entered_by(&EntryTrigger::Event(order)).iter().map(|journey| journey.id.as_str()).collect();
     assert_eq!(entered, ["welcome", "post-purchase", "win-back"]);
     let segments: Vec<_> = definitions.segments.iter().map(|segment| segment.id.as_str()).collect();
     assert_eq!(segments, ["customers", "frustrated", "hesitant", "big-spenders", "regulars", "fading"]);
@@ -36,7 +36,7 @@ fn the_examples_are_published() {
 
 #[test]
 fn every_journey_has_a_goal_with_a_value() {
-    let definitions = publish_texts(FILES).unwrap();
+    let definitions = publish_files(FILES).unwrap();
     for (id, journey) in &definitions.journeys {
         assert!(journey.goal.as_ref().is_some_and(|goal| goal.value.is_some()), "{}", id.as_str());
     }
@@ -50,7 +50,7 @@ fn every_file_names_the_schema() {
 }
 
 #[test]
-fn no_example_is_forgotten() {
+fn every_example_file_is_listed() {
     let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../../journeys");
     let names = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
     let mut documents: Vec<_> = names.filter(|name| name.ends_with(".yaml")).collect();

@@ -1,13 +1,13 @@
-//! One document with a mistake per case, and exactly what is said about it: `mistakes.txt`.
+//! Compares the errors for invalid documents with the exact messages in `mistakes.txt`.
 //!
-//! A case is a title after `===`, a text, and the errors after `!!`, in order. It is published beside a small set of a
-//! channel, a topic, a purpose, a template, a segment and a policy.
+//! A case consists of a title after `===`, the source, and the expected errors in order, each after `!!`. It is
+//! published together with the valid documents in `SET`.
 
 use std::fmt::Write;
 
-use super::publish_texts;
+use super::publish_files;
 
-/// What every case may name.
+/// The documents that every case can refer to.
 pub(super) const SET: &str = "
 {kind: Channel, id: email, type: email}
 ---
@@ -29,14 +29,14 @@ pub(super) const SET: &str = "
 ";
 
 #[test]
-fn every_mistake_is_told_with_its_place_and_what_to_write() {
+fn mistakes_are_reported_with_position_and_fix() {
     let cases = include_str!("mistakes.txt").split("=== ").skip(1);
     let mut wrong = String::new();
     for case in cases {
         let (title, rest) = case.split_once('\n').unwrap();
         let (text, expected) = rest.split_once("!! ").map_or((rest, ""), |(text, _)| (text, &rest[text.len()..]));
         let expected: Vec<_> = expected.lines().map(|line| line.trim_start_matches("!! ")).collect();
-        let found = match publish_texts(&[("set.yaml", SET), ("t.yaml", text)]) {
+        let found = match publish_files(&[("set.yaml", SET), ("t.yaml", text)]) {
             Ok(_) => Vec::new(),
             Err(errors) => errors.iter().map(ToString::to_string).collect(),
         };

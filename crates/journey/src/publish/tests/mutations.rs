@@ -1,4 +1,5 @@
-//! Whatever is done to a good document, it parses or errs: nothing panics, and every error is within the text.
+//! Mutates the example documents at random, and checks that nothing panics and that every parse error points into the
+//! source.
 
 use std::sync::OnceLock;
 
@@ -8,10 +9,10 @@ use super::{examples, history};
 use crate::document::Document;
 use crate::parse::parse;
 use crate::publish::publish;
-use crate::text::Source;
+use crate::text::SourceText;
 
-/// Pieces that have a meaning somewhere in the language.
-const PIECES: &[&str] = &[
+/// Fragments that are significant in YAML or in documents.
+const FRAGMENTS: &[&str] = &[
     "\n---\n",
     "{",
     "}",
@@ -56,39 +57,39 @@ const PIECES: &[&str] = &[
     "\t",
 ];
 
-/// One change of a text.
+/// One edit of the source text.
 #[derive(Debug, Clone)]
-enum Change {
+enum Mutation {
     Insert(usize, &'static str),
     Remove(usize, usize),
-    /// Writes what stands at one place again at another.
+    /// Copies a range of characters to another position.
     Copy(usize, usize, usize),
 }
 
-fn change() -> impl Strategy<Value = Change> {
+fn change() -> impl Strategy<Value = Mutation> {
     let place = any::<prop::sample::Index>().prop_map(|index| index.index(usize::MAX));
     prop_oneof![
-        (place.clone(), prop::sample::select(PIECES)).prop_map(|(at, piece)| Change::Insert(at, piece)),
-        (place.clone(), 1_usize..40).prop_map(|(at, len)| Change::Remove(at, len)),
-        (place.clone(), 1_usize..60, place).prop_map(|(from, len, to)| Change::Copy(from, len, to)),
+        (place.clone(), prop::sample::select(FRAGMENTS)).prop_map(|(at, piece)| Mutation::Insert(at, piece)),
+        (place.clone(), 1_usize..40).prop_map(|(at, len)| Mutation::Remove(at, len)),
+        (place.clone(), 1_usize..60, place).prop_map(|(from, len, to)| Mutation::Copy(from, len, to)),
     ]
 }
 
-/// Makes a change in a list of characters.
-fn apply(text: &mut Vec<char>, change: &Change) {
+/// Applies a mutation to `text`.
+fn apply(text: &mut Vec<char>, change: &Mutation) {
     let place = |at: usize| at % (text.len() + 1);
     let piece = |from: usize, len: usize| text[from..text.len().min(from + len)].to_vec();
     match *change {
-        Change::Insert(at, new) => {
+        Mutation::Insert(at, new) => {
             let at = place(at);
             text.splice(at..at, new.chars());
         }
-        Change::Remove(at, len) => {
+        Mutation::Remove(at, len) => {
             let at = place(at);
             let end = text.len().min(at + len);
             text.drain(at..end);
         }
-        Change::Copy(from, len, to) => {
+        Mutation::Copy(from, len, to) => {
             let copied = piece(place(from), len);
             let to = place(to);
             text.splice(to..to, copied);
@@ -96,10 +97,10 @@ fn apply(text: &mut Vec<char>, change: &Change) {
     }
 }
 
-/// The documents of each file as it is, parsed once.
-fn good() -> &'static [Vec<Document>] {
+/// Returns the unmodified documents of each example file, parsed once.
+fn parsed_examples() -> &'static [Vec<Document>] {
     static GOOD: OnceLock<Vec<Vec<Document>>> = OnceLock::new();
-    let parsed = || examples::FILES.iter().map(|(name, text)| parse(&Source::new(name, text)).unwrap()).collect();
+    let parsed = || examples::FILES.iter().map(|(name, text)| parse(&SourceText::new(name, text)).unwrap()).collect();
     GOOD.get_or_init(parsed)
 }
 
@@ -107,7 +108,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 200, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_changed_document_parses_or_errs(
+    fn mutated_documents_parse_or_report_errors(
         file in 0..examples::FILES.len(),
         changes in prop::collection::vec(change(), 1..6),
     ) {
@@ -118,12 +119,12 @@ proptest! {
         let text: String = text.into_iter().collect();
         let lines = u32::try_from(text.lines().count()).unwrap() + 1;
         let mut documents = Vec::new();
-        for (index, ((name, _), good)) in examples::FILES.iter().zip(good()).enumerate() {
+        for (index, ((name, _), good)) in examples::FILES.iter().zip(parsed_examples()).enumerate() {
             if index != file {
                 documents.extend(good.clone());
                 continue;
             }
-            match parse(&Source::new(name, &text)) {
+            match parse(&SourceText::new(name, &text)) {
                 Ok(parsed) => documents.extend(parsed),
                 Err(errors) => {
                     prop_assert!(!errors.is_empty());

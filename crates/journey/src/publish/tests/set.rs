@@ -1,17 +1,17 @@
-//! What holds for a whole set: its digest, its order, what takes the place of what, and what is compiled into what.
+//! Tests whole sets of documents: digests, replacing documents, incremental compilation and limits.
 
 use std::sync::Arc;
 
 use baton_model::ids::DefinitionsVersion;
 
-use super::{examples, history, publish_texts};
+use super::{examples, history, publish_files};
 use crate::definitions::Definitions;
-use crate::digest::Digest;
+use crate::digest::DocumentDigest;
 use crate::document::{Document, DocumentKind, overlay};
 use crate::parse::{parse, parse_all};
 use crate::publish::{publish, revise};
-use crate::step::{StepKind, Target};
-use crate::text::Source;
+use crate::step::{StepKind, StepTarget};
+use crate::text::SourceText;
 
 const FIRST: &str = "{kind: Channel, id: app, type: webhook}\n---\n{kind: Topic, id: a, default: subscribed}\n";
 /// The same set, written differently.
@@ -20,31 +20,31 @@ const SAME: &str =
 const OTHER: &str = "{kind: Channel, id: app, type: webhook}\n---\n{kind: Topic, id: a, default: unsubscribed}\n";
 
 fn definitions(text: &str) -> Definitions {
-    publish_texts(&[("t.yaml", text)]).unwrap()
+    publish_files(&[("t.yaml", text)]).unwrap()
 }
 
 fn documents(text: &str) -> Vec<Document> {
-    parse(&Source::new("t", text)).unwrap()
+    parse(&SourceText::new("t", text)).unwrap()
 }
 
-fn digest(text: &str) -> Digest {
-    Digest::of(&documents(text))
+fn digest(text: &str) -> DocumentDigest {
+    DocumentDigest::from_documents(&documents(text))
 }
 
 #[test]
-fn a_set_is_known_by_what_it_says() {
+fn digest_depends_only_on_content() {
     assert_eq!(digest(SAME), digest(FIRST));
     assert_ne!(digest(OTHER), digest(FIRST));
 }
 
 #[test]
-fn json_says_the_same_as_yaml() {
+fn json_and_yaml_are_equivalent() {
     let json = "{\n  \"kind\": \"Purpose\",\n  \"id\": \"p\",\n  \"legal_basis\": \"consent\"\n}";
     assert_eq!(digest(json), digest("{kind: Purpose, id: p, legal_basis: consent}"));
 }
 
 #[test]
-fn errors_of_kept_texts_have_the_lines_of_their_files() {
+fn stored_sources_keep_their_line_numbers() {
     let kept = &documents(FIRST)[1].source;
     let errors =
         publish(&parse_all(&[kept.clone(), kept.clone()]).unwrap(), DefinitionsVersion(2), history()).unwrap_err();
@@ -52,15 +52,15 @@ fn errors_of_kept_texts_have_the_lines_of_their_files() {
 }
 
 #[test]
-fn changes_take_the_place_of_documents_with_their_kind_and_id() {
-    assert_eq!(Digest::of(&overlay(documents(FIRST), documents(OTHER))), digest(OTHER));
+fn changes_replace_documents_by_kind_and_id() {
+    assert_eq!(DocumentDigest::from_documents(&overlay(documents(FIRST), documents(OTHER))), digest(OTHER));
     let added = overlay(documents(FIRST), documents("{kind: Purpose, id: a, legal_basis: consent}"));
     assert_eq!(added.len(), 3);
 }
 
 #[test]
 fn a_revised_set_equals_one_that_is_compiled_whole_and_shares_the_rest() {
-    let whole = publish_texts(examples::FILES).unwrap();
+    let whole = publish_files(examples::FILES).unwrap();
     let expected = format!("{whole:?}");
     for (_, text) in examples::FILES {
         for document in documents(text) {
@@ -77,29 +77,29 @@ fn a_revised_set_equals_one_that_is_compiled_whole_and_shares_the_rest() {
 }
 
 #[test]
-fn a_step_goes_on_where_it_says_or_to_the_following_one() {
+fn next_defaults_to_the_following_step() {
     let steps = "kind: Journey\nid: j\ncategory: service\nentry: {event: E}\nsteps:\n\
                  - {id: a, delay: {for: 1d}, next: c}\n- {id: b, delay: {for: 1d}}\n\
                  - {id: c, wait_for: {event: F}, timeout: 1d, on_timeout: b}\n";
     let definitions = definitions(steps);
     let journey = &definitions.journeys["j"];
     let next: Vec<_> = journey.steps.iter().map(|step| step.next).collect();
-    let step = |id: &str| Target::Step(journey.find(&id.parse().unwrap()).unwrap().0);
-    assert_eq!(next, [step("c"), step("c"), Target::End]);
+    let step = |id: &str| StepTarget::Step(journey.find(&id.parse().unwrap()).unwrap().0);
+    assert_eq!(next, [step("c"), step("c"), StepTarget::End]);
     let StepKind::WaitFor(wait) = &journey.steps[2].kind else { panic!("{:?}", journey.steps[2]) };
-    assert_eq!((wait.on_timeout, wait.branches[0].then), (step("b"), Target::End));
+    assert_eq!((wait.on_timeout, wait.branches[0].then), (step("b"), StepTarget::End));
 }
 
 #[test]
-fn only_the_first_errors_of_a_hopeless_set_are_told() {
+fn number_of_errors_is_limited() {
     let wrong = "{kind: Nothing}\n---\n".repeat(1_000);
-    assert_eq!(parse(&Source::new("t", &wrong)).unwrap_err().len(), 100);
+    assert_eq!(parse(&SourceText::new("t", &wrong)).unwrap_err().len(), 100);
 }
 
 #[test]
 fn a_file_that_is_too_large_is_refused_and_the_others_are_read() {
-    let large = Source::new("large", &"#".repeat(Source::BYTES_MAX + 1));
-    let errors = parse_all(&[large, Source::new("t", "{kind: Nothing}")]).unwrap_err();
+    let large = SourceText::new("large", &"#".repeat(SourceText::BYTES_MAX + 1));
+    let errors = parse_all(&[large, SourceText::new("t", "{kind: Nothing}")]).unwrap_err();
     let files: Vec<_> = errors.iter().map(|error| &*error.file).collect();
     assert_eq!(files, ["large", "t"]);
 }
@@ -110,6 +110,6 @@ fn a_journey_has_a_bounded_number_of_steps() {
         |count| (0..count).map(|n| format!("- {{id: s{n}, delay: {{for: 1d}}}}\n")).collect::<Vec<_>>().concat();
     let head = "kind: Journey\nid: j\ncategory: service\nentry: {event: E}\nsteps:\n";
     assert_eq!(definitions(&format!("{head}{}", steps(200))).journeys["j"].steps.len(), 200);
-    let errors = publish_texts(&[("t", &format!("{head}{}", steps(201)))]).unwrap_err();
+    let errors = publish_files(&[("t", &format!("{head}{}", steps(201)))]).unwrap_err();
     assert_eq!(errors[0].to_string(), "t:6:3: steps: too many steps: found 201, but the limit is 200");
 }

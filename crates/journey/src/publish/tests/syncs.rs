@@ -1,11 +1,11 @@
-//! Mistakes in syncs, and the fields of their members.
+//! Tests the validation of `Sync` documents, and the fields that they compute for list members.
 
 use baton_model::format::DataFormat;
 use baton_model::profile::Profile;
 
-use super::{Source, parse_all, publish_texts};
+use super::{SourceText, parse_all, publish_files};
 use crate::publish::check_format;
-use crate::sync::Exclusion;
+use crate::sync::SyncExclusion;
 
 const DOCUMENTS: &str = "{kind: Segment, id: fans, rule: {did: {event: Liked}}}
 ---
@@ -16,7 +16,7 @@ const DOCUMENTS: &str = "{kind: Segment, id: fans, rule: {did: {event: Liked}}}
 {kind: Sync, id: one, segment: fans, to: crm, ignore_consent: true, fields: {email: customer.traits.email, bio: customer.traits.bio}}";
 
 #[test]
-fn a_mistake_in_a_sync_says_what_to_write() {
+fn sync_errors_suggest_a_fix() {
     for (right, wrong, expected) in [
         ("segment: fans", "segment: fan", "did you mean `fans`?"),
         ("purpose: ads", "purpose: ad", "unknown purpose `ad`"),
@@ -29,19 +29,19 @@ fn a_mistake_in_a_sync_says_what_to_write() {
         ("customer.traits.bio", "customer.bio", "`customer.traits.NAME`"),
         ("customer.traits.bio", "event.name", "customer"),
     ] {
-        let errors = publish_texts(&[("a.yaml", &DOCUMENTS.replace(right, wrong))]).unwrap_err();
+        let errors = publish_files(&[("a.yaml", &DOCUMENTS.replace(right, wrong))]).unwrap_err();
         assert!(errors[0].message.contains(expected), "{wrong}: {errors:?}");
     }
 }
 
 #[test]
-fn syncs_and_voice_channels_wait_for_their_format() {
+fn syncs_and_voice_channels_require_their_data_format() {
     for text in [DOCUMENTS, "{kind: Channel, id: calls, type: voice}"] {
-        let documents = parse_all(&[Source::new("a.yaml", text)]).unwrap();
+        let documents = parse_all(&[SourceText::new("a.yaml", text)]).unwrap();
         assert_eq!(
             [7, 8].map(|format| check_format(
                 &documents,
-                &publish_texts(&[("a.yaml", text)]).unwrap(),
+                &publish_files(&[("a.yaml", text)]).unwrap(),
                 DataFormat(format)
             )
             .is_ok()),
@@ -52,7 +52,7 @@ fn syncs_and_voice_channels_wait_for_their_format() {
 
 #[test]
 fn a_member_has_only_trusted_traits_of_a_limited_size() {
-    let set = publish_texts(&[("a.yaml", DOCUMENTS)]).unwrap();
+    let set = publish_files(&[("a.yaml", DOCUMENTS)]).unwrap();
     let fields =
         |profile: &Profile| set.syncs["one"].member(&"ada".parse().unwrap(), profile, None, false).map(|it| it.1.len());
     let with_bio = |profile: &Profile, bytes| {
@@ -63,7 +63,7 @@ fn a_member_has_only_trusted_traits_of_a_limited_size() {
     let known =
         Profile { traits: serde_json::from_str(r#"{"email": "ada@example.org"}"#).unwrap(), ..Profile::default() };
     let mut changed = with_bio(&known, 10);
-    assert_eq!([fields(&changed), fields(&with_bio(&known, 5_000))], [Ok(2), Err(Exclusion::Invalid)]);
+    assert_eq!([fields(&changed), fields(&with_bio(&known, 5_000))], [Ok(2), Err(SyncExclusion::Invalid)]);
     changed.mark_unsigned_since(&known);
     assert_eq!(fields(&changed), Ok(1));
 }

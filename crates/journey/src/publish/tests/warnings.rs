@@ -1,15 +1,15 @@
-//! Documents that are published, with or without a warning.
+//! Tests the warnings about valid documents that probably contain a mistake.
 
 use super::examples::FILES;
 use super::mistakes::SET;
-use super::publish_texts;
+use super::publish_files;
 use crate::parse::parse_all;
 use crate::publish::likely_mistakes;
-use crate::text::Source;
+use crate::text::SourceText;
 
 fn warnings(texts: &[(&str, &str)]) -> Vec<String> {
-    let sources: Vec<_> = texts.iter().map(|(name, text)| Source::new(name, text)).collect();
-    let found = likely_mistakes(&parse_all(&sources).unwrap(), &publish_texts(texts).unwrap());
+    let sources: Vec<_> = texts.iter().map(|(name, text)| SourceText::new(name, text)).collect();
+    let found = likely_mistakes(&parse_all(&sources).unwrap(), &publish_files(texts).unwrap());
     found.iter().map(|warning| format!("{}: {}", warning.path, warning.message)).collect()
 }
 

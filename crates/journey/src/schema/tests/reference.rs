@@ -25,7 +25,7 @@ const SHARED: &str = "Shared types";
 
 /// The whole page: each kind with the types that only it uses, and then the shared types.
 pub(super) fn page(schema: &Value) -> String {
-    let reference = Reference { definitions: &schema["definitions"], text: schema.to_string() };
+    let reference = ReferenceRenderer { definitions: &schema["definitions"], text: schema.to_string() };
     let used = DocumentKind::ALL.map(|kind| {
         let mut names = Vec::new();
         reference.collect(kind.name(), &mut names);
@@ -47,13 +47,13 @@ pub(super) fn page(schema: &Value) -> String {
     blocks.join("\n\n") + "\n"
 }
 
-struct Reference<'s> {
+struct ReferenceRenderer<'s> {
     definitions: &'s Value,
     /// The whole schema, to count references in.
     text: String,
 }
 
-impl<'s> Reference<'s> {
+impl<'s> ReferenceRenderer<'s> {
     /// Adds a definition and all that it refers to, in the order in which a reader meets them.
     fn collect(&self, name: &'s str, names: &mut Vec<&'s str>) {
         if names.contains(&name) {

@@ -1,4 +1,5 @@
-//! The weights of a split that learns or has guardrails, which follow from its document and its fit.
+//! Computes the weights of a split that learns or has guardrails. They follow from its document and its *fit*, which
+//! has the learned weights and the variants that guardrails have stopped.
 
 use baton_learning::guardrail::{Guardrail, Stop};
 use baton_learning::split::Weight;
@@ -6,23 +7,23 @@ use baton_learning::{Fit, to_share};
 use baton_model::span::CalendarSpan;
 use baton_model::text_id::{FitId, SegmentId};
 
-use super::{Assignment, Split};
+use super::{SplitStep, VariantAssignment};
 use crate::definitions::Definitions;
 
-/// How the weights of a split change by themselves.
+/// How the weights of a split change automatically.
 #[derive(Debug, Clone)]
-pub struct Adaptation {
+pub struct SplitAdaptation {
     /// The id of its fit.
     pub id: FitId,
     /// How it learns, if it does. A split with a winner does not.
-    pub learn: Option<Learn>,
-    /// What stops a variant.
+    pub learn: Option<SplitLearning>,
+    /// The limits beyond which a variant is stopped.
     pub guardrails: Vec<Guardrail>,
 }
 
 /// How a split learns.
 #[derive(Debug, Clone)]
-pub struct Learn {
+pub struct SplitLearning {
     /// The time between fits.
     pub every: CalendarSpan,
     /// The least weight of a variant.
@@ -33,13 +34,13 @@ pub struct Learn {
     pub is_automatic: bool,
 }
 
-impl Split {
+impl SplitStep {
     /// How it learns, if it does.
-    pub fn learn(&self) -> Option<&Learn> {
+    pub fn learn(&self) -> Option<&SplitLearning> {
         self.adaptation.as_ref()?.learn.as_ref()
     }
 
-    /// Its fit among those of a version, unless that is about another seed.
+    /// Returns the split's fit in `definitions`, unless it was learned for another seed.
     pub fn fit<'d>(&self, definitions: &'d Definitions) -> Option<&'d Fit> {
         let fit = definitions.fits.get(&self.adaptation.as_ref()?.id)?;
         fit.split.as_ref().is_some_and(|known| known.seed == self.seed).then_some(fit)
@@ -55,9 +56,9 @@ impl Split {
         fit.and_then(|fit| fit.split.as_ref()).into_iter().flat_map(|fit| &fit.stopped).filter(applies).collect()
     }
 
-    /// What a fit has learned for the customers of a group, in the order of the variants. `None` if it has not learned about exactly
-    /// these variants.
-    pub fn learned<'f>(&self, fit: Option<&'f Fit>, group: Option<&SegmentId>) -> Option<Vec<&'f Weight>> {
+    /// What a fit has learned for the customers of a group, in the order of the variants. `None` if it has not learned
+    /// about exactly these variants.
+    pub fn learned_weights<'f>(&self, fit: Option<&'f Fit>, group: Option<&SegmentId>) -> Option<Vec<&'f Weight>> {
         let all = &fit.filter(|_| self.learn().is_some())?.split.as_ref()?.weights;
         let segment = group.filter(|group| all.iter().any(|weight| weight.segment.as_ref() == Some(*group)));
         let of_group = || all.iter().filter(|weight| weight.segment.as_ref() == segment);
@@ -65,16 +66,17 @@ impl Split {
         found.collect::<Option<Vec<_>>>().filter(|found| found.len() == of_group().count())
     }
 
-    /// The weights for the customers of a group, in the order of the variants. They add up to 1, and stopped variants have none.
+    /// The weights for the customers of a group, in the order of the variants. They add up to 1, and stopped variants
+    /// have none.
     pub fn weights(&self, fit: Option<&Fit>, group: Option<&SegmentId>) -> Vec<f64> {
         let written = || self.variants.iter().map(|variant| variant.weight).collect();
-        let learned = self.learned(fit, group).map(|all| all.iter().map(|one| to_share(one.weight)).collect());
-        self.without(learned.unwrap_or_else(written), &self.stops(fit))
+        let learned = self.learned_weights(fit, group).map(|all| all.iter().map(|one| to_share(one.weight)).collect());
+        self.redistribute_stopped(learned.unwrap_or_else(written), &self.stops(fit))
     }
 
-    /// The weights once the stopped variants have given theirs to the others. If those have none, the control or else the first of them
-    /// gets all.
-    pub fn without(&self, mut weights: Vec<f64>, stops: &[&Stop]) -> Vec<f64> {
+    /// Redistributes the weight of stopped variants to the others. If those all have zero weight, the control gets
+    /// everything, or else the first of them.
+    pub fn redistribute_stopped(&self, mut weights: Vec<f64>, stops: &[&Stop]) -> Vec<f64> {
         let runs = |index: &usize| stops.iter().all(|stop| stop.variant != self.variants[*index].id);
         let fallback = [self.control].into_iter().chain(0..weights.len()).find(runs).unwrap_or(self.control);
         (0..weights.len()).filter(|index| !runs(index)).for_each(|index| weights[index] = 0.0);
@@ -85,10 +87,10 @@ impl Split {
     }
 
     /// The variant of a unit under these weights. A unit that takes no part avoids a stopped variant, too.
-    pub fn assign_around(&self, weights: &[f64], stops: &[&Stop], unit: &str) -> Assignment {
+    pub fn assign_avoiding_stopped(&self, weights: &[f64], stops: &[&Stop], unit: &str) -> VariantAssignment {
         let assigned = self.assign_by(weights.iter().copied(), unit);
         let is_stopped = stops.iter().any(|stop| stop.variant == self.variants[assigned.variant].id);
         let other = weights.iter().position(|weight| *weight > 0.0).filter(|_| is_stopped);
-        Assignment { variant: other.unwrap_or(assigned.variant), ..assigned }
+        VariantAssignment { variant: other.unwrap_or(assigned.variant), ..assigned }
     }
 }

@@ -1,50 +1,50 @@
-//! What a document says that its type does not take.
+//! The error for a document that does not match the type that it is deserialised into.
 
 use std::fmt;
 
 use serde::de::{self, Expected, Unexpected};
 
-use crate::nearest::{nearest, one_of};
-use crate::text::Position;
-use crate::text::path::Path;
+use crate::suggestions::{closest_name, one_of};
+use crate::text::SourcePosition;
+use crate::text::path::DocumentPath;
 
-/// An error with its path from the node that was read. The place is of the innermost node that was wrong.
+/// A deserialisation error, with the path and position of the innermost invalid node.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{message}")]
-pub struct ReadError {
-    /// From the node that was read.
-    pub path: Path,
-    /// Where; always there when the error has left the reader.
-    pub at: Option<Position>,
+pub struct DeserializeError {
+    /// The path, relative to the node that was deserialised.
+    pub path: DocumentPath,
+    /// The position. It is always set once the deserialiser has returned the error.
+    pub at: Option<SourcePosition>,
     /// What is wrong and what to write.
     pub message: String,
-    /// The field that is not known or not there, if that is the error.
-    pub field: Option<WrongField>,
+    /// The unknown or missing field, if that is the error.
+    pub field: Option<FieldMismatch>,
 }
 
-/// A field that should not be there, or should.
+/// An unknown or missing field.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum WrongField {
-    /// It is there and means nothing.
+pub enum FieldMismatch {
+    /// The type has no field with this name.
     Unknown(String),
-    /// It is not there.
+    /// This required field is missing.
     Missing(&'static str),
 }
 
-impl ReadError {
-    /// An error without a place.
+impl DeserializeError {
+    /// Creates an error without a position.
     pub fn new(message: impl Into<String>) -> Self {
-        Self { path: Path::root(), at: None, message: message.into(), field: None }
+        Self { path: DocumentPath::root(), at: None, message: message.into(), field: None }
     }
 
-    /// Something else than one of a few names.
-    pub fn none_of(variants: &[&str]) -> Self {
+    /// Creates the error for a value that is none of `variants`.
+    pub fn expected_one_of(variants: &[&str]) -> Self {
         Self::new(format!("expected {}", one_of(variants)))
     }
 
-    /// This error, followed by how to write a map of these fields.
+    /// Appends a hint that shows how to write a map with these fields.
     #[must_use]
-    pub(super) fn showing_map(self, fields: &[&str]) -> Self {
+    pub(super) fn with_map_hint(self, fields: &[&str]) -> Self {
         let message = match fields {
             [] => return self,
             [only] => format!("{self}: write `{{{only}: ...}}`"),
@@ -55,70 +55,74 @@ impl ReadError {
         Self { message, ..self }
     }
 
-    /// This error at `at`, unless it has a place already.
+    /// Sets the position, unless the error already has one.
     #[must_use]
-    pub fn placed(mut self, at: Position) -> Self {
+    pub fn or_position(mut self, at: SourcePosition) -> Self {
         self.at.get_or_insert(at);
         self
     }
 
-    /// This error, seen from the map whose field it is in.
+    /// Prepends a field name to the path.
     #[must_use]
     pub fn in_field(mut self, name: &str) -> Self {
-        self.path = Path::root().field(name).join(&self.path.to_string());
+        self.path = DocumentPath::root().field(name).join(&self.path.to_string());
         self
     }
 
-    /// This error, seen from the list whose item it is in.
+    /// Prepends a list index to the path.
     #[must_use]
     pub fn in_item(mut self, index: usize) -> Self {
-        self.path = Path::root().item(index).join(&self.path.to_string());
+        self.path = DocumentPath::root().item(index).join(&self.path.to_string());
         self
     }
 }
 
-impl de::Error for ReadError {
+impl de::Error for DeserializeError {
     fn custom<T: fmt::Display>(message: T) -> Self {
         Self::new(message.to_string())
     }
 
     fn invalid_type(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
         let expected = expected.to_string();
-        let expected = wanted(&expected);
+        let expected = describe_expected(&expected);
         let advice = match expected {
             "a string" if is_scalar(found) => ": put it in quotes",
             "a list" if found != Unexpected::Unit => ": put it in square brackets",
             _ => "",
         };
-        Self::new(format!("expected {expected}, found {}{advice}", named(found)))
+        Self::new(format!("expected {expected}, found {}{advice}", describe_found(found)))
     }
 
     fn invalid_value(found: Unexpected<'_>, expected: &dyn Expected) -> Self {
-        Self::new(format!("{} is out of range: expected {}", named(found), wanted(&expected.to_string())))
+        Self::new(format!(
+            "{} is out of range: expected {}",
+            describe_found(found),
+            describe_expected(&expected.to_string())
+        ))
     }
 
     fn unknown_variant(variant: &str, expected: &'static [&'static str]) -> Self {
-        Self::new(format!("unknown value `{variant}`: {}", choice(variant, expected)))
+        Self::new(format!("unknown value `{variant}`: {}", suggestion(variant, expected)))
     }
 
     fn unknown_field(field: &str, expected: &'static [&'static str]) -> Self {
-        let error = Self::new(format!("unknown field `{field}`: {}", choice(field, expected)));
-        Self { field: Some(WrongField::Unknown(field.to_owned())), ..error }
+        let error = Self::new(format!("unknown field `{field}`: {}", suggestion(field, expected)));
+        Self { field: Some(FieldMismatch::Unknown(field.to_owned())), ..error }
     }
 
     fn missing_field(field: &'static str) -> Self {
         let error = Self::new(format!("missing field `{field}`"));
-        Self { field: Some(WrongField::Missing(field)), ..error }
+        Self { field: Some(FieldMismatch::Missing(field)), ..error }
     }
 }
 
-/// Whether a value is one word that becomes text in quotes.
+/// Whether the value is a boolean or a number, which quotes would turn into a string.
 fn is_scalar(found: Unexpected<'_>) -> bool {
     matches!(found, Unexpected::Bool(_) | Unexpected::Signed(_) | Unexpected::Unsigned(_) | Unexpected::Float(_))
 }
 
-/// What was found, in the words of documents.
-fn named(found: Unexpected<'_>) -> String {
+/// Describes the actual value in terms that document authors know.
+fn describe_found(found: Unexpected<'_>) -> String {
     match found {
         Unexpected::Bool(value) => format!("`{value}`"),
         Unexpected::Signed(number) => format!("the number `{number}`"),
@@ -132,8 +136,8 @@ fn named(found: Unexpected<'_>) -> String {
     }
 }
 
-/// What was expected, in the words of documents.
-fn wanted(expected: &str) -> &str {
+/// Translates serde's description of the expected type into terms that document authors know.
+fn describe_expected(expected: &str) -> &str {
     match expected {
         "a string" | "str" | "a borrowed string" | "a character" => "a string",
         "a boolean" => "`true` or `false`",
@@ -147,9 +151,9 @@ fn wanted(expected: &str) -> &str {
     }
 }
 
-/// What to write instead of a name: the one that was probably meant, or any that is known.
-fn choice(name: &str, known: &[&str]) -> String {
-    match nearest(name, known) {
+/// Suggests the known name that was probably meant, or else lists the known names.
+fn suggestion(name: &str, known: &[&str]) -> String {
+    match closest_name(name, known) {
         Some(meant) => format!("did you mean `{meant}`?"),
         None => format!("expected {}", one_of(known)),
     }

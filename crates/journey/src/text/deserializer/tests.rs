@@ -1,9 +1,9 @@
-//! Typed reading: what is wrong, where, and what to write.
+//! Tests the position, path and message of deserialisation errors, using the type `Sample`.
 
 use serde::Deserialize;
 
 use super::read;
-use crate::text::Source;
+use crate::text::SourceText;
 use crate::text::yaml::parse;
 
 #[derive(Debug, Deserialize)]
@@ -28,7 +28,7 @@ enum Inner {
     Text(String),
 }
 
-/// `(text, the error)`; no error for a good one.
+/// `(YAML, expected error)`. The error is empty for valid input.
 const CASES: &[(&str, &str)] = &[
     ("{name: a, count: 3, ratio: 1, inner: [plain, {deep: {when: true}}, {text: x}, text y]}", ""),
     ("{name: a, count: null}", ""),
@@ -64,9 +64,9 @@ const CASES: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn errors_say_where_and_what_to_write() {
+fn errors_have_a_position_and_a_fix() {
     for (text, expected) in CASES {
-        let tree = parse(&Source::new("t", text)).unwrap();
+        let tree = parse(&SourceText::new("t", text)).unwrap();
         let found = match read::<Sample>(&tree) {
             Ok(_) => String::new(),
             Err(error) => format!("{} {}: {}", error.at.unwrap(), error.path, error.message),

@@ -1,20 +1,21 @@
-//! Where each value of a document begins and ends. The parser reports only the beginnings, so this walks the text beside its tree.
+//! Finds the byte range of each value in a document. The parser reports only start positions, so this module scans the
+//! text alongside its tree.
 
 use std::ops::Range;
 
-use crate::text::Position;
-use crate::text::node::{Data, Node};
-use crate::text::path::Part;
+use crate::text::SourcePosition;
+use crate::text::node::{YamlNode, YamlValue};
+use crate::text::path::PathSegment;
 
 /// Byte offsets in the text of a document.
-pub(super) struct Spans {
-    pub(super) root: Entry,
+pub(super) struct SourceSpans {
+    pub(super) root: EntrySpan,
     pub(super) comments: Vec<Range<usize>>,
 }
 
 /// A field of a map, an item of a list, or the document.
 #[derive(Default)]
-pub(super) struct Entry {
+pub(super) struct EntrySpan {
     pub(super) name: Option<String>,
     /// Where its key or its dash begins.
     pub(super) start: usize,
@@ -23,31 +24,31 @@ pub(super) struct Entry {
     pub(super) value: Range<usize>,
     /// Whether it is within brackets or braces.
     pub(super) in_flow: bool,
-    /// An alias has none.
+    /// The nested entries. A YAML alias has none.
     pub(super) children: Vec<Self>,
 }
 
-impl Spans {
-    pub(super) fn of(text: &str, tree: &Node) -> Option<Self> {
+impl SourceSpans {
+    pub(super) fn scan(text: &str, tree: &YamlNode) -> Option<Self> {
         let lines = [0].into_iter().chain(text.match_indices('\n').map(|(end, _)| end + 1)).collect();
-        let mut walk = Walk { text, lines, at: 0, comments: Vec::new() };
-        walk.take("---");
-        let root = walk.value(tree, Entry::default());
-        walk.skip_blanks();
-        Some(Self { root: root?, comments: walk.comments })
+        let mut scanner = SpanScanner { text, lines, at: 0, comments: Vec::new() };
+        scanner.take("---");
+        let root = scanner.value(tree, EntrySpan::default());
+        scanner.skip_blanks();
+        Some(Self { root: root?, comments: scanner.comments })
     }
 }
 
-impl Entry {
-    pub(super) fn position(&self, part: Part<'_>) -> Option<usize> {
+impl EntrySpan {
+    pub(super) fn position(&self, part: PathSegment<'_>) -> Option<usize> {
         match part {
-            Part::Field(name) => self.children.iter().position(|child| child.name.as_deref() == Some(name)),
-            Part::Item(index) => (index < self.children.len()).then_some(index),
+            PathSegment::Field(name) => self.children.iter().position(|child| child.name.as_deref() == Some(name)),
+            PathSegment::Item(index) => (index < self.children.len()).then_some(index),
         }
     }
 }
 
-struct Walk<'t> {
+struct SpanScanner<'t> {
     text: &'t str,
     /// Where each line begins.
     lines: Vec<usize>,
@@ -55,9 +56,9 @@ struct Walk<'t> {
     comments: Vec<Range<usize>>,
 }
 
-impl<'t> Walk<'t> {
-    /// Completes an entry whose marker has just been passed.
-    fn value(&mut self, node: &Node, mut entry: Entry) -> Option<Entry> {
+impl<'t> SpanScanner<'t> {
+    /// Scans the value of an entry whose colon or dash has just been consumed.
+    fn value(&mut self, node: &YamlNode, mut entry: EntrySpan) -> Option<EntrySpan> {
         entry.marker_end = self.at;
         // Anchors and tags.
         while self.skip_blanks().starts_with(['&', '!']) {
@@ -67,25 +68,25 @@ impl<'t> Walk<'t> {
         let first = self.rest().chars().next();
         let is_bracketed = matches!(first, Some('[' | '{'));
         match &node.data {
-            Data::Null if first != Some('*') && !["~", "null", "Null", "NULL"].contains(&self.word()) => {
-                return Some(Entry { value: entry.marker_end..entry.marker_end, ..entry });
+            YamlValue::Null if first != Some('*') && !["~", "null", "Null", "NULL"].contains(&self.word()) => {
+                return Some(EntrySpan { value: entry.marker_end..entry.marker_end, ..entry });
             }
-            Data::List(_) | Data::Map(_) if first != Some('*') => {
+            YamlValue::List(_) | YamlValue::Map(_) if first != Some('*') => {
                 self.at += usize::from(is_bracketed);
                 entry.children = self.children(node, entry.in_flow || is_bracketed)?;
                 if !is_bracketed {
-                    return Some(Entry { value: start..entry.children.last()?.value.end, ..entry });
+                    return Some(EntrySpan { value: start..entry.children.last()?.value.end, ..entry });
                 }
                 self.take(",");
                 self.take(if first == Some('[') { "]" } else { "}" });
             }
-            Data::Text(text) if first != Some('*') => self.string(text)?,
+            YamlValue::Text(text) if first != Some('*') => self.string(text)?,
             _ => self.at += self.word().len(),
         }
-        Some(Entry { value: start..self.at, ..entry })
+        Some(EntrySpan { value: start..self.at, ..entry })
     }
 
-    fn children(&mut self, node: &Node, in_flow: bool) -> Option<Vec<Entry>> {
+    fn children(&mut self, node: &YamlNode, in_flow: bool) -> Option<Vec<EntrySpan>> {
         let mut children = Vec::new();
         for item in node.items() {
             self.take_separator();
@@ -93,7 +94,7 @@ impl<'t> Walk<'t> {
             if !in_flow {
                 self.take("-");
             }
-            children.push(self.value(item, Entry { start, in_flow, ..Entry::default() })?);
+            children.push(self.value(item, EntrySpan { start, in_flow, ..EntrySpan::default() })?);
         }
         for field in node.fields() {
             self.take_separator();
@@ -102,22 +103,22 @@ impl<'t> Walk<'t> {
             self.at = start;
             self.string(&field.name)?;
             self.take(":");
-            let entry = Entry { name: Some(field.name.clone()), start, in_flow, ..Entry::default() };
+            let entry = EntrySpan { name: Some(field.name.clone()), start, in_flow, ..EntrySpan::default() };
             children.push(self.value(&field.value, entry)?);
         }
         Some(children)
     }
 
-    /// Passes a string with a known value.
+    /// Skips over a string with a known value.
     fn string(&mut self, value: &str) -> Option<()> {
         let rest = self.rest();
         if let Some(quote @ ('"' | '\'')) = rest.chars().next() {
             let mut signs = rest.char_indices().skip(1);
             loop {
-                let (at, sign) = signs.next()?;
+                let (at, character) = signs.next()?;
                 if rest[at..].starts_with(if quote == '"' { "\\" } else { "''" }) {
                     signs.next();
-                } else if sign == quote {
+                } else if character == quote {
                     self.at += at + 1;
                     return Some(());
                 }
@@ -130,9 +131,10 @@ impl<'t> Walk<'t> {
             self.at += header.len();
         }
         // Without quotes, a string differs from its spelling only in white space.
-        let visible = value.chars().filter(|sign| !sign.is_ascii_whitespace()).count();
-        let last = self.rest().char_indices().filter(|(_, sign)| !sign.is_ascii_whitespace()).take(visible).last();
-        self.at += last.map_or(0, |(at, sign)| at + sign.len_utf8());
+        let visible = value.chars().filter(|character| !character.is_ascii_whitespace()).count();
+        let last =
+            self.rest().char_indices().filter(|(_, character)| !character.is_ascii_whitespace()).take(visible).last();
+        self.at += last.map_or(0, |(at, character)| at + character.len_utf8());
         if is_block {
             self.at += self.rest().lines().next().map_or(0, str::len);
         }
@@ -150,7 +152,7 @@ impl<'t> Walk<'t> {
         }
     }
 
-    /// Passes white space and comments, and returns what follows.
+    /// Skips white space and comments, and returns the remaining text.
     fn skip_blanks(&mut self) -> &'t str {
         loop {
             self.at = self.text.len() - self.rest().trim_ascii_start().len();
@@ -169,7 +171,7 @@ impl<'t> Walk<'t> {
         &self.text[self.at..]
     }
 
-    fn offset(&self, at: Position) -> Option<usize> {
+    fn offset(&self, at: SourcePosition) -> Option<usize> {
         let line = *self.lines.get((at.line as usize).checked_sub(1)?)?;
         self.text[line..].char_indices().nth((at.column as usize).checked_sub(1)?).map(|(column, _)| line + column)
     }

@@ -4,14 +4,14 @@ use serde_json::json;
 
 use super::*;
 
-fn path(text: &str) -> Path {
-    Path::root().join(text)
+fn path(text: &str) -> DocumentPath {
+    DocumentPath::root().join(text)
 }
 
 #[test]
 fn only_the_field_changes() {
     let check = |text: &str, path: &str, value: Value, expected: Option<&str>| {
-        assert_eq!(set(text, &Path::root().join(path), &value).ok().as_deref(), expected, "{text}");
+        assert_eq!(set(text, &DocumentPath::root().join(path), &value).ok().as_deref(), expected, "{text}");
     };
     check("a: 1 # one\nb: 2\n", "a", json!(0.5), Some("a: 0.5 # one\nb: 2\n"));
     check("a: 'x'\n", "a", json!("y: z"), Some("a: \"y: z\"\n"));

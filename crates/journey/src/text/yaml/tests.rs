@@ -1,13 +1,13 @@
-//! Cutting texts into documents, and where their values are.
+//! Tests splitting YAML into documents, and the positions of values and errors.
 
 use std::fmt::Write;
 
-use super::{cut, parse};
-use crate::text::path::Path;
-use crate::text::{Position, Source};
+use super::{parse, split_documents};
+use crate::text::path::DocumentPath;
+use crate::text::{SourcePosition, SourceText};
 
 /// `(text, (first line, text) of each document)`.
-const CUTS: &[(&str, &[(u32, &str)])] = &[
+const SPLIT_CASES: &[(&str, &[(u32, &str)])] = &[
     ("", &[]),
     ("# nothing\n\n---\n---\n", &[]),
     ("a: 1\n", &[(1, "a: 1\n")]),
@@ -18,18 +18,18 @@ const CUTS: &[(&str, &[(u32, &str)])] = &[
 ];
 
 #[test]
-fn a_text_is_cut_at_its_markers() {
-    for (text, expected) in CUTS {
-        let cuts = cut(&Source::new("t", text));
+fn source_is_split_at_document_markers() {
+    for (text, expected) in SPLIT_CASES {
+        let cuts = split_documents(&SourceText::new("t", text));
         let found: Vec<_> = cuts.iter().map(|part| (part.first_line, &*part.text)).collect();
         assert_eq!(found, *expected, "{text:?}");
     }
 }
 
 #[test]
-fn values_are_where_the_file_has_them() {
+fn values_have_their_file_positions() {
     let file = "a: 1\n---\nlist:\n  - x\n  - {deep: \"é\", last: [1, two]}\nalias: &k {v: 1}\nuse: *k\n";
-    let second = &cut(&Source::new("t", file))[1];
+    let second = &split_documents(&SourceText::new("t", file))[1];
     let tree = parse(second).unwrap();
     let expected = [
         ("", 3, 1),
@@ -41,20 +41,20 @@ fn values_are_where_the_file_has_them() {
         ("use", 7, 6),
     ];
     for (path, line, column) in expected {
-        assert_eq!(tree.locate(&Path::root().join(path)), Position { line, column }, "{path}");
+        assert_eq!(tree.locate(&DocumentPath::root().join(path)), SourcePosition { line, column }, "{path}");
     }
 }
 
 #[test]
 fn json_is_read_with_its_escapes() {
     let text = "{\"a\": \"\\u00e9\\/\\ud83d\\ude00\",\n\t\"b\": [1, 2.5, true, null, -1e3]}";
-    let tree = parse(&Source::new("t.json", text)).unwrap();
+    let tree = parse(&SourceText::new("t.json", text)).unwrap();
     assert_eq!(tree.get("a").unwrap().as_str(), Some("é/😀"));
     assert_eq!(tree.get("b").unwrap().items().len(), 5);
-    assert_eq!(tree.locate(&Path::root().join("b[3]")).line, 2);
+    assert_eq!(tree.locate(&DocumentPath::root().join("b[3]")).line, 2);
 }
 
-/// `(text, line, column, the message has this)`.
+/// `(invalid YAML, line, column, expected part of the message)`.
 const BROKEN: &[(&str, u32, u32, &str)] = &[
     ("a: [1, 2\nb: 3\n", 2, 2, ""),
     ("a: 1\na: 2\n", 2, 1, "duplicate"),
@@ -64,21 +64,21 @@ const BROKEN: &[(&str, u32, u32, &str)] = &[
 ];
 
 #[test]
-fn broken_texts_say_where() {
+fn syntax_errors_have_positions() {
     for (text, line, column, part) in BROKEN {
-        let error = parse(&Source::new("t", text)).unwrap_err();
+        let error = parse(&SourceText::new("t", text)).unwrap_err();
         assert!(error.message.to_lowercase().contains(part), "{text:?}: {error:?}");
-        assert_eq!(error.at, Position { line: *line, column: *column }, "{text:?}: {error:?}");
+        assert_eq!(error.at, SourcePosition { line: *line, column: *column }, "{text:?}: {error:?}");
     }
 }
 
 #[test]
 fn nesting_is_bounded() {
     let deep = "[".repeat(5_000) + &"]".repeat(5_000);
-    parse(&Source::new("t", &deep)).unwrap_err();
+    parse(&SourceText::new("t", &deep)).unwrap_err();
     let mut bomb = "a0: &a0 [x]\n".to_owned();
     for n in 1..12 {
         writeln!(bomb, "a{n}: &a{n} [{}]", vec![format!("*a{}", n - 1); 6].join(", ")).unwrap();
     }
-    parse(&Source::new("t", &bomb)).unwrap_err();
+    parse(&SourceText::new("t", &bomb)).unwrap_err();
 }

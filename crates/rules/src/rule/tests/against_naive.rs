@@ -1,5 +1,6 @@
-//! Random rules over random events have the value that going through the plain list of events gives, and no change comes
-//! before the flip they name; where nobody waits they have the same value and name none.
+//! Compares random rules over random events with a naive scan of the events. The values must agree, and must not change
+//! before the reported *flip* (the time of the next possible change). A rule that is evaluated only once must have the
+//! same value and no flip.
 
 use baton_model::ids::SendId;
 use baton_model::send::{OutboundMessage, SendState};
@@ -11,28 +12,28 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
 use super::{Rule, compile, document, send};
-use crate::budget::Budget;
-use crate::facts::Scope;
-use crate::place::RulePlace;
-use crate::testing::{Customer, fields, instant};
+use crate::budget::EvaluationBudget;
+use crate::facts::RuleScope;
+use crate::site::RuleSite;
+use crate::testing::{TestCustomer, fields, instant};
 
 mod incremental;
 
 /// The evening before clocks are set forward in Europe.
 const START: &str = "2026-03-28T20:00:00Z";
 
-/// An event: its name, when it happened in quarters of an hour after [`START`], and `event.properties.v`. One named
-/// [`MESSAGE`] is no event but a message that was accepted then.
-type Seen = (&'static str, i64, Option<i64>);
+/// An event's name, its time in quarters of an hour after [`START`], and `event.properties.v`. The name [`MESSAGE`]
+/// denotes a message that was accepted at that time instead.
+type TestEvent = (&'static str, i64, Option<i64>);
 
 const MESSAGE: &str = "M";
 
 /// A rule whose meaning is written down twice: as a document, and as a loop over the events.
 #[derive(Debug, Clone)]
-enum Plan {
-    All(Vec<Plan>),
-    Any(Vec<Plan>),
-    Not(Box<Plan>),
+enum TestRule {
+    All(Vec<TestRule>),
+    Any(Vec<TestRule>),
+    Not(Box<TestRule>),
     /// `customer.traits.n > ..`
     Trait(i64),
     /// `now >= START + quarters`
@@ -41,29 +42,29 @@ enum Plan {
     Since(i64),
     Did {
         name: &'static str,
-        window: Window,
-        filter: Filter,
+        window: TestWindow,
+        filter: TestFilter,
         least: u32,
         most: Option<u32>,
     },
     Aggregate {
         name: &'static str,
         span: Option<&'static str>,
-        filter: Filter,
+        filter: TestFilter,
         function: &'static str,
         bound: f64,
     },
     /// `message: {within: ..}`
     Message(Option<&'static str>),
     Sequence {
-        steps: Vec<(&'static str, Filter)>,
+        steps: Vec<(&'static str, TestFilter)>,
         span: Option<&'static str>,
         strict: bool,
     },
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Window {
+enum TestWindow {
     Ever,
     Within(&'static str),
     /// From so many quarters after [`START`] on.
@@ -73,7 +74,7 @@ enum Window {
 }
 
 #[derive(Debug, Clone, Copy)]
-enum Filter {
+enum TestFilter {
     Everything,
     /// `event.properties.v > ..`
     Value(i64),
@@ -85,7 +86,7 @@ fn quarters(number: i64) -> SignedDuration {
     SignedDuration::from_mins(15 * number)
 }
 
-impl Window {
+impl TestWindow {
     fn within(span: Option<&'static str>) -> Self {
         span.map_or(Self::Ever, Self::Within)
     }
@@ -100,8 +101,8 @@ impl Window {
         }
     }
 
-    /// Whether what happened at `time`, in quarters, counts at an instant.
-    fn holds(self, time: i64, at: Timestamp, zone: &TimeZone) -> bool {
+    /// Whether an event at `time`, in quarters of an hour, is in the window at `at`.
+    fn contains(self, time: i64, at: Timestamp, zone: &TimeZone) -> bool {
         let happened = instant(START) + quarters(time);
         happened <= at
             && match self {
@@ -113,7 +114,7 @@ impl Window {
     }
 }
 
-impl Filter {
+impl TestFilter {
     fn json(self) -> String {
         match self {
             Self::Everything => String::new(),
@@ -122,7 +123,7 @@ impl Filter {
         }
     }
 
-    fn passes(self, (_, time, value): Seen, at: Timestamp) -> bool {
+    fn passes(self, (_, time, value): TestEvent, at: Timestamp) -> bool {
         match self {
             Self::Everything => true,
             Self::Value(bound) => value.is_some_and(|value| value > bound),
@@ -131,7 +132,7 @@ impl Filter {
     }
 }
 
-impl Plan {
+impl TestRule {
     fn json(&self) -> String {
         let list = |parts: &[Self]| parts.iter().map(Self::json).collect::<Vec<_>>().join(", ");
         match self {
@@ -148,26 +149,26 @@ impl Plan {
             }
             Self::Aggregate { name, span, filter, function, bound } => format!(
                 r#"{{"aggregate": {{"event": "{name}", "fn": "{function}", "property": "v", "is": {{"gte": {bound}}}{}{}}}}}"#,
-                Window::within(*span).json(),
+                TestWindow::within(*span).json(),
                 filter.json()
             ),
             Self::Message(span) => {
-                format!(r#"{{"message": {{"status": "accepted"{}}}}}"#, Window::within(*span).json())
+                format!(r#"{{"message": {{"status": "accepted"{}}}}}"#, TestWindow::within(*span).json())
             }
             Self::Sequence { steps, span, strict } => {
-                let step = |(name, filter): &(&str, Filter)| format!(r#"{{"event": "{name}"{}}}"#, filter.json());
+                let step = |(name, filter): &(&str, TestFilter)| format!(r#"{{"event": "{name}"{}}}"#, filter.json());
                 let steps = steps.iter().map(step).collect::<Vec<_>>().join(", ");
-                let window = Window::within(*span).json();
+                let window = TestWindow::within(*span).json();
                 format!(r#"{{"sequence": {{"steps": [{steps}], "strict": {strict}{window}}}}}"#)
             }
         }
     }
 
     /// The value, found by going through all the events, oldest first.
-    fn naive(&self, events: &[Seen], at: Timestamp, zone: &TimeZone) -> bool {
-        let selected = |wanted: &str, window: Window, filter: Filter| -> Vec<Seen> {
+    fn naive(&self, events: &[TestEvent], at: Timestamp, zone: &TimeZone) -> bool {
+        let selected = |wanted: &str, window: TestWindow, filter: TestFilter| -> Vec<TestEvent> {
             let named = events.iter().filter(|event| event.0 == wanted);
-            let selected = named.filter(|event| window.holds(event.1, at, zone) && filter.passes(**event, at));
+            let selected = named.filter(|event| window.contains(event.1, at, zone) && filter.passes(**event, at));
             selected.copied().collect()
         };
         match self {
@@ -183,25 +184,25 @@ impl Plan {
             }
             Self::Aggregate { name, span, filter, function, bound } => {
                 let values: Vec<i64> =
-                    selected(name, Window::within(*span), *filter).iter().filter_map(|event| event.2).collect();
+                    selected(name, TestWindow::within(*span), *filter).iter().filter_map(|event| event.2).collect();
                 aggregate(function, &values).is_some_and(|value| value >= *bound)
             }
-            Self::Message(span) => !selected(MESSAGE, Window::within(*span), Filter::Everything).is_empty(),
+            Self::Message(span) => !selected(MESSAGE, TestWindow::within(*span), TestFilter::Everything).is_empty(),
             Self::Sequence { steps, span, strict } => {
-                let window = Window::within(*span);
-                let there = events.iter().filter(|event| event.0 != MESSAGE && window.holds(event.1, at, zone));
-                let there: Vec<Seen> = there.copied().collect();
-                (0..there.len()).any(|first| follows(&there[first..], steps, *strict, at))
+                let window = TestWindow::within(*span);
+                let there = events.iter().filter(|event| event.0 != MESSAGE && window.contains(event.1, at, zone));
+                let there: Vec<TestEvent> = there.copied().collect();
+                (0..there.len()).any(|first| starts_sequence(&there[first..], steps, *strict, at))
             }
         }
     }
 }
 
-/// Whether the first of these events is of the first step, and others after it are of the others.
-fn follows(events: &[Seen], steps: &[(&str, Filter)], strict: bool, at: Timestamp) -> bool {
+/// Whether the first event matches the first step, and later events match the remaining steps.
+fn starts_sequence(events: &[TestEvent], steps: &[(&str, TestFilter)], strict: bool, at: Timestamp) -> bool {
     let Some(((name, filter), steps)) = steps.split_first() else { return true };
     let Some((first, events)) = events.split_first() else { return false };
-    let is_next = |skipped: usize| follows(&events[skipped..], steps, strict, at);
+    let is_next = |skipped: usize| starts_sequence(&events[skipped..], steps, strict, at);
     let others = if strict { 0 } else { events.len() };
     first.0 == *name && filter.passes(*first, at) && (steps.is_empty() || (0..=others).any(is_next))
 }
@@ -223,49 +224,49 @@ fn aggregate(function: &str, values: &[i64]) -> Option<f64> {
     }
 }
 
-fn plans() -> impl Strategy<Value = Plan> {
+fn test_rules() -> impl Strategy<Value = TestRule> {
     let name = || prop::sample::select(vec!["A", "B"]);
     let span = || prop::option::of(prop::sample::select(vec!["6h", "24h", "1d", "1d 6h", "1w", "P1M"]));
     let filter = || {
         prop_oneof![
-            2 => Just(Filter::Everything),
-            1 => (-1..4_i64).prop_map(Filter::Value),
-            1 => (0..60_i64).prop_map(Filter::Age),
+            2 => Just(TestFilter::Everything),
+            1 => (-1..4_i64).prop_map(TestFilter::Value),
+            1 => (0..60_i64).prop_map(TestFilter::Age),
         ]
     };
     let window = || {
         prop_oneof![
-            3 => span().prop_map(Window::within),
-            1 => (-200..200_i64).prop_map(Window::Since),
-            1 => (-200..200_i64, 1..200_i64).prop_map(|(first, length)| Window::Between(first, length)),
+            3 => span().prop_map(TestWindow::within),
+            1 => (-200..200_i64).prop_map(TestWindow::Since),
+            1 => (-200..200_i64, 1..200_i64).prop_map(|(first, length)| TestWindow::Between(first, length)),
         ]
     };
     let functions = vec!["count", "sum", "avg", "min", "max", "distinct", "first", "last"];
     let leaf = prop_oneof![
-        1 => (1..6_i64).prop_map(Plan::Trait),
-        1 => (-100..300_i64).prop_map(Plan::After),
-        1 => (-100..300_i64).prop_map(Plan::Since),
+        1 => (1..6_i64).prop_map(TestRule::Trait),
+        1 => (-100..300_i64).prop_map(TestRule::After),
+        1 => (-100..300_i64).prop_map(TestRule::Since),
         4 => (name(), window(), filter(), 1..4_u32, prop::option::of(0..2_u32))
-            .prop_map(|(name, window, filter, least, most)| Plan::Did { name, window, filter, least, most }),
-        1 => span().prop_map(Plan::Message),
+            .prop_map(|(name, window, filter, least, most)| TestRule::Did { name, window, filter, least, most }),
+        1 => span().prop_map(TestRule::Message),
         3 => (prop::collection::vec((name(), filter()), 2..4), span(), any::<bool>())
-            .prop_map(|(steps, span, strict)| Plan::Sequence { steps, span, strict }),
+            .prop_map(|(steps, span, strict)| TestRule::Sequence { steps, span, strict }),
         3 => (name(), span(), filter(), prop::sample::select(functions), -2..8_i32)
-            .prop_map(|(name, span, filter, function, bound)| Plan::Aggregate {
+            .prop_map(|(name, span, filter, function, bound)| TestRule::Aggregate {
                 name, span, filter, function, bound: f64::from(bound)
             }),
     ];
     leaf.prop_recursive(3, 12, 3, |inner| {
         prop_oneof![
-            prop::collection::vec(inner.clone(), 0..4).prop_map(Plan::All),
-            prop::collection::vec(inner.clone(), 0..4).prop_map(Plan::Any),
-            inner.prop_map(|part| Plan::Not(Box::new(part))),
+            prop::collection::vec(inner.clone(), 0..4).prop_map(TestRule::All),
+            prop::collection::vec(inner.clone(), 0..4).prop_map(TestRule::Any),
+            inner.prop_map(|part| TestRule::Not(Box::new(part))),
         ]
     })
 }
 
-fn customer(events: &[Seen], zone: &TimeZone) -> Customer {
-    let mut customer = Customer::new();
+fn customer(events: &[TestEvent], zone: &TimeZone) -> TestCustomer {
+    let mut customer = TestCustomer::new();
     customer.zone = zone.clone();
     customer.profile.traits = fields(r#"{"n": 3}"#);
     customer.profile.traits.insert("t".to_owned(), Value::from(START));
@@ -277,7 +278,7 @@ fn customer(events: &[Seen], zone: &TimeZone) -> Customer {
             continue;
         }
         let properties = value.map_or("{}".to_owned(), |value| format!(r#"{{"v": {value}}}"#));
-        customer.event(name, at, &properties);
+        customer.add_event(name, at, &properties);
     }
     customer
 }
@@ -287,30 +288,30 @@ proptest! {
 
     #[test]
     fn rules_agree_with_a_scan_of_all_events(
-        plan in plans(),
+        plan in test_rules(),
         // Some of the events are later than the instant of evaluation.
         events in prop::collection::vec(
             (prop::sample::select(vec!["A", "B", MESSAGE]), -200..200_i64, prop::option::of(-3..6_i64)), 0..8),
         at in 0..150_i64,
         zone_name in prop::sample::select(vec!["UTC", "Europe/Berlin", "America/New_York"]),
     ) {
-        // Of two events of one instant the naive order is not defined.
+        // The naive evaluator defines no order for simultaneous events.
         let mut events = events;
         events.sort_by_key(|event| event.1);
         events.dedup_by_key(|event| event.1);
         let zone = zone(zone_name).unwrap();
         let customer = customer(&events, &zone);
         let rule = compile(&plan.json(), &customer).unwrap();
-        let once = Rule::compile(&document(&plan.json()), RulePlace::STEP, &customer.names()).unwrap();
+        let once = Rule::compile(&document(&plan.json()), RuleSite::STEP, &customer.names()).unwrap();
         let facts = customer.facts();
         let mut instant = instant(START) + quarters(at);
         // Follow the flips as an actor would, and look at every quarter of an hour between them.
         for _ in 0..6 {
-            let outcome = rule.evaluate(&facts, &Scope::at(instant), &mut Budget::default());
+            let outcome = rule.evaluate(&facts, &RuleScope::at(instant), &mut EvaluationBudget::default());
             prop_assert_eq!(outcome.value, plan.naive(&events, instant, &zone), "{} at {}", plan.json(), instant);
-            let explain = rule.explain(&facts, &Scope::at(instant), &mut Budget::default());
+            let explain = rule.explain(&facts, &RuleScope::at(instant), &mut EvaluationBudget::default());
             prop_assert_eq!((explain.value, explain.next_flip), (outcome.value, outcome.next_flip));
-            let once = once.evaluate(&facts, &Scope::at(instant), &mut Budget::default());
+            let once = once.evaluate(&facts, &RuleScope::at(instant), &mut EvaluationBudget::default());
             prop_assert_eq!((once.value, once.next_flip), (outcome.value, None), "{} at {}", plan.json(), instant);
             let end = outcome.next_flip.unwrap_or(instant + quarters(96 * 35)).min(instant + quarters(96 * 35));
             prop_assert!(end > instant, "{} flips at {} and not later", plan.json(), instant);

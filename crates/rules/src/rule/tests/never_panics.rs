@@ -1,17 +1,17 @@
-//! Whatever is written, compiling gives errors and evaluating gives a value.
+//! Tests that compiling and evaluating arbitrary rules and expressions never panics.
 
 use proptest::prelude::*;
 
 use super::{Rule, customer, instant};
-use crate::budget::Budget;
+use crate::budget::EvaluationBudget;
 use crate::document::RuleDocument;
 use crate::expression::Expression;
-use crate::facts::Scope;
-use crate::place::{NowUse, RulePlace};
-use crate::testing::{fields, stored};
+use crate::facts::RuleScope;
+use crate::site::{NowUse, RuleSite};
+use crate::testing::{fields, stored_event};
 
 /// Pieces of expressions, put together without regard for grammar.
-const PIECES: &[&str] = &[
+const FRAGMENTS: &[&str] = &[
     "customer",
     ".",
     "traits",
@@ -73,7 +73,7 @@ const PIECES: &[&str] = &[
 ];
 
 fn expressions() -> impl Strategy<Value = String> {
-    let soup = prop::collection::vec(prop::sample::select(PIECES), 0..24).prop_map(|pieces| pieces.concat());
+    let soup = prop::collection::vec(prop::sample::select(FRAGMENTS), 0..24).prop_map(|pieces| pieces.concat());
     let leaf = prop::sample::select(vec![
         "1",
         "-1",
@@ -159,7 +159,7 @@ fn documents() -> impl Strategy<Value = String> {
 
 /// The longest chains that fit the longest expression, on the stack of a test thread.
 #[test]
-fn long_chains() {
+fn long_chains_do_not_overflow_the_stack() {
     let cases = [
         ("!".repeat(4000), "true"),
         ("-".repeat(4000), "1"),
@@ -181,9 +181,9 @@ fn long_chains() {
     ];
     let customer = customer();
     for (start, end) in &cases {
-        if let Ok(expression) = Expression::compile(&format!("{start}{end}"), RulePlace::WHERE) {
-            let scope = Scope::at(instant("2026-03-01T10:00:00Z"));
-            expression.evaluate(&customer.facts(), &scope, &mut Budget::default());
+        if let Ok(expression) = Expression::compile(&format!("{start}{end}"), RuleSite::WHERE) {
+            let scope = RuleScope::at(instant("2026-03-01T10:00:00Z"));
+            expression.evaluate(&customer.facts(), &scope, &mut EvaluationBudget::default());
         }
     }
 }
@@ -196,25 +196,25 @@ proptest! {
         let Ok(document) = serde_json::from_str::<RuleDocument>(&json) else { return Ok(()) };
         let customer = customer();
         let now = if free { NowUse::Free } else { NowUse::Restricted };
-        let place = RulePlace { now, event: true, context: true, vars: true };
+        let place = RuleSite { now, event: true, context: true, vars: true };
         let Ok(rule) = Rule::compile(&document, place, &customer.names()) else { return Ok(()) };
         let at = baton_model::time::from_millis(at);
-        let event = stored("Order Completed", 1, instant("2026-03-01T10:00:00Z"), r#"{"total": 20}"#);
+        let event = stored_event("Order Completed", 1, instant("2026-03-01T10:00:00Z"), r#"{"total": 20}"#);
         let context = fields(r#"{"plan": 1}"#).into();
-        let scope = Scope { event: Some(&event), context: Some(&context), vars: None, at };
-        let outcome = rule.evaluate(&customer.facts(), &scope, &mut Budget::default());
-        let explain = rule.explain(&customer.facts(), &scope, &mut Budget::default());
+        let scope = RuleScope { event: Some(&event), context: Some(&context), vars: None, at };
+        let outcome = rule.evaluate(&customer.facts(), &scope, &mut EvaluationBudget::default());
+        let explain = rule.explain(&customer.facts(), &scope, &mut EvaluationBudget::default());
         prop_assert_eq!((outcome.value, outcome.next_flip), (explain.value, explain.next_flip));
         prop_assert!(outcome.next_flip.is_none_or(|flip| flip > at || at == baton_model::time::to_millis(jiff::Timestamp::MAX)));
     }
 
     #[test]
     fn expressions_as_values(source in expressions()) {
-        let Ok(expression) = Expression::compile(&source, RulePlace::WHERE) else { return Ok(()) };
+        let Ok(expression) = Expression::compile(&source, RuleSite::WHERE) else { return Ok(()) };
         let customer = customer();
-        let scope = Scope::at(instant("2026-03-01T10:00:00Z"));
-        let value = expression.evaluate(&customer.facts(), &scope, &mut Budget::default());
-        prop_assert_eq!(value, expression.evaluate(&customer.facts(), &scope, &mut Budget::default()));
-        expression.instant(&customer.facts(), &scope, &mut Budget::default());
+        let scope = RuleScope::at(instant("2026-03-01T10:00:00Z"));
+        let value = expression.evaluate(&customer.facts(), &scope, &mut EvaluationBudget::default());
+        prop_assert_eq!(value, expression.evaluate(&customer.facts(), &scope, &mut EvaluationBudget::default()));
+        expression.instant(&customer.facts(), &scope, &mut EvaluationBudget::default());
     }
 }

@@ -13,8 +13,8 @@ use baton_customer::{
     AttemptOutcome, CommandResponse, Customer, CustomerCommand, Decision, DecisionEnvironment, DecisionSettings,
     IngestVerdict, ProviderReply, SectionSet, TimerKey,
 };
-use baton_journey::library::Library;
-use baton_journey::text::Source;
+use baton_journey::library::DefinitionsLibrary;
+use baton_journey::text::SourceText;
 use baton_model::event::{Event, EventKind};
 use baton_model::format::DataFormat;
 use baton_model::ids::{ClusterId, DefinitionsVersion, Epoch, SendId};
@@ -39,16 +39,16 @@ use crate::records::{
 };
 
 /// Publishes the example documents in `journeys/` as version 1.
-fn example_library() -> Library {
+fn example_library() -> DefinitionsLibrary {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../journeys");
     let mut paths: Vec<_> = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "yaml"));
     paths.sort();
-    let text = |path: &Path| Source::new(&path.display().to_string(), &std::fs::read_to_string(path).unwrap());
-    let sources: Vec<Source> = paths.iter().map(|path| text(path)).collect();
+    let text = |path: &Path| SourceText::new(&path.display().to_string(), &std::fs::read_to_string(path).unwrap());
+    let sources: Vec<SourceText> = paths.iter().map(|path| text(path)).collect();
     let documents = baton_journey::parse::parse_all(&sources).unwrap();
     let definitions = baton_journey::publish(&documents, DefinitionsVersion(1), "400d".parse().unwrap()).unwrap();
-    let mut library = Library::new();
+    let mut library = DefinitionsLibrary::new();
     library.insert(Arc::new(definitions));
     library
 }
@@ -61,7 +61,7 @@ fn outcome_command(send: SendId, outcome: AttemptOutcome) -> CustomerCommand {
 
 /// One customer, kept both in memory and in a temporary store.
 struct Fixture {
-    library: Library,
+    library: DefinitionsLibrary,
     settings: DecisionSettings,
     at: Timestamp,
     customer: Customer,
@@ -468,7 +468,7 @@ fn self_nesting_trait_stops_at_the_depth_limit() {
     const WRAP: &str = "kind: Journey\nid: wrap\ncategory: transactional\nentry: {event: Wrap}\nsteps:\n  - \
         {id: wrap, update_profile: {set: {wrapped: '[customer.traits.wrapped]'}}}\n";
     let mut fixture = Fixture::new();
-    let documents = baton_journey::parse(&Source::new("wrap.yaml", WRAP)).unwrap();
+    let documents = baton_journey::parse(&SourceText::new("wrap.yaml", WRAP)).unwrap();
     let definitions = baton_journey::publish(&documents, DefinitionsVersion(2), "400d".parse().unwrap()).unwrap();
     fixture.library.insert(Arc::new(definitions));
     let first = fixture.event(EventKind::Identify, "identify", &[("wrapped", 1i64.into())]);

@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use baton_customer::{CommandResponse, CustomerCommand, DecisionEnvironment, DecisionSettings};
-use baton_journey::library::Library;
+use baton_journey::library::DefinitionsLibrary;
 use baton_model::identity::{MergeMode, MergeSettings};
 use baton_model::ids::ClusterId;
 use baton_model::text_id::CustomerId;
@@ -22,7 +22,7 @@ use crate::simulation::documents::{START, publish};
 const STORM: i64 = 8_000;
 const LATE: usize = 3_000;
 
-static LIBRARY: LazyLock<Arc<Library>> = LazyLock::new(|| publish(DOCUMENTS).remove(0));
+static LIBRARY: LazyLock<Arc<DefinitionsLibrary>> = LazyLock::new(|| publish(DOCUMENTS).remove(0));
 
 /// What goes wrong in a run.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -142,7 +142,7 @@ impl AttemptJob {
             Err(error) => return items_error_outcome(error, &SensitiveValues::default()),
         };
         let has_files =
-            |set: &Definitions| Some(!set.templates.get(&permitted.template)?.texts.email.attachments.is_empty());
+            |set: &Definitions| Some(!set.templates.get(&permitted.template)?.content.email.attachments.is_empty());
         if self.kind == Some(ChannelKind::Email)
             && self.documents(&permitted).as_deref().and_then(has_files) == Some(true)
         {

@@ -1,11 +1,12 @@
-//! The vectors that the scheme's clients publish, and what holds for any split.
+//! Tests variant assignment: against the published test vectors of the hashing scheme, and for its statistical
+//! properties.
 
 use super::HashVersion;
-use crate::step::Target;
-use crate::step::split::{Namespace, Split, Unit, Variant};
+use crate::step::StepTarget;
+use crate::step::split::{NamespaceRange, SplitStep, SplitUnit, SplitVariant};
 
-/// `(seed, unit, version, place)`.
-const PLACES: &[(&str, &str, HashVersion, f64)] = &[
+/// `(seed, unit, hash version, expected bucket)`.
+const HASH_VECTORS: &[(&str, &str, HashVersion, f64)] = &[
     ("", "a", HashVersion::V1, 0.22),
     ("", "b", HashVersion::V1, 0.077),
     ("b", "a", HashVersion::V1, 0.946),
@@ -21,20 +22,20 @@ const PLACES: &[(&str, &str, HashVersion, f64)] = &[
 ];
 
 #[test]
-fn units_are_placed_as_other_clients_place_them() {
-    for &(seed, unit, version, expected) in PLACES {
-        let place = version.bucket(seed, unit);
-        assert!((place - expected).abs() < 1e-9, "{seed:?} {unit:?} {version:?}: {place}, expected {expected}");
+fn hashes_match_the_published_vectors() {
+    for &(seed, unit, version, expected) in HASH_VECTORS {
+        let bucket = version.bucket(seed, unit);
+        assert!((bucket - expected).abs() < 1e-9, "{seed:?} {unit:?} {version:?}: {bucket}, expected {expected}");
     }
 }
 
 /// A split into three with the given coverage and part of a namespace.
-fn split(coverage: f64, namespace: Option<Namespace>) -> Split {
-    let variant = |id: &str, weight| Variant { id: id.to_owned(), weight, then: Target::End };
-    Split {
+fn split(coverage: f64, namespace: Option<NamespaceRange>) -> SplitStep {
+    let variant = |id: &str, weight| SplitVariant { id: id.to_owned(), weight, then: StepTarget::End };
+    SplitStep {
         experiment: "e".to_owned(),
         variants: vec![variant("a", 0.5), variant("b", 0.3), variant("c", 0.2)],
-        unit: Unit::Customer,
+        unit: SplitUnit::Customer,
         namespace,
         coverage,
         control: 2,
@@ -46,7 +47,7 @@ fn split(coverage: f64, namespace: Option<Namespace>) -> Split {
 }
 
 /// How many of 10,000 units get each variant, and how many take no part.
-fn counts(split: &Split) -> ([u32; 3], u32) {
+fn counts(split: &SplitStep) -> ([u32; 3], u32) {
     let mut exposed = [0; 3];
     let mut outside = 0;
     for unit in 0..10_000 {
@@ -62,7 +63,7 @@ fn counts(split: &Split) -> ([u32; 3], u32) {
 }
 
 #[test]
-fn shares_are_what_the_weights_and_the_coverage_say() {
+fn shares_follow_weights_and_coverage() {
     let near = |count: u32, share: f64| (f64::from(count) - share * 10_000.0).abs() < 200.0;
     let (exposed, outside) = counts(&split(1.0, None));
     assert!(near(exposed[0], 0.5) && near(exposed[1], 0.3) && near(exposed[2], 0.2), "{exposed:?}");
@@ -73,7 +74,7 @@ fn shares_are_what_the_weights_and_the_coverage_say() {
 
 #[test]
 fn parts_of_a_namespace_exclude_each_other() {
-    let part = |from, to| split(1.0, Some(Namespace { id: "n".to_owned(), from, to }));
+    let part = |from, to| split(1.0, Some(NamespaceRange { id: "n".to_owned(), from, to }));
     let first = part(0.0, 0.4);
     let second = part(0.4, 1.0);
     for unit in 0..2_000 {
@@ -83,7 +84,7 @@ fn parts_of_a_namespace_exclude_each_other() {
 }
 
 #[test]
-fn more_coverage_moves_nobody_to_another_variant() {
+fn raising_coverage_keeps_existing_assignments() {
     for unit in 0..2_000 {
         let unit = format!("customer-{unit}");
         let narrow = split(0.3, None).assign(&unit);

@@ -1,5 +1,6 @@
-//! A customer's life with a [`RuleState`]: late events, expiring windows, retention, new rules, changed traits, decisions that are given
-//! up, and restarts. After every change each rule has the naive value, and the explanation and flip that a scan of the history gives.
+//! Tests the incremental [`RuleState`] under random changes: late events, expiring windows, retention, new rules,
+//! changed traits, abandoned decisions and restarts. After each change, every rule must have the naive evaluator's
+//! value, and the same explanation and next change as a scan of the history.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -7,15 +8,15 @@ use std::sync::Arc;
 use baton_model::history::{EventHistory, HistorySource, InputNumber, StoredEvent};
 
 use super::*;
-use crate::testing::stored;
-use crate::{Facts, Recall, RuleState, Selectors, Tracked};
+use crate::testing::stored_event;
+use crate::{CustomerFacts, EventSelectors, RuleHistory, RuleState, TrackedHistory};
 
 #[derive(Debug, Clone)]
 enum Change {
-    /// An event of that name and value that happened so many quarters ago; if negative, in the future.
+    /// An event with its name, age in quarters of an hour (negative for the future) and value.
     Event(&'static str, i64, Option<i64>),
-    /// The same in a decision that is given up.
-    GivenUp(&'static str, i64),
+    /// An event, with its name and age, whose decision is abandoned.
+    AbandonedEvent(&'static str, i64),
     Wait(i64),
     /// Publishes the rules whose bits are set.
     Publish(u8),
@@ -26,27 +27,27 @@ enum Change {
     Restart,
 }
 
-/// The events with the state of rules.
+/// An in-memory history with rule state. `reads` counts how often the whole history is read.
 #[derive(Debug, Default)]
-struct Log {
+struct FakeHistory {
     history: EventHistory,
     state: RuleState,
     reads: Cell<usize>,
 }
 
-impl HistorySource for Log {
+impl HistorySource for FakeHistory {
     fn events(&self) -> &EventHistory {
         panic!("a rule scans the history")
     }
 }
 
-impl Recall for Log {
-    fn tracked(&self) -> Option<&dyn Tracked> {
+impl RuleHistory for FakeHistory {
+    fn tracked(&self) -> Option<&dyn TrackedHistory> {
         Some(self)
     }
 }
 
-impl Tracked for Log {
+impl TrackedHistory for FakeHistory {
     fn state(&self) -> &RuleState {
         &self.state
     }
@@ -75,28 +76,29 @@ const DYNAMIC: [&str; 3] = [
         "where": {"not": "event.properties.v == customer.traits.limit"}}}"#,
 ];
 
-struct Life {
-    customer: Customer,
-    log: Log,
-    plans: Vec<Plan>,
-    /// Those of the plans, then the dynamic ones.
+/// One customer with their history and the rules that can be published.
+struct Fixture {
+    customer: TestCustomer,
+    log: FakeHistory,
+    plans: Vec<TestRule>,
+    /// The compiled `plans`, followed by the `DYNAMIC` rules.
     rules: Vec<Rule>,
-    published: (u8, Arc<Selectors>),
-    events: Vec<(u64, Seen)>,
+    published: (u8, Arc<EventSelectors>),
+    events: Vec<(u64, TestEvent)>,
     numbers: std::ops::Range<u64>,
     now: i64,
 }
 
-impl Life {
-    fn new(plans: Vec<Plan>, zone: &TimeZone) -> Self {
+impl Fixture {
+    fn new(plans: Vec<TestRule>, zone: &TimeZone) -> Self {
         let customer = customer(&[], zone);
-        let sources = plans.iter().map(Plan::json).chain(DYNAMIC.map(str::to_owned));
+        let sources = plans.iter().map(TestRule::json).chain(DYNAMIC.map(str::to_owned));
         let compile = |(index, json): (usize, String)| {
-            let place = if index % 3 == 2 { RulePlace::STEP } else { RulePlace::WAIT };
+            let place = if index % 3 == 2 { RuleSite::STEP } else { RuleSite::WAIT };
             Rule::compile(&document(&json), place, &customer.names()).unwrap()
         };
         let rules = sources.enumerate().map(compile).collect();
-        let log = Log::default();
+        let log = FakeHistory::default();
         let published = (0, Arc::default());
         Self { customer, log, plans, rules, published, events: Vec::new(), numbers: 1..1, now: 0 }
     }
@@ -117,17 +119,17 @@ impl Life {
                 self.events.push((self.numbers.end, (name, self.now - age, value)));
                 self.numbers.end += 1;
             }
-            Change::GivenUp(name, age) => {
+            Change::AbandonedEvent(name, age) => {
                 let event = self.event(name, age, Some(5));
                 self.log.history.insert(Arc::clone(&event));
                 self.decide(false);
                 self.log.history.remove(&event);
-                self.log.state.take_back(event.number);
+                self.log.state.roll_back(event.number);
             }
             Change::Wait(time) => self.now += time,
             Change::Publish(bits) => {
                 self.published.0 = bits;
-                let mut selectors = Selectors::default();
+                let mut selectors = EventSelectors::default();
                 self.rules
                     .iter()
                     .enumerate()
@@ -156,27 +158,30 @@ impl Life {
 
     fn event(&self, name: &str, age: i64, value: Option<i64>) -> Arc<StoredEvent> {
         let properties = value.map_or("{}".to_owned(), |value| format!(r#"{{"v": {value}, "other": 1}}"#));
-        let event = stored(name, self.numbers.end, self.at() - quarters(age), &properties);
+        let event = stored_event(name, self.numbers.end, self.at() - quarters(age), &properties);
         Arc::new(StoredEvent { received_at: self.at(), ..event })
     }
 
     fn decide(&mut self, checks: bool) {
         self.log.state.begin(&self.published.1, std::iter::empty(), self.log.history.len() < 3);
         let context = self.customer.profile.traits.clone().into();
-        let scope = Scope { event: None, context: Some(&context), vars: None, at: self.at() };
-        let facts = Facts { history: &self.log, ..self.customer.facts() };
+        let scope = RuleScope { event: None, context: Some(&context), vars: None, at: self.at() };
+        let facts = CustomerFacts { history: &self.log, ..self.customer.facts() };
         let mut events: Vec<_> = self.events.iter().map(|(_, event)| *event).collect();
         events.sort_by_key(|event| event.1);
         for (index, rule) in self.rules.iter().enumerate().filter(|(index, _)| self.is_published(*index)) {
-            let mut explain = rule.explain(&facts, &scope, &mut Budget::default());
+            let mut explain = rule.explain(&facts, &scope, &mut EvaluationBudget::default());
             if !checks {
                 continue;
             }
             if let Some(plan) = self.plans.get(index) {
                 assert_eq!(explain.value, plan.naive(&events, scope.at, facts.zone), "{}", plan.json());
             }
-            let mut scanned =
-                rule.explain(&Facts { history: &self.log.history, ..facts }, &scope, &mut Budget::default());
+            let mut scanned = rule.explain(
+                &CustomerFacts { history: &self.log.history, ..facts },
+                &scope,
+                &mut EvaluationBudget::default(),
+            );
             [&mut explain, &mut scanned].into_iter().for_each(without_examples);
             assert_eq!(explain, scanned);
         }
@@ -195,7 +200,7 @@ fn changes() -> impl Strategy<Value = Change> {
     let age = || prop_oneof![3 => Just(0), 2 => 0..200_i64, 1 => 0..4_000_i64, 1 => -20..0_i64];
     prop_oneof![
         10 => (name(), age(), prop::option::weighted(0.9, -3..6_i64)).prop_map(|(name, age, value)| Change::Event(name, age, value)),
-        1 => (name(), age()).prop_map(|(name, age)| Change::GivenUp(name, age)),
+        1 => (name(), age()).prop_map(|(name, age)| Change::AbandonedEvent(name, age)),
         4 => prop_oneof![1..100_i64, 100..1_500_i64].prop_map(Change::Wait),
         2 => any::<u8>().prop_map(Change::Publish),
         1 => (1..5_u64).prop_map(Change::Retain),
@@ -209,55 +214,55 @@ proptest! {
 
     #[test]
     fn incremental_state_agrees_with_the_naive_evaluator(
-        plans in prop::collection::vec(plans(), 5),
+        plans in prop::collection::vec(test_rules(), 5),
         first in any::<u8>(),
         changes in prop::collection::vec(changes(), 0..56),
         zone_name in prop::sample::select(vec!["UTC", "Europe/Berlin", "America/New_York"]),
     ) {
-        let mut life = Life::new(plans, &zone(zone_name).unwrap());
-        life.change(&Change::Publish(first));
+        let mut fixture = Fixture::new(plans, &zone(zone_name).unwrap());
+        fixture.change(&Change::Publish(first));
         for change in &changes {
             // Explanations name only the newest matches of a track.
-            if life.events.len() < 32 {
-                life.change(change);
+            if fixture.events.len() < 32 {
+                fixture.change(change);
             }
         }
     }
 
     #[test]
     fn published_rules_do_not_read_the_history(
-        plans in prop::collection::vec(plans(), 5),
+        plans in prop::collection::vec(test_rules(), 5),
         changes in prop::collection::vec(changes(), 0..50),
     ) {
-        let mut life = Life::new(plans, &zone("Europe/Berlin").unwrap());
-        life.change(&Change::Publish(u8::MAX));
+        let mut fixture = Fixture::new(plans, &zone("Europe/Berlin").unwrap());
+        fixture.change(&Change::Publish(u8::MAX));
         for change in changes.iter().filter(|change| !matches!(change, Change::Publish(_) | Change::Retain(_))) {
-            if life.events.len() < 32 {
-                life.change(change);
+            if fixture.events.len() < 32 {
+                fixture.change(change);
             }
         }
-        prop_assert_eq!(life.log.reads.get(), 0);
+        prop_assert_eq!(fixture.log.reads.get(), 0);
     }
 }
 
 #[test]
 fn rules_share_tracks_that_keep_only_what_they_need() {
-    let did = |least, span| Plan::Did {
+    let did = |least, span| TestRule::Did {
         name: "A",
-        window: Window::within(span),
-        filter: Filter::Value(0),
+        window: TestWindow::within(span),
+        filter: TestFilter::Value(0),
         least,
         most: None,
     };
-    let mut life = Life::new(vec![did(2, None), did(3, Some("6h"))], &TimeZone::UTC);
-    life.change(&Change::Publish(0b11));
+    let mut fixture = Fixture::new(vec![did(2, None), did(3, Some("6h"))], &TimeZone::UTC);
+    fixture.change(&Change::Publish(0b11));
     for _ in 0..20 {
-        life.change(&Change::Event("A", 0, Some(1)));
+        fixture.change(&Change::Event("A", 0, Some(1)));
     }
     let mut kept = |change: Change| {
-        life.change(&change);
-        life.change(&Change::Restart);
-        life.log.state.stored().tracks.iter().map(|(_, track)| track.matches().len()).collect::<Vec<_>>()
+        fixture.change(&change);
+        fixture.change(&Change::Restart);
+        fixture.log.state.stored().tracks.iter().map(|(_, track)| track.matches().len()).collect::<Vec<_>>()
     };
     assert_eq!(kept(Change::Wait(1)), [3]);
     assert_eq!(kept(Change::Wait(1_000)), [2]);

@@ -135,7 +135,7 @@ entry: {event: Login}
 sensitive: [code]
 steps: [{id: wait, delay: {for: 1m}}]";
     let mut fixture = Fixture::with_large_profile();
-    let documents = baton_journey::parse(&Source::new("login.yaml", JOURNEY)).unwrap();
+    let documents = baton_journey::parse(&SourceText::new("login.yaml", JOURNEY)).unwrap();
     let version = DefinitionsVersion(fixture.library.current().version.0 + 1);
     fixture.library.insert(Arc::new(baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap()));
     let has_code = |fixture: &Fixture| {

@@ -21,7 +21,7 @@ impl Fixture {
         let chosen = SEGMENTS.iter().enumerate().filter(|(index, _)| bits & (1 << index) != 0);
         let segments = chosen.map(|(index, rule)| format!("{{kind: Segment, id: s{index}, rule: {rule}}}"));
         let all: Vec<_> = segments.chain(["{kind: Channel, id: app, type: webhook}".to_owned()]).collect();
-        let documents = baton_journey::parse(&Source::new("test.yaml", &all.join("\n---\n"))).unwrap();
+        let documents = baton_journey::parse(&SourceText::new("test.yaml", &all.join("\n---\n"))).unwrap();
         let version = DefinitionsVersion(self.library.current().version.0 + 1);
         self.library.insert(Arc::new(baton_journey::publish(&documents, version, "400d".parse().unwrap()).unwrap()));
     }

@@ -1,0 +1,216 @@
+//! Renders one message from the parts of a template in one language, and the customer's variables.
+
+mod options;
+
+use std::collections::BTreeMap;
+
+use baton_journey::template::{ProviderTemplateDocument, TemplateContent};
+use baton_model::language::Language;
+use baton_model::text_id::TemplateId;
+use baton_model::value::Value as Plain;
+use baton_ports::channel::{
+    EmailMessage, HostedTemplate, MessageFormat, RenderError, RenderRequest, RenderedMessage, ShortMessage,
+    TemplateVariables,
+};
+use baton_ports::preview::{MessagePreview, PreviewProblem};
+
+use crate::compiled_template::{CompiledTemplate, TemplatePart};
+use crate::html;
+use crate::names::LINK;
+use crate::part::MessagePart;
+use crate::render::RenderPartError;
+use crate::render::scope::GlobalVariables;
+use crate::set::{TemplateSet, roots};
+use crate::value::LiquidValue;
+
+const NO_LINK: &str =
+    "has no value: it is set only for messages with a topic, and only if `public.url` is configured on the nodes";
+const NO_SUBJECT: &str = "an email needs a subject; add `subject` to the template";
+
+pub(crate) struct MessageBuilder<'a> {
+    pub(crate) set: &'a TemplateSet,
+    pub(crate) template: &'a CompiledTemplate,
+    /// The translation to use, or `None` for the default content.
+    pub(crate) language: Option<&'a Language>,
+    /// The unsubscribe URL.
+    pub(crate) unsubscribe: Option<&'a str>,
+    pub(crate) variables: &'a TemplateVariables,
+}
+
+impl MessageBuilder<'_> {
+    /// Renders the message. Fails if it prints a missing value.
+    pub(crate) fn message(&self, request: &RenderRequest) -> Result<RenderedMessage, RenderError> {
+        let roots = self.roots();
+        let subject = self.render(MessagePart::Subject, &roots, None)?;
+        let text = self.render(MessagePart::Text, &roots, None)?;
+        let to = request.to.clone();
+        let MessageFormat::Email { from } = &request.form else {
+            let body = text.unwrap_or_default();
+            let data = self.variables.vars.clone();
+            let parameters = MessagePart::all(self.content()).filter(|part| matches!(part, MessagePart::Parameter(_)));
+            let parameters = parameters.filter_map(|part| self.render(part, &roots, None).transpose());
+            let held = self.provider_template(parameters.collect::<Result<_, _>>()?);
+            return Ok(RenderedMessage::Note(ShortMessage { to, title: subject, body, data, hosted_template: held }));
+        };
+        let subject = subject.ok_or_else(|| self.failed(MessagePart::Subject, NO_SUBJECT.to_owned()))?;
+        let html = if self.content().mjml.is_some() { MessagePart::Mjml } else { MessagePart::Html };
+        let shared = &self.template.source.content;
+        let mut options = BTreeMap::new();
+        for part in MessagePart::options(shared) {
+            if !is_unused(part, &options) {
+                options.extend(self.render(part, &roots, None)?.map(|text| (part, text)));
+            }
+        }
+        let (extras, tags) = options::assemble(&shared.email, &options, &to);
+        Ok(RenderedMessage::Email(EmailMessage {
+            from: self
+                .render(MessagePart::From, &roots, None)?
+                .filter(|from| !from.is_empty())
+                .or_else(|| from.clone()),
+            reply_to: self.render(MessagePart::ReplyTo, &roots, None)?.filter(|reply_to| !reply_to.is_empty()),
+            to,
+            unsubscribe: request.unsubscribe.clone(),
+            subject,
+            text: text.map(|text| tags.in_text(text)),
+            html: self.render(html, &self.html_roots(roots), None)?.map(|html| tags.in_html(html)),
+            extras: Box::new(extras),
+        }))
+    }
+
+    /// Renders a preview, which tolerates missing values.
+    pub(crate) fn preview(&self, RenderRequest { form, to, .. }: &RenderRequest) -> MessagePreview {
+        let is_email = matches!(form, MessageFormat::Email { .. });
+        let roots = self.roots();
+        let html_roots = self.html_roots(self.roots());
+        let mut preview = MessagePreview { language: self.language.cloned(), ..MessagePreview::default() };
+        let shared = &self.template.source.content;
+        let mut parameters = Vec::new();
+        let mut options = BTreeMap::new();
+        let inherited = MessagePart::options(shared).filter(|_| self.language.is_some());
+        for part in MessagePart::all(self.content()).chain(inherited).filter(|part| part.is_in(is_email)) {
+            if is_unused(part, &options) {
+                continue;
+            }
+            let path = self.path(part);
+            let mut missing = Vec::new();
+            let hole = |variable, reason| PreviewProblem { part: path.clone(), variable, reason };
+            let rendered = self.render(part, if part.is_markup() { &html_roots } else { &roots }, Some(&mut missing));
+            let no_value = |name: &str| match name {
+                LINK => NO_LINK.to_owned(),
+                _ => format!("has no value for customer `{}`", self.customer()),
+            };
+            preview.problems.extend(missing.into_iter().map(|name| hole(name.clone(), no_value(&name))));
+            let text = match rendered {
+                Ok(None) if is_email && part == MessagePart::Subject => Err(NO_SUBJECT.to_owned()),
+                Ok(text) => Ok(text.filter(|text| !part.is_mailbox() || !text.is_empty())),
+                Err(error) => Err(reason(error)),
+            };
+            let text = text.unwrap_or_else(|reason| {
+                preview.problems.push(hole(String::new(), reason));
+                None
+            });
+            match part {
+                MessagePart::From => preview.from = text,
+                MessagePart::ReplyTo => preview.reply_to = text,
+                MessagePart::Subject => preview.subject = text,
+                MessagePart::Text => preview.text = text,
+                MessagePart::Html | MessagePart::Mjml => preview.html = preview.html.or(text),
+                MessagePart::Parameter(_) => parameters.push(text.unwrap_or_default()),
+                _ => options.extend(text.map(|text| (part, text))),
+            }
+        }
+        let (extras, tags) = options::assemble(&shared.email, &options, to);
+        let text = preview.text.map(|text| tags.in_text(text));
+        let html = preview.html.map(|html| tags.in_html(html));
+        MessagePreview {
+            text,
+            html,
+            hosted_template: self.provider_template(parameters).filter(|_| !is_email),
+            extras,
+            ..preview
+        }
+    }
+
+    /// Returns the provider-side template with its rendered parameters, if this template names one.
+    fn provider_template(&self, parameters: Vec<String>) -> Option<HostedTemplate> {
+        let ProviderTemplateDocument { name, language, .. } = self.content().provider_template.as_ref()?;
+        Some(HostedTemplate { name: name.clone(), language: language.clone(), parameters })
+    }
+
+    fn content(&self) -> &TemplateContent {
+        self.template.source.content_in(self.language)
+    }
+
+    /// Renders one part. Returns `None` if the template lacks it.
+    fn render(
+        &self,
+        part: MessagePart,
+        roots: &GlobalVariables,
+        missing_names: Option<&mut Vec<String>>,
+    ) -> Result<Option<String>, RenderError> {
+        let Some(TemplatePart { compiled, .. }) = self.template.part(self.language, part) else { return Ok(None) };
+        let shared = |id: &TemplateId| self.set.included_body(id, self.language, part);
+        let rendered = compiled.render(roots, &shared, missing_names).map_err(|failure| {
+            let template = self.template.source.id.clone();
+            let path = self.path(part);
+            match failure {
+                RenderPartError::Missing(variable) if variable == LINK => {
+                    RenderError::Failed { template, part: path, reason: format!("`{LINK}` {NO_LINK}") }
+                }
+                RenderPartError::Missing(variable) => {
+                    let customer = self.customer().to_owned();
+                    RenderError::MissingVariable { template, part: path, variable, customer }
+                }
+                RenderPartError::TooLong => RenderError::TooLong { template, part: path, bytes_max: part.bytes_max() },
+                RenderPartError::Other(reason) => RenderError::Failed { template, part: path, reason },
+            }
+        });
+        rendered.map(Some)
+    }
+
+    /// Returns the path of the part in the template's document.
+    fn path(&self, part: MessagePart) -> String {
+        let language = self.template.part(self.language, part).map_or(self.language, |part| part.language);
+        self.template.source.path(language, part)
+    }
+
+    fn customer(&self) -> &str {
+        self.variables.customer.get("id").and_then(Plain::as_str).unwrap_or_default()
+    }
+
+    fn roots(&self) -> GlobalVariables {
+        let mut roots = roots(self.variables);
+        roots.values.extend(self.unsubscribe.iter().map(|url| (LINK, LiquidValue::text(html::strip_marks(url)))));
+        roots
+    }
+
+    /// Returns the variables for an HTML part, in which literal strings from documents are not escaped.
+    fn html_roots(&self, mut roots: GlobalVariables) -> GlobalVariables {
+        let written = &self.template.source.trusted_literals;
+        let text =
+            |text: &str| if written.contains(text) { html::mark_authored(text) } else { html::strip_marks(text) };
+        roots.values.insert("vars", LiquidValue::map(&self.variables.vars, &text));
+        roots
+    }
+
+    fn failed(&self, part: MessagePart, reason: String) -> RenderError {
+        RenderError::Failed { template: self.template.source.id.clone(), part: self.path(part), reason }
+    }
+}
+
+/// Whether a part is the name of an attachment without a URL.
+fn is_unused(part: MessagePart, rendered: &BTreeMap<MessagePart, String>) -> bool {
+    matches!(part, MessagePart::FileName(index) if rendered.get(&MessagePart::FileUrl(index)).is_none_or(String::is_empty))
+}
+
+/// Returns the error's message without the name of the part, which is reported separately.
+fn reason(error: RenderError) -> String {
+    match error {
+        RenderError::Failed { reason, .. } => reason,
+        RenderError::TooLong { bytes_max, .. } => format!("the rendered content is longer than {bytes_max} bytes"),
+        error => error.to_string(),
+    }
+}
+
+#[cfg(test)]
+mod tests;
